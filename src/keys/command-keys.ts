@@ -13,7 +13,7 @@ import {
 } from "../record/command-format.ts";
 
 const NO_KEYS: readonly ByteRange[] = [];
-/** For the operations of a transaction, and of the one that may be in it. */
+/** One reader for the operations of a transaction, and one for those of an inner transaction. */
 const READERS = [new CommandReader(), new CommandReader()] as const;
 
 /** The roles of the keys of a command that is no transaction. Throws INVALID_ARGUMENT if its value does not parse. */

@@ -1,7 +1,7 @@
 /**
  * A client's own writes over the versions that it has fetched, for scripts and interactive transactions. No shard sees
- * the writes before the commit, which is one transaction: plain writes, on condition that the fetched versions are still
- * current. The callers decide how versions are fetched, and how much may be held. Any thread.
+ * the writes before the commit, which is one transaction: plain writes, on condition that the fetched versions are
+ * still current. The callers decide how versions are fetched, and how much may be held. Any thread.
  */
 import { byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { CommandType } from "../record/command-format.ts";

@@ -39,10 +39,10 @@ interface PendingVersion {
 }
 
 export class TransactionContext implements SeveralKeysContext, FoundValue {
-  /** The operation that is carried out. */
+  /** The operation that is being executed. */
   readonly command = new CommandReader();
   readonly #outer: KeyState;
-  /** By the key's bytes, each a character. */
+  /** The pending versions, by the bytes of their keys as a string. */
   readonly versions = new Map<string, PendingVersion>();
   /** The pending version that was found last; null: the store's is meant. */
   #found: PendingVersion | null = null;
@@ -65,7 +65,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     return this;
   }
 
-  /** Of a version that the transaction has made, often a copy: ask for the length first. */
+  /** The bytes of a pending version often have to be copied, so check the length first. */
   get valueBytes(): Uint8Array {
     return this.#found?.value?.peek() ?? this.#outer.store.valueBytes;
   }

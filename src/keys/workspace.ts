@@ -74,7 +74,7 @@ export class Workspace {
     return null;
   }
 
-  /** As the limit of a transaction counts them. */
+  /** The bytes that count towards the limit of a transaction. */
   get writtenBytes(): number {
     let byteCount = 0;
     for (const { evaluation } of this.#buckets.values()) byteCount += evaluation.changes.byteCount;

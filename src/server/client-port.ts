@@ -1,7 +1,7 @@
 /**
  * The client port: Redis's protocol, typed lines, and the binary protocol, distinguished by the first byte. It owns the
- * connections, sends the replies of a turn, resumes stalled connections when the node has capacity again, and closes those that
- * leave a request incomplete. Main thread only.
+ * connections, sends the replies of a turn, resumes stalled connections when the node has capacity again, and closes
+ * those that leave a request incomplete. Main thread only.
  */
 import type { Coordinator } from "../cluster/coordinator.ts";
 import type { Clock, Timer } from "../env/clock.ts";
@@ -64,7 +64,7 @@ export class ClientPort implements BinaryPort, RespPort {
   readonly binary: BinaryServices;
   readonly writers = new WriterPool();
   readonly startedMs: number;
-  /** Redis's tuning settings that clients have set (redis-tuning.ts). */
+  /** Redis's tuning settings that clients have set (commands/admin/live-settings.ts). */
   readonly tuning = new Map<string, string>();
   maxMemoryBytes = 0;
   /** The last listening address. */
@@ -196,8 +196,8 @@ export class ClientPort implements BinaryPort, RespPort {
   }
 
   /**
-   * Sends all gathered replies now. This happens by itself at the end of each turn. A caller that resolves operations at the end
-   * of a turn can avoid a delay until the next one.
+   * Sends all gathered replies now. This happens by itself at the end of each turn. A caller that resolves operations
+   * at the end of a turn can avoid a delay until the next one.
    */
   flush(): void {
     this.coordinator.clients.executeReads();
@@ -285,8 +285,8 @@ export class ClientPort implements BinaryPort, RespPort {
   }
 
   /**
-   * Closes connections with incomplete requests, unread replies, missing logins or expired tokens. Idle connections free memory
-   * that they do not need.
+   * Closes connections with incomplete requests, unread replies, missing logins or expired tokens. Idle connections
+   * free memory that they do not need.
    */
   #sweepConnections(): void {
     this.#sweep = null;

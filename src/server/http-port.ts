@@ -1,7 +1,7 @@
 /**
  * The HTTP port of a node: REST and gRPC, over HTTP/1.1 and HTTP/2.
  *
- *   socket → http-connection.ts → exchange.ts → dispatch.ts → gate.ts (site, login) → route → caller.ts → coordinator
+ *   http-connection.ts → exchange.ts → http-dispatch.ts → gate.ts (site, login) → route → caller.ts → coordinator
  *
  * This file owns the connections. They count towards the limits of the client port. Main thread only.
  */
@@ -59,7 +59,9 @@ export class HttpPort implements ConnectionHome {
     for (const connection of this.#connections) connection.finish();
   }
 
-  /** After `close`: gives the last replies a moment to leave, then closes what is left. `clock` must outlive the node. */
+  /**
+   * After `close`: gives the last replies a moment to leave, then closes what is left. `clock` must outlive the node.
+   */
   async end(clock: Clock): Promise<void> {
     if ([...this.#connections].some(({ isAnswering }) => isAnswering)) {
       const { promise, resolve } = Promise.withResolvers<void>();

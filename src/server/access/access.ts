@@ -1,11 +1,11 @@
 /**
- * Logins and rights. A node is *open* if it has no users and its settings permit that, or if all its users leave `default` open
- * (roles.ts). Then every connection has all rights until it logs in. Otherwise each connection must log in, with a name and
- * password or with a token. A node that expects users which it has not read yet is not open.
+ * Logins and rights. A node is *open* if it has no users and its settings permit that, or if all its users leave
+ * `default` open (roles.ts). Then every connection has all rights until it logs in. Otherwise each connection must log
+ * in, with a name and password or with a token. A node that expects users which it has not read yet is not open.
  *
- * An unknown name, a disabled user and a wrong password take the same time and get the same answer, because there is always a
- * hash to check. A connection keeps its Identity, so that a change of rights, or the end of a user or token, reaches it. No
- * secret is kept or logged. Main thread only.
+ * An unknown name, a disabled user and a wrong password take the same time and get the same answer, because there is
+ * always a hash to check. A connection keeps its Identity, so that a change of rights, or the end of a user or token,
+ * reaches it. No secret is kept or logged. Main thread only.
  */
 import type { AccessAdmin } from "../../cluster/catalog/access-admin.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
@@ -62,7 +62,7 @@ const WRONG = { kind: "wrong" } as const;
 export class Access {
   readonly admin: AccessAdmin;
   readonly checks: PasswordChecks;
-  /** Null: nothing is recorded (a library without a node). */
+  /** Null if nothing is recorded, as in a library without a node. */
   readonly audit: AuditLog | null;
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -152,8 +152,8 @@ export class Access {
   }
 
   /**
-   * Whether this is a password of an enabled user. It counts as a login, so it is no faster way to guess. The password is not
-   * overwritten.
+   * Whether this is a password of an enabled user. It counts as a login, so it is no faster way to guess. The password
+   * is not overwritten.
    */
   verify(name: string, password: Uint8Array, host: string, done: (outcome: PasswordOutcome) => void): void {
     const waitMs = (): number => this.#throttle.waitMs(name, host, this.#clock.monotonicMs());

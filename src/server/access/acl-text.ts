@@ -3,9 +3,9 @@
  *
  *   user ann on role:reader bucket=orders ~* -@all +@read (orders:~eu:* -@all +@read +@write)
  *
- * All rights are shown, including those of roles. Grants with other rights than the first are selectors, in brackets. Redis has
- * no word for a bucket, so its pattern and a colon precede the keys, unless it is every bucket. `bucket=` is the first bucket of
- * the user's connections.
+ * All rights are shown, including those of roles. Grants with other rights than the first are selectors, in brackets.
+ * Redis has no word for a bucket, so its pattern and a colon precede the keys, unless it is every bucket. `bucket=` is
+ * the first bucket of the user's connections.
  */
 import { visibleText } from "../../core/text/visible-text.ts";
 import { ALL_RIGHTS, type Grant, Right, type UserRecord } from "../../record/system/access-format.ts";

@@ -1,10 +1,11 @@
 /**
- * Records refusals, logins with rights over others, and every act upon the cluster with its result (core/reports/audit-format.ts). Lines
- * are written in batches, never by this thread. The head of the chain moves only when a batch is durable.
+ * Records refusals, logins with rights over others, and every act upon the cluster with its result
+ * (core/reports/audit-format.ts). Lines are written in batches, never by this thread. The head of the chain moves only
+ * when a batch is durable.
  *
- * An act is recorded before it is executed, and is not executed if that fails. Refusals are recorded while there is room, at most
- * a hundred lines per second and fifty per minute for connections, so that a flood of refusals cannot push out earlier lines.
- * The next line contains the number of omitted ones. Main thread only.
+ * An act is recorded before it is executed, and is not executed if that fails. Refusals are recorded while there is
+ * room, at most a hundred lines per second and fifty per minute for connections, so that a flood of refusals cannot
+ * push out earlier lines. The next line contains the number of omitted ones. Main thread only.
  */
 import {
   AUDIT_START,
@@ -204,7 +205,9 @@ export class AuditLog {
   }
 }
 
-/** The last line of an earlier version does not tell where the log begins, so it begins with the oldest existing line. */
+/**
+ * The last line of an earlier version does not tell where the log begins, so it begins with the oldest existing line.
+ */
 function headOf(last: AuditHead | undefined, firstLine: Uint8Array | null): AuditHead {
   if (last === undefined || last.first > 0) return last ?? AUDIT_START;
   const oldest = firstLine === null ? null : auditHeadOf(firstLine);

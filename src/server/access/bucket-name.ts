@@ -1,6 +1,7 @@
 /**
- * Valid names of buckets: 1 to 255 bytes of UTF-8 in normal form C, without control characters and slashes, and not "."
- * or "..". So names that look alike are equal, and a name can be part of a path or a log line.
+ * The names and numbers of buckets. A valid name is 1 to 255 bytes of UTF-8 in normal form C, without control
+ * characters and slashes, and is not "." or "..". So names that look alike are equal, and a name can be part of a path
+ * or a log line.
  */
 import { isUtf8 } from "node:buffer";
 import { utf8 } from "../../core/bytes/bytes.ts";

@@ -1,7 +1,7 @@
 /**
- * The login of one connection, in any protocol. Before the login a client may do next to nothing, and not for long; on an open
- * node it needs none. Changes of rights reach this object, which ends the connection if its user or token is not valid any more.
- * It also writes the connection's lines for the audit log. Main thread only.
+ * The login of one connection, in any protocol. Before the login a client may do next to nothing, and not for long; on
+ * an open node it needs none. Changes of rights reach this object, which ends the connection if its user or token is
+ * not valid any more. It also writes the connection's lines for the audit log. Main thread only.
  */
 import type { AuditDetails, AuditEvent } from "../../core/reports/audit-format.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -32,7 +32,7 @@ export class ConnectionLogin {
   act: RecordedAct | null = null;
   /** The basis of the login; null if there was none. */
   #identity: Identity | null = null;
-  /** Since when a login is missing, on the monotonic clock; 0 if there was one or none is needed. */
+  /** The time since which the connection lacks a login, on the monotonic clock; 0 if it has one or needs none. */
   #strangerSinceMs: number;
   #refusedCount = 0;
   #isOver = false;
@@ -54,7 +54,8 @@ export class ConnectionLogin {
   }
 
   /**
-   * `done` is called once, during the call or later, but not if the connection has ended meanwhile. The password is overwritten.
+   * `done` is called once, during the call or later, but not if the connection has ended meanwhile. The password is
+   * overwritten.
    */
   logIn(user: string, password: Uint8Array, done: (outcome: LoginOutcome) => void): void {
     this.#access.login(user, password, this.#owner.remoteAddress, (outcome) => {
@@ -86,7 +87,10 @@ export class ConnectionLogin {
     this.act?.abandon();
   }
 
-  /** Users, roles or tokens have changed: updates the rights, and closes the connection if its login is not valid any more. */
+  /**
+   * Users, roles or tokens have changed: updates the rights, and closes the connection if its login is not valid any
+   * more.
+   */
   accessChanged(): void {
     const identity = this.#identity;
     const principal = identity === null ? this.#access.stranger : this.#access.principalOf(identity);

@@ -1,6 +1,6 @@
 /**
- * The latest refusals on this node for ACL LOG, in memory, the newest first. A repeated refusal within a minute increases the
- * count of its entry, as in Redis. Main thread only.
+ * The latest refusals on this node for ACL LOG, in memory, the newest first. A repeated refusal within a minute
+ * increases the count of its entry, as in Redis. Main thread only.
  */
 export interface Denial {
   /** `auth`: a failed login. */
@@ -8,7 +8,7 @@ export interface Denial {
   /** The command. */
   readonly object: string;
   readonly username: string;
-  /** Of the client. */
+  /** The client's address. */
   readonly address: string;
 }
 

@@ -5,9 +5,10 @@
  *   name               guesses at one name from all addresses
  *   address            guesses at many names from one address
  *
- * The last two do not apply to a name at an address from which it has logged in before. So neither a program with an old password
- * nor an attacker elsewhere locks out others. A login beyond a budget is refused without checking the password. The addresses of
- * one IPv6 network (/64) count as one, because one machine can use them all. Main thread only.
+ * The last two do not apply to a name at an address from which it has logged in before. So neither a program with an
+ * old password nor an attacker elsewhere locks out others. A login beyond a budget is refused without checking the
+ * password. The addresses of one IPv6 network (/64) count as one, because one machine can use them all. Main thread
+ * only.
  */
 import { RecentMap } from "./recent-map.ts";
 
@@ -22,7 +23,7 @@ export class LoginThrottle {
   readonly #networks = new AttemptBudget(30, 5_000);
   /** Names at addresses from which they have logged in. */
   readonly #known = new RecentMap<true>(KNOWN_MAX);
-  /** By name, until when. */
+  /** The time until which each name is unlocked. */
   readonly #unlocked = new RecentMap<number>(KNOWN_MAX);
 
   /** Milliseconds that a login has to wait; 0: its password may be checked. */
@@ -77,8 +78,9 @@ function networkOf(host: string): string {
 const KEYS_MAX = 4_096;
 
 /**
- * Limits failed attempts for each key: some at once, then one per interval. A key is stored with the time at which its budget is
- * full again, so it expires by itself. The table is bounded: the key with the oldest failure is removed first.
+ * Limits failed attempts for each key: some at once, then one per interval. A key is stored with the time at which its
+ * budget is full again, so it expires by itself. The table is bounded: the key with the oldest failure is removed
+ * first.
  */
 export class AttemptBudget {
   readonly #atOnce: number;

@@ -14,10 +14,10 @@ import { selectedName } from "./bucket-name.ts";
 
 const { read, write, admin } = Right;
 
-/** On the key, for the operations that have no row. A shared lock delays writers too, so it needs `write`. */
+/** The rights on the key, for operations without a row. A shared lock delays writers too, so it needs `write`. */
 const KEY_RIGHTS = { get: read, getField: read, metadata: read, lock: write } as const;
 
-/** On the bucket as a whole; for `scan` on the prefix that is scanned. */
+/** The rights on the bucket as a whole. `scan` needs its right only on the scanned prefix. */
 const BUCKET_RIGHTS = {
   scan: read,
   countKeys: read,

@@ -2,11 +2,11 @@
  * Checks passwords with as little work as possible, because hashing is slow by design:
  *
  *   - simultaneous logins with the same name and password from one address share a check (a pool of connections);
- *   - a wrong password is remembered, and is refused at once when it comes again from there (a program with an old password). It is
- *     no new guess and does not count as one.
+ *   - a wrong password is remembered, and is refused at once when it comes again from there (a program with an old
+ *     password). It is no new guess and does not count as one.
  *
- * Wrong passwords are remembered as a MAC with a random key of this process and the revision of the user, so a change of the user
- * invalidates them. Right passwords are not remembered. Main thread only.
+ * Wrong passwords are remembered as a MAC with a random key of this process and the revision of the user, so a change
+ * of the user invalidates them. Right passwords are not remembered. Main thread only.
  */
 import type { Logger } from "../../env/environment.ts";
 import type { Passwords } from "../../env/passwords.ts";
@@ -54,8 +54,8 @@ export class PasswordChecks {
   /** The callers that wait for each check. */
   readonly #waiting = new Map<string, Tell[]>();
   /**
-   * The largest number of passwords of any user. A wrong password is compared as often, so the time does not tell which users have
-   * two.
+   * The largest number of passwords of any user. A wrong password is compared as often, so the time does not tell which
+   * users have two.
    */
   hashesMax = 1;
 
@@ -104,7 +104,8 @@ export class PasswordChecks {
   }
 
   /**
-   * An empty or too long password, and an unknown user or one without a password, take as long as any other. Null if it failed.
+   * An empty or too long password, and an unknown user or one without a password, take as long as any other. Null if it
+   * failed.
    */
   async #isRight(user: UserRecord | undefined, password: Uint8Array): Promise<boolean | null> {
     const bytes = isUsable(password) ? password : NO_PASSWORD;
@@ -143,9 +144,9 @@ const WAITING_OF_HOST_MAX = 256;
 type Check = () => Promise<void>;
 
 /**
- * Executes work on passwords, a few at a time, because each takes a core and its own memory for a while. The number of waiting
- * ones is limited, in total and for each address, and addresses take turns. So a flood from one address does not delay others for
- * long.
+ * Executes work on passwords, a few at a time, because each takes a core and its own memory for a while. The number of
+ * waiting ones is limited, in total and for each address, and addresses take turns. So a flood from one address does
+ * not delay others for long.
  */
 export class PasswordQueue {
   readonly #runningMax: number;

@@ -1,10 +1,11 @@
 /**
- * The user of a connection and the user's rights, prepared for the check that every command makes. A principal never changes.
- * When rights change, the connections get a new one (client-port.ts).
+ * The user of a connection and the user's rights, prepared for the check that every command makes. A principal never
+ * changes. When rights change, the connections get a new one (client-port.ts).
  *
- * A right on a key comes from any grant whose pattern matches the bucket and whose prefix matches the key. A right on a bucket as
- * a whole (to list, count or empty its keys, to create or drop it) comes only from grants without a prefix. Everything else is
- * denied. Rights of several grants add up. The rights of a token are limited by both its user and its own limits.
+ * A right on a key comes from any grant whose pattern matches the bucket and whose prefix matches the key. A right on a
+ * bucket as a whole (to list, count or empty its keys, to create or drop it) comes only from grants without a prefix.
+ * Everything else is denied. Rights of several grants add up. The rights of a token are limited by both its user and
+ * its own limits.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { globMatches } from "../../core/text/glob.ts";

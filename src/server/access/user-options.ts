@@ -34,7 +34,7 @@ export interface UserOptions {
   /** Without a new password the user cannot log in. */
   removesPassword: boolean;
   revokesTokens: boolean;
-  /** Of a new user: `default` stays open beside it (roles.ts). */
+  /** Whether `default` stays open beside this new user (roles.ts). */
   leavesDefaultOpen: boolean;
 }
 
@@ -58,7 +58,7 @@ const GRANT_ARGUMENTS = 4;
 const STAR = 0x2a;
 export const BAD_SYNTAX = invalidArgument("syntax error");
 
-/** The options from `first` on, or what is wrong with them. */
+/** Parses the options from the argument `first` on, or returns their error. */
 export function parseUserOptions(request: RequestArguments, first: number): UserOptions | EnvelopeError {
   const options: UserOptions = { ...NO_OPTIONS };
   for (let i = first; i < request.count; ) {
@@ -129,7 +129,7 @@ function parseGrant(request: RequestArguments, first: number): Grant | EnvelopeE
   return { bucket, prefix: new Uint8Array(pattern.subarray(0, -1)), rights };
 }
 
-/** As it would be typed: "orders eu:* read,write". */
+/** The grant as a user would type it: "orders eu:* read,write". */
 export function grantText({ bucket, prefix, rights }: Grant): string {
   return `${bucket} ${Buffer.from(prefix).toString("utf8")}* ${rightsText(rights)}`;
 }

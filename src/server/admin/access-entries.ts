@@ -1,6 +1,4 @@
-/**
- * What the administration of users, roles and tokens shares: writes to the catalog, and its rules. Main thread only.
- */
+/** Writes of users, roles and tokens to the catalog, and the rules that they share. Main thread only. */
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { type AccessKind, type AccessRecord, Right, type UserRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";

@@ -1,7 +1,7 @@
 /**
- * What all functions of administration share. A function describes its task and passes its work to `perform`, which
- * checks the right and writes the audit log. Each protocol supplies an `Actor`. The functions use callbacks, so they
- * run in events of the node's clock and in the simulators. Main thread only.
+ * The common steps of administration. A function describes its task and passes its work to `perform`, which checks the
+ * right and writes the audit log. Each protocol supplies an `Actor`. The functions use callbacks, so they run in events
+ * of the node's clock and in the simulators. Main thread only.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Waiter } from "../../cluster/api/request.ts";

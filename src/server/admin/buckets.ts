@@ -16,7 +16,7 @@ import { type Actor, type Done, failureOf, isOperator, perform, type Task, waite
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
 import { countBucket } from "../scan/key-walk.ts";
 
-/** What a report of the hottest keys costs its user's share of the node. */
+/** A report of the hottest keys is charged to the user's share of the node. */
 const REPORT_COST_MICROS = 1000;
 
 export interface CountedBucket {

@@ -1,4 +1,7 @@
-/** The actor of RESP, REST and gRPC. All three use RESP's texts in refusals and in the audit log. Main thread only. */
+/**
+ * The actors of RESP, REST and gRPC, and the calls from RESP commands. All three protocols use RESP's texts in refusals
+ * and in the audit log. Main thread only.
+ */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EnvelopeError, ERRORS } from "../../core/errors.ts";
 import type { Access } from "../access/access.ts";
@@ -83,8 +86,6 @@ function forbidden(command: string): EnvelopeError {
 function actName({ command, target = "" }: Task): string {
   return HARMLESS_NAME.test(target) ? `${command} ${target}` : command;
 }
-
-// Connects RESP commands to the functions of server/admin/.
 
 /** The intake records an act before its arguments are parsed, so that malformed acts are in the audit log too. */
 class RecordedActor extends LoginActor {

@@ -1,10 +1,12 @@
 /**
- * A client of the binary protocol: frames to requests for its session, replies out as they come.
+ * A connection of the binary protocol. It decodes frames into requests for its session, and sends replies in the order
+ * in which they are ready.
  *
  *   bytes → magic → frames → (expand) → decode → session ──reply──▶ output ──▶ socket
  *
  * An invalid message is answered with an error. If the framing itself is broken, the client gets the reason (with
- * request id 0), and the connection is closed. What holds for both protocols is in port-connection.ts. Main thread only.
+ * request id 0), and the connection is closed. port-connection.ts has the rules that both protocols share. Main thread
+ * only.
  */
 import { crc32Range } from "../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -41,13 +43,13 @@ const STRANGER_FRAME_BYTES_MAX = 16 * 1024;
 /** Requests before the login until the connection is closed. */
 const STRANGER_REQUESTS_MAX = 100;
 
-/** What a connection of the binary protocol needs of its port. */
+/** The interface of the port for connections of the binary protocol. */
 export interface BinaryPort extends ConnectionPort {
   readonly binary: BinaryServices;
   readonly writers: WriterPool;
 }
 
-/** One for the thread: a body is decoded before the next is looked at. */
+/** The thread needs one reader, because each body is decoded before the next one is read. */
 const BODY = new PackReader();
 
 export class BinaryConnection extends PortConnection implements OwedReplies, ReplySink {
@@ -61,7 +63,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   readonly #timer: RequestTimer;
   #compression: CompressionName | null = null;
   #magicBytes = 0;
-  /** When the oldest bytes came that are not looked at yet, on the monotonic clock. */
+  /** The arrival time of the oldest unparsed bytes, on the monotonic clock. */
   #receivedMs = 0;
 
   constructor(id: number, port: BinaryPort, connection: Connection) {
@@ -153,7 +155,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     this.session.scans.endGrants();
   }
 
-  /** The reader and the output keep nothing while nothing is under way. */
+  /** An idle reader and an empty output hold no memory. */
   protected giveBack(): void {}
 
   protected release(): void {
@@ -198,7 +200,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   // ── requests in ──
 
-  /** Feeds the reader with what lies behind the magic; false: it is another one. */
+  /** Feeds the bytes after the magic to the frame reader. Returns false if the magic is wrong. */
   #takeMagic(bytes: Uint8Array): boolean {
     let offset = 0;
     while (this.#magicBytes < BINARY_MAGIC.length && offset < bytes.length) {
@@ -210,7 +212,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     return true;
   }
 
-  /** False: there is no whole one, or never will be. */
+  /** Returns false if no frame is complete, or if the framing is broken. */
   protected takeRequest(): boolean {
     try {
       const frame = this.#frames.next();
@@ -231,25 +233,25 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     }
   }
 
-  /** False: it is over the rate, which has been said. */
+  /** Counts the request towards the rate. Returns false if it exceeds the rate and has been refused. */
   #isCounted({ requestId, body }: BinaryFrame, request: BinaryRequest): boolean {
     if (request.type === "trace") {
-      // It is a part of the next request, so it does not count for the rate.
+      // A trace frame belongs to the next request, so it does not count towards the rate.
       this.share.worked(TRACE_COST);
       return true;
     }
     if ("bucket" in request) this.share.become(this.login.tenantName(request.bucket));
     const operationCount = "operations" in request ? request.operations.length : 1;
     if (this.share.command(operationCount * ARGUMENTS_PER_OPERATION, body.length)) return true;
-    // These two are no requests, and have no answer.
+    // Credits and cancellations have no reply, so they cannot be refused.
     if (request.type === "credit" || request.type === "cancel") return true;
-    // A refusal would leave the locks of the transaction to its timeout.
+    // If a rollback were refused, the transaction would keep its locks until its timeout.
     if (request.type === "rollback") return true;
     this.reply(requestId, failure("RATE_LIMITED", "too many requests a second; it was not executed", "safe"));
     return false;
   }
 
-  /** The request in a frame; null: it is none, which has been said. */
+  /** Decodes the request in a frame. Returns null after replying with an error. */
   #decoded(frame: BinaryFrame): BinaryRequest | null {
     const { type, requestId } = frame;
     try {

@@ -142,7 +142,7 @@ export class BinarySession {
     this.#coordinator.clients.endOrdering(this.keys.ordering);
   }
 
-  // ── what holds for all requests ──
+  // ── the steps of all requests ──
 
   #greet(id: number, hello: HelloRequest): void {
     if (this.#greeting !== "due") return this.#sink.reply(id, GREETED_TWICE);
@@ -241,7 +241,7 @@ const OPERATIONS_MAX = 65_536;
 /** Room in a frame besides one value of the largest size. */
 const FRAME_SLACK_BYTES = 128 * 1024;
 
-/** What all clients of the binary protocol share: services and the node's limits. */
+/** The services and limits that all sessions of a node share. */
 export function binaryServices(coordinator: Coordinator, clock: Clock, settings: ClientPortSettings): BinaryServices {
   const { keyBytesMax, valueBytesMax, requestsInflightMax, version } = settings;
   return {

@@ -1,6 +1,6 @@
 /**
- * The scans of one client of the binary protocol. Each is an unanswered request until its last page has been sent, and holds a
- * page of every shard. Main thread only.
+ * The scans of one client of the binary protocol. Each is an unanswered request until its last page has been sent, and
+ * holds a page of every shard. Main thread only.
  */
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
@@ -24,7 +24,7 @@ export class ClientScans {
     this.#session = session;
   }
 
-  /** Bytes of memory that they hold. */
+  /** The memory of all scans. */
   get heldBytes(): number {
     let total = 0;
     for (const stream of this.#streams.values()) total += stream.heldBytes;

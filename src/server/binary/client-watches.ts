@@ -1,6 +1,7 @@
 /**
- * The watches of one client of the binary protocol. Each is an unanswered request until it is cancelled or fails. It does not
- * count as an operation under way, because it must not keep the connection's other requests waiting. Main thread only.
+ * The watches of one client of the binary protocol. Each is an unanswered request until it is cancelled or fails. It
+ * does not count as an operation under way, because it must not keep the connection's other requests waiting. Main
+ * thread only.
  */
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
 import type { ErrorReply } from "../../wire/binary-messages.ts";
@@ -10,7 +11,7 @@ import type { SessionParts } from "./pending-requests.ts";
 import { failure, readRetry } from "./replies.ts";
 
 const WATCHES_MAX = 10_000;
-/** Of the keys of all of them. */
+/** The limit for the keys of all watches together. */
 const KEY_BYTES_MAX = 4 * 1024 * 1024;
 const TOO_MANY = failure(
   "OVERLOADED",
@@ -27,7 +28,7 @@ interface OpenWatch {
 export class ClientWatches {
   readonly #session: SessionParts;
   readonly #watches = new Map<number, OpenWatch>();
-  /** Those that wait until the client reads its replies. */
+  /** The watches that wait until the client reads its replies. */
   readonly #paused = new Set<OpenWatch>();
   #keyBytes = 0;
 

@@ -1,6 +1,6 @@
 /**
- * The frames for one client. Replies are encoded where they are sent from, and those of a turn are sent with one write. It holds
- * no memory while it is empty: writers come from a pool. Main thread only.
+ * The frames for one client. Replies are encoded where they are sent from, and those of a turn are sent with one write.
+ * It holds no memory while it is empty: writers come from a pool. Main thread only.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { crc32Range } from "../../core/bytes/crc32.ts";

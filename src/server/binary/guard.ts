@@ -1,5 +1,6 @@
 /**
- * Identifies a client of the binary protocol and checks its rights, for each request before its execution. Main thread only.
+ * Identifies a client of the binary protocol and checks its rights, for each request before its execution. Main thread
+ * only.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Credentials, ErrorReply } from "../../wire/binary-messages.ts";
@@ -65,7 +66,9 @@ export class LoginGuard implements Guard {
     return this.#login.principal;
   }
 
-  /** On an open node a client is the user `default`, as in Redis without passwords, unless it logs in as another one. */
+  /**
+   * On an open node a client is the user `default`, as in Redis without passwords, unless it logs in as another one.
+   */
   admit(credentials: Credentials | null, done: (problem: ErrorReply | null) => void): void {
     const login = this.#login;
     const isAnybody = credentials === null || (credentials.kind === "password" && credentials.user === ANYBODY.name);

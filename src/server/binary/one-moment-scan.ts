@@ -1,8 +1,8 @@
 /**
- * The pages of an ordinary scan on a single node, all of one moment. Most scans end with the first page of each shard, and these
- * are read in one instant. A longer scan takes a moment before anything has been sent, and reads these pages again only if they
- * may have changed meanwhile. If it gets no moment or outlives it, it continues in the present, because a scan that has not asked
- * for a snapshot must not fail for one. Main thread only.
+ * The pages of an ordinary scan on a single node, all of one moment. Most scans end with the first page of each shard,
+ * and these are read in one instant. A longer scan takes a moment before anything has been sent, and reads these pages
+ * again only if they may have changed meanwhile. If it gets no moment or outlives it, it continues in the present,
+ * because a scan that has not asked for a snapshot must not fail for one. Main thread only.
  */
 import type { BucketRef, ShardScan, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";

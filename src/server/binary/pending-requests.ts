@@ -1,7 +1,7 @@
 /**
- * The unanswered requests of one binary client. Each has a number, the tag of its operation, because ids are chosen by the
- * client. A request may be answered before its operation returns (cancelled, or after its deadline). Then the number stays in use
- * until the operation returns, and the result is dropped.
+ * The unanswered requests of one binary client. Each has a number, the tag of its operation, because ids are chosen by
+ * the client. A request may be answered before its operation returns (cancelled, or after its deadline). Then the
+ * number stays in use until the operation returns, and the result is dropped.
  *
  * One timer serves all deadlines of the client. Main thread only.
  */
@@ -99,7 +99,7 @@ export class PendingRequests {
     return pending;
   }
 
-  /** Its operations have returned. */
+  /** Frees the tag of a request whose operations have returned. */
   end(tag: number): PendingRequest {
     const pending = this.#byTag[tag] ?? null;
     assert(pending !== null, "an operation comes back once");

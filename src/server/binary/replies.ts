@@ -21,9 +21,9 @@ export interface ReplyForm {
   /** Nil, or the presence of a value, means that its condition failed. */
   readonly nilIsConflict: boolean;
   readonly valueIsConflict: boolean;
-  /** Of a field. */
+  /** The path, if the operation reads a field. */
   readonly path: readonly PathStep[];
-  /** Of a `call` that reads. */
+  /** The query, if the operation is a `call` that reads. */
   readonly query: Query | null;
 }
 
@@ -148,7 +148,7 @@ export function writtenReply(reply: OperationReply, written: WrittenResult): Ope
   return reply.type === "integer" ? { type: "integer", value: reply.value, version: versionOf(written) } : reply;
 }
 
-/** Through memory, because arithmetic would make several numbers on the way. */
+/** Converts through memory, because bigint arithmetic would allocate several intermediate numbers. */
 function versionOf({ stampHigh, stampLow }: StampedResult | WrittenResult): bigint {
   STAMP.setUint32(0, stampHigh);
   STAMP.setUint32(4, stampLow);

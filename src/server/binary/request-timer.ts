@@ -1,6 +1,6 @@
 /**
- * Times the requests of one connection of the binary protocol, each up to its first reply. Replies come in any order, so a run
- * counts those that it still waits for. Main thread only.
+ * Times the requests of one connection of the binary protocol, each up to its first reply. Replies come in any order,
+ * so a run counts those that it still waits for. Main thread only.
  */
 import { ANSWERING } from "../../cluster/api/answer-times.ts";
 import type { OperationKind } from "../../core/reports/node-figures.ts";
@@ -137,7 +137,7 @@ export function beginRequest(
   return run;
 }
 
-/** One name has one kind. */
+/** A batch of reads gets its own name, because each name has one kind in the metrics. */
 function nameOf(request: BinaryRequest, kind: OperationKind): string {
   return request.type === "batch" && kind === "read" ? "readBatch" : request.type;
 }
@@ -156,8 +156,8 @@ const SLOTS_AT_FIRST = 8;
 const SLOTS_MAX = 1024;
 
 /**
- * The runs of open requests, by request id. Most clients count their ids up, so the low bits of an id name a free slot, which is
- * several times faster than a Map. Ids that collide in the largest table go to a Map.
+ * The runs of open requests, by request id. Most clients count their ids up, so the low bits of an id name a free slot,
+ * which is several times faster than a Map. Ids that collide in the largest table go to a Map.
  */
 export class RunsById {
   #ids = new Int32Array(SLOTS_AT_FIRST);

@@ -1,10 +1,10 @@
 /**
- * A scan over all shards in key order: merges ordered pages of the shards on demand. Each shard has at most one open question and
- * one page in memory. So the memory of a scan does not depend on the size of the bucket or the speed of its client. Pages are
- * sent while the client has granted credits and reads them.
+ * A scan over all shards in key order: merges ordered pages of the shards on demand. Each shard has at most one open
+ * question and one page in memory. So the memory of a scan does not depend on the size of the bucket or the speed of
+ * its client. Pages are sent while the client has granted credits and reads them.
  *
- * The source decides whether the pages are of one moment. If not, a key that exists throughout is returned once; one that is
- * created or removed meanwhile may be returned or not. Main thread only.
+ * The source decides whether the pages are of one moment. If not, a key that exists throughout is returned once; one
+ * that is created or removed meanwhile may be returned or not. Main thread only.
  */
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Keys } from "../../cluster/coordinator.ts";
@@ -27,7 +27,7 @@ interface ScanEvents {
   mayLeave(): boolean;
   page(entries: readonly ScanReplyEntry[], isLast: boolean): void;
   failed(error: ErrorResult): void;
-  /** It needs a credit, and no more will come. */
+  /** The scan needs a credit, and the client will send no more. */
   starved(): void;
   /** Called once, when the scan has ended and no shard owes it an answer. */
   ended(): void;

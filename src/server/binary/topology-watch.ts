@@ -1,7 +1,7 @@
 /**
- * The leaders of all shards and the addresses of the members, for the clients of this node, and the clients that want to know
- * about changes. While there are any, the topology is checked every few milliseconds, because it changes in many places and is
- * small. Main thread only.
+ * The leaders of all shards and the addresses of the members, for the clients of this node, and the clients that want
+ * to know about changes. While there are any, the topology is checked every few milliseconds, because it changes in
+ * many places and is small. Main thread only.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock, Timer } from "../../env/clock.ts";

@@ -1,6 +1,7 @@
 /**
- * The interactive transactions of one client of the binary protocol, by the numbers that it has given them. The session has checked
- * rights and deadlines. A transaction that has failed stays until its time is over, so that it can be repeated. Main thread only.
+ * The interactive transactions of one client of the binary protocol, by the numbers that it has given them. The session
+ * has checked rights and deadlines. A transaction that has failed stays until its time is over, so that it can be
+ * repeated. Main thread only.
  */
 import type { InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../core/assert.ts";

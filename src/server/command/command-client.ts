@@ -1,6 +1,6 @@
 /**
- * What a command needs of the client that sent it. Handlers know these interfaces and no connection, so that every
- * protocol can run the same commands, and a shard's worker can run those on keys.
+ * The interfaces through which a command reaches its client. Handlers know no connection, so the same commands run for
+ * a connection, in a script and against the past.
  *
  *   CommandClient      reads and writes keys, and replies
  *   ConnectedClient    also has a connection with a login and choices of its own, and the node behind it
@@ -50,8 +50,8 @@ export interface CommandClient {
   replyOk(): void;
   replyError(text: string): void;
   /**
-   * Reserves the place of this command's reply; `answer` writes it, in the same call or later. `isValue`: what is read
-   * for it may be as large as a value.
+   * Reserves the place of this command's reply. `answer` writes it, in the same call or later. `isValue` means that the
+   * reply may be as large as a value.
    */
   defer(isValue?: boolean): number;
   answer(tag: number, write: (reply: RespWriter) => void, readBytes?: number): void;
@@ -105,7 +105,7 @@ export interface Portions {
   later(next: () => number): void;
 }
 
-/** What MULTI, WATCH and BEGIN change. */
+/** The state that MULTI, WATCH and BEGIN change. */
 export interface TransactionState {
   /** The interactive transaction since BEGIN, and the one that BEGIN RETRY would repeat. */
   open: InteractiveTransaction | null;
@@ -121,13 +121,13 @@ export interface TransactionState {
   /** Adds work for the time after the commit. Each piece begins when the one before has called `next`. */
   afterExec(followUp: (next: () => void) => void): void;
   beginQueue(): void;
-  /** Takes what was queued; null: MULTI was not sent. */
+  /** Ends the queueing and returns the queued commands; null if MULTI was not sent. */
   endQueue(): QueuedCommands | null;
-  /** Carries out what was queued under these conditions, and answers EXEC. */
+  /** Executes the queued commands under these conditions, and answers EXEC. */
   run(queue: QueuedCommands, conditions: readonly Condition[]): void;
   /** Within EXEC, runs this if and when the transaction has committed; otherwise now. */
   afterCommit(run: () => void): void;
-  /** Forgets what is queued and watched. */
+  /** Forgets the queued commands and the watched keys. */
   drop(): void;
 }
 
@@ -135,7 +135,7 @@ export interface QueuedCommands {
   /** A command could not be queued, so EXEC must do nothing. */
   readonly isSpoiled: boolean;
   readonly requests: readonly RequestArguments[];
-  /** Bytes of memory that they take. */
+  /** The memory of the queued commands. */
   readonly heldBytes: number;
 }
 
@@ -145,7 +145,7 @@ export interface ListedClient {
   readonly remoteAddress: string;
   /** On the monotonic clock. */
   readonly openedMs: number;
-  /** When bytes came last, on the same clock. */
+  /** The arrival time of the last bytes, on the same clock. */
   readonly lastInputMs: number;
   readonly login: ConnectionLogin;
   readonly shown: ShownClient;
@@ -168,7 +168,7 @@ export interface ShownClient {
   readonly lastCommand: string;
   readonly library: readonly [name: string, version: string];
   readonly protocol: string;
-  /** Received bytes of the request being carried out, and of those behind it. */
+  /** The received bytes of the running request and of the requests behind it. */
   readonly inputBytes: number;
   /** Commands since MULTI; null: there was none. */
   readonly queuedCount: number | null;
@@ -192,7 +192,10 @@ export interface ConnectedClient extends CommandClient, ListedClient, Pick<Recei
   setReadMode(choice: ReadChoice): void;
   /** Runs a command that another one contains, in its place. */
   runInner(request: RequestArguments): void;
-  /** Checks arguments and rights of a contained command that the caller runs. False: it has been answered. */
+  /**
+   * Checks arguments and rights of a contained command that the caller runs. Returns false after replying with an
+   * error.
+   */
   acceptsInner(request: RequestArguments): boolean;
 }
 
@@ -210,7 +213,7 @@ export interface CommandPort {
   readonly tracking: Tracking;
   readonly traffic: Traffic;
   readonly memory: { readonly bytes: number; readonly cutOffCount: number };
-  /** Where it listens. */
+  /** The listening address. */
   readonly address: string;
   readonly startedMs: number;
   readonly connectionCount: number;
@@ -219,10 +222,10 @@ export interface CommandPort {
   readonly commandCount: number;
   /** Settings of Redis that change nothing here, as clients have set them. */
   readonly tuning: Map<string, string>;
-  /** Redis's `maxmemory`. Any value but 0 is exceeded (max-memory.ts). */
+  /** Redis's `maxmemory`. Any value but 0 counts as exceeded (commands/admin/live-settings.ts). */
   maxMemoryBytes: number;
   readonly operations: Operations;
-  /** RANDOMKEYs so far. */
+  /** The number of RANDOMKEY commands so far. */
   samplesAsked: number;
   connections(): readonly ListedClient[];
   /** The RESP connection with this id, or null. */

@@ -1,6 +1,7 @@
 /**
- * How the result of an operation on one key becomes a reply. Most commands say it by the result alone; the others say
- * which of its fields is the answer. A shape is a small number, so that a waiting command is not an object.
+ * Converts the result of an operation on one key to a reply. For most commands the result alone decides the reply. The
+ * others name the field of the result that is their answer. A shape is a small number, so that a waiting command needs
+ * no object.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
@@ -19,9 +20,9 @@ export const ReplyShape = {
   ttlMs: 5,
   expirySeconds: 6,
   expiryMs: 7,
-  /** Of a transaction: the result of its only operation. */
+  /** The result of a transaction's only operation. */
   only: 8,
-  /** Of a transaction: 1 if it was carried out, 0 if a condition did not hold. */
+  /** 1 if the transaction was executed, 0 if a condition did not hold. */
   allOrNone: 9,
 } as const;
 export type ReplyShape = (typeof ReplyShape)[keyof typeof ReplyShape];

@@ -7,12 +7,12 @@
  *   bit   52   51…42   41…32   31…0
  *          1   shard   0       hash                from this hash of keys on
  *
- * The position of a scan is a key, which does not fit into an integer. So it is stored in one of a limited number of slots of
- * this node. The cursor contains the slot and a check, a hash of bucket, shard and key. This is fast and exact while the slot
- * exists. If the slot has been reused, or if another node or an earlier process created the cursor, the scan continues in an
- * order that needs no memory: by the hashes of keys (hash-page.ts). It begins that order at its start, so keys may be repeated,
- * but none is missed. It never loses its position again, so it ends, however many scans share the slots and whichever nodes
- * execute its steps.
+ * The position of a scan is a key, which does not fit into an integer. So it is stored in one of a limited number of
+ * slots of this node. The cursor contains the slot and a check, a hash of bucket, shard and key. This is fast and exact
+ * while the slot exists. If the slot has been reused, or if another node or an earlier process created the cursor, the
+ * scan continues in an order that needs no memory: by the hashes of keys (hash-page.ts). It begins that order at its
+ * start, so keys may be repeated, but none is missed. It never loses its position again, so it ends, however many scans
+ * share the slots and whichever nodes execute its steps.
  */
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";

@@ -1,4 +1,7 @@
-/** Scripts as commands and connections see them. Types only. Strings of bytes have one character for each. Main thread only. */
+/**
+ * Scripts as commands and connections see them. Types only. Strings of bytes have one character for each. Main thread
+ * only.
+ */
 import type { Prototype } from "../../lua/instructions.ts";
 import type { Result } from "../../record/result.ts";
 import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";
@@ -9,7 +12,7 @@ export interface Script {
   readonly sha: string;
   readonly source: string;
   readonly main: Prototype;
-  /** What its first line declares; null: it has no such line. */
+  /** The flags in the script's first line; null if it has no such line. */
   readonly flags: readonly string[] | null;
 }
 
@@ -24,7 +27,7 @@ export interface Invocation {
   readonly args: readonly string[];
   readonly isReadOnly: boolean;
   readonly version: RespVersion;
-  /** In MULTI: what the commands before it do after the commit. Its own messages follow theirs. */
+  /** In MULTI, the effects of the earlier commands after the commit. The script's own messages follow them. */
   readonly earlierEffects?: readonly (() => void)[];
 }
 
@@ -44,11 +47,13 @@ export interface Job {
   readonly caller: Caller;
   readonly bucket: string;
   readonly steps: readonly Step[];
-  /** Those of WATCH. */
+  /** The conditions of WATCH. */
   readonly conditions: readonly Condition[];
-  /** Of its arguments. */
+  /** The size of the job's arguments. */
   readonly byteCount: number;
-  /** Gets an error, or `results` with one for each step. That of a script is `bytes`: its encoded reply. */
+  /**
+   * Gets an error, or `results` with one result for each step. The result of a script is `bytes`, its encoded reply.
+   */
   finish(result: Result): void;
 }
 

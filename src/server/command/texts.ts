@@ -1,4 +1,4 @@
-/** Redis's own words for errors of clients, because clients and operators search for them. */
+/** The error replies of RESP. Where Redis has a text it is used, because clients and operators search for it. */
 import { TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { rawText } from "../../wire/resp-writer.ts";
@@ -84,7 +84,7 @@ function cut(request: RequestArguments, index: number, byteCount: number): strin
   return rawText(end < 0 ? bytes : bytes.subarray(0, end));
 }
 
-// Converts errors to replies for Redis clients: the word of the code (core/errors.ts), then the message.
+// The reply for an error code is its word (core/errors.ts), then the message.
 
 export function errorReply(code: ErrorCode, message: string): string {
   return `${ERRORS[code].word} ${message}`;

@@ -13,7 +13,7 @@ const KEY_BYTES = 256;
 export class WatchList {
   /** By bucket and key; null until its version is known. */
   readonly #conditions = new Map<string, Condition | null>();
-  /** Bytes of memory that all of it takes. */
+  /** The memory of the whole list. */
   heldBytes = 0;
   /** Whether a version could not be read, so that the transaction must fail. */
   #isBroken = false;

@@ -38,7 +38,9 @@ export interface ConnectionPort {
   forget(connection: PortClient): void;
 }
 
-/** So many refused clients get a reason at the same time. Others are cut off, because they would occupy descriptors. */
+/**
+ * The number of refused clients that get a reason at once. Others are cut off, because they would occupy descriptors.
+ */
 const REFUSING_MAX = 4;
 
 /** Returns a function that accepts a socket only to send it these bytes, and closes it. */

@@ -1,6 +1,6 @@
 /**
- * Measures how long a request has been incomplete, or a reply unread. The time begins anew with every request and after enough
- * progress. So a large value on a slow line is permitted, and one byte per second is not.
+ * Measures how long a request has been incomplete, or a reply unread. The time begins anew with every request and after
+ * enough progress. So a large value on a slow line is permitted, and one byte per second is not.
  */
 import type { Clock } from "../../env/clock.ts";
 
@@ -22,7 +22,10 @@ export class FrameWatch {
     this.sinceMs = 0;
   }
 
-  /** Something is incomplete: `byteCount` more bytes have been transferred, after `commandCount` complete requests in total. */
+  /**
+   * Something is incomplete: `byteCount` more bytes have been transferred, after `commandCount` complete requests in
+   * total.
+   */
   progress(byteCount: number, commandCount: number): void {
     this.#byteCount += byteCount;
     const isSame = this.sinceMs !== 0 && this.#commandCount === commandCount;

@@ -1,13 +1,14 @@
 /**
- * Decides whether a client's socket is read while its requests wait. Usually it is not, so that the client has to wait for the
- * node. But many clients write a whole pipeline before they read the first reply. When their replies fill the socket, such a
- * client would wait for ever. So its further requests are kept:
+ * Decides whether a client's socket is read while its requests wait. Usually it is not, so that the client has to wait
+ * for the node. But many clients write a whole pipeline before they read the first reply. When their replies fill the
+ * socket, such a client would wait for ever. So its further requests are kept:
  *
  *   requests wait, and the socket accepts replies           not read
  *   the socket is full                                      read until `aheadBytesMax` are kept
  *   the socket has been full for STILL_MS without progress  read; only client-memory.ts limits it
  *
- * The second limit is for clients that read slowly while they write: they are delayed, not disconnected. Main thread only.
+ * The second limit is for clients that read slowly while they write: they are delayed, not disconnected. Main thread
+ * only.
  */
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Connection } from "../../env/network.ts";

@@ -1,14 +1,15 @@
 /**
- * A client's connection, whichever protocol it speaks: when requests are taken from what has come, when the socket is read
- * from, when replies leave, and how it ends. Each protocol extends this class with its framing.
+ * A client's connection in any protocol. This class decides when requests are taken, when the socket is read, when
+ * replies are sent, and how the connection ends. Each protocol extends it with its framing.
  *
  *   onData ──take──▶ bytes that wait ──takeRequest──▶ protocol ──touch──▶ port ──flush──▶ sendReplies ──▶ socket
  *
- * No request is taken (the connection *stalls*) while too many are unanswered, while the client does not read its replies,
- * while the node is congested, and while the tenant's share of the turn is used up. What has arrived then stays where it is,
- * and input-gate.ts says whether more is read. Beyond `outputBytesMax` of unread replies the connection is closed.
+ * The connection *stalls*, and takes no request, while too many are unanswered, while the client does not read its
+ * replies, while the node is congested, and while the tenant's share of the turn is used up. Received bytes then stay
+ * in the parser, and input-gate.ts decides whether more are read. The connection is closed when unread replies exceed
+ * `outputBytesMax`.
  *
- * A client that sends nothing more may still read: what it has asked is carried out and answered, then the connection
+ * A client that has closed its sending side may still read. Its requests are executed and answered, then the connection
  * closes. Main thread only.
  */
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
@@ -32,7 +33,7 @@ export interface OwedReplies {
   readonly openCount: number;
   /** Bytes of replies that have not left. */
   readonly unsentBytes: number;
-  /** Unsent bytes, and those that open reads are expected to bring. */
+  /** Unsent bytes, plus the expected size of the replies to open reads. */
   readonly expectedBytes: number;
 }
 
@@ -49,9 +50,9 @@ export abstract class PortConnection
   resumedMs = 0;
   readonly login: ConnectionLogin;
   readonly share: ConnectionShare;
-  /** Of a request that is half sent. */
+  /** Times a request that has arrived only in part. */
   readonly frameWatch: FrameWatch;
-  /** Of replies that the client does not read while it sends nothing either. */
+  /** Times replies that the client does not read while it sends nothing either. */
   readonly outputWatch: FrameWatch;
   countedBytes = 0;
   protected readonly connection: Connection;
@@ -85,7 +86,7 @@ export abstract class PortConnection
     this.share = new ConnectionShare(port.shares, this, this.login.tenantName(FIRST_BUCKET));
   }
 
-  // ── what a protocol adds ──
+  // ── implemented by each protocol ──
 
   abstract readonly shown: ShownClient;
   /** Requests it has made. */
@@ -96,16 +97,16 @@ export abstract class PortConnection
   abstract readonly unsentBytes: number;
   abstract readonly heldBytes: number;
   abstract principalChanged(): void;
-  /** Bytes that have come and belong to no request that was taken. */
+  /** Received bytes that belong to no request that was taken. */
   protected abstract readonly keptBytes: number;
   protected abstract readonly replies: OwedReplies;
-  /** The next request must wait for something that ends by itself. */
+  /** The next request must wait, for example for earlier answers or for the audit log. */
   protected abstract readonly isHeldUp: boolean;
-  /** A request has begun to come and is not whole. */
+  /** A request has arrived only in part. */
   protected abstract readonly isInsideRequest: boolean;
-  /** Keeps bytes that have come; false: the connection is closed, or another one speaks in its place. */
+  /** Keeps received bytes. Returns false if the connection was closed, or handed to another protocol. */
   protected abstract take(bytes: Uint8Array): boolean;
-  /** Takes the next request and carries it out; false: there is no whole one. */
+  /** Takes the next request and executes it. Returns false if no request is complete. */
   protected abstract takeRequest(): boolean;
   /** Hands replies to the socket, at most `bytesMax`. */
   protected abstract sendReplies(bytesMax: number): SendOutcome;
@@ -115,7 +116,7 @@ export abstract class PortConnection
   protected abstract inputEnded(): void;
   /** Frees spare buffers: the connection has been idle for a while. */
   protected abstract giveBack(): void;
-  /** The connection is closed: lets go of everything. */
+  /** Frees all resources of the closed connection. */
   protected abstract release(): void;
 
   // ── from the network ──
@@ -133,7 +134,7 @@ export abstract class PortConnection
     if (this.#isStalled) this.#keep();
     else this.#pump();
     this.#watchFrame(bytes.length);
-    // If all requests were taken, the coming flush counts what is left.
+    // If all requests were taken, the pending flush counts the remaining memory.
     const isCountedSoon = this.#isDirty && !this.#isStalled && this.frameWatch.sinceMs === 0;
     if (!this.isGone && !isCountedSoon) this.port.memory.count(this);
   }
@@ -198,8 +199,8 @@ export abstract class PortConnection
   }
 
   /**
-   * Closes and tells the operator why. A client that has all its answers reads the end of the stream, as if it had been idle for
-   * too long, which pools expect; any other is cut off.
+   * Closes the connection and logs the reason. A client that has all its answers sees an orderly end of the stream,
+   * which pools expect of an idle connection. Any other client is cut off.
    */
   abort(reason: string): void {
     if (this.isGone) return;
@@ -219,7 +220,7 @@ export abstract class PortConnection
 
   // ── for the protocol ──
 
-  /** Requests that have come wait. */
+  /** Whether received requests have to wait. */
   protected get isStalled(): boolean {
     return this.#isStalled;
   }
@@ -277,7 +278,7 @@ export abstract class PortConnection
     this.#isPumping = false;
   }
 
-  /** More has come while requests wait. */
+  /** Handles bytes that arrived during a stall. */
   #keep(): void {
     // By now the requests may take more memory than the replies for which they wait.
     if (this.#isSocketFull) this.tryContinue();
@@ -296,7 +297,7 @@ export abstract class PortConnection
     return this.replies.expectedBytes <= outputBytesBeside(this.keptBytes, this.port.settings);
   }
 
-  /** Answers wake it by themselves. */
+  /** Registers for the end of congestion or for a share. An answer resumes the connection without that. */
   #waitForWhatBlocks(): void {
     const { port } = this;
     if (port.coordinator.clients.congested) port.waitForRelief(this);

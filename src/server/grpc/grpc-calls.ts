@@ -1,6 +1,6 @@
 /**
- * Serves gRPC, gRPC-Web and Connect. The library Connect speaks these protocols; the gate, the body and the reply are those of
- * any other HTTP request. This file is loaded at the first call. Main thread only.
+ * Serves gRPC, gRPC-Web and Connect. The library Connect speaks these protocols; the gate, the body and the reply are
+ * those of any other HTTP request. This file is loaded at the first call. Main thread only.
  */
 import {
   Code,

@@ -1,6 +1,6 @@
 /**
- * Puts long values (server/http/calls/long-values.ts) into a message that Connect has encoded with their stand-ins. The lengths of
- * all enclosing fields change, and so does that in the envelope:
+ * Puts long values (server/http/calls/long-values.ts) into a message that Connect has encoded with their stand-ins. The
+ * lengths of all enclosing fields change, and so does that in the envelope:
  *
  *   envelope   u8 flags, u32 length (big-endian), message        absent in unary calls of Connect's own protocol
  *   field      varint tag, varint length, bytes                  only bytes and nested messages can have a stand-in

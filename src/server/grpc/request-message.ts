@@ -1,6 +1,6 @@
 /**
- * Reads the one message of a call, under the limits of any HTTP body. It is expanded and measured here, before Connect decodes
- * it, because a few kilobytes of gzip can hold millions of fields.
+ * Reads the one message of a call, under the limits of any HTTP body. It is expanded and measured here, before Connect
+ * decodes it, because a few kilobytes of gzip can hold millions of fields.
  *
  *   unary Connect    message
  *   all others       flags u8 (1: compressed) | length u32, big-endian | message
@@ -85,7 +85,7 @@ function checkFields(message: Uint8Array, schema: DescMessage): void {
   }
 }
 
-/** For the types that our requests have. */
+/** Covers only the field types that our requests have. */
 function wireTypeOf({ scalar }: DescMessage["fields"][number]): WireType {
   if (scalar === undefined || scalar === ScalarType.STRING || scalar === ScalarType.BYTES)
     return WireType.LengthDelimited;

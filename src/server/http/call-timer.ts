@@ -1,6 +1,7 @@
 /**
- * Times one REST or gRPC call, from its head to the end of its reply; a stream only up to its first part. A call on data counts
- * under the name of its operation, as in the binary protocol, and any other under its route. Main thread only.
+ * Times one REST or gRPC call, from its head to the end of its reply; a stream only up to its first part. A call on
+ * data counts under the name of its operation, as in the binary protocol, and any other under its route. Main thread
+ * only.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
@@ -34,7 +35,7 @@ export class CallTimer {
     this.#client = { remoteAddress, login, shown: { name: this.#headers["user-agent"] ?? "" } };
   }
 
-  /** Of several requests the last one names the call. */
+  /** If a call makes several requests, the last one names it. */
   begun(request: BinaryRequest): void {
     this.#request = request;
     this.#takenMs = this.#operations.clock.monotonicMs();

@@ -1,6 +1,6 @@
 /**
- * A connection of the node's network as a stream, which is what node:http and node:http2 parse. So the HTTP port has the same
- * sockets, TLS and gate as the other ports. Main thread only.
+ * A connection of the node's network as a stream, which is what node:http and node:http2 parse. So the HTTP port has
+ * the same sockets, TLS and gate as the other ports. Main thread only.
  */
 import { Duplex } from "node:stream";
 import type { Connection } from "../../env/network.ts";

@@ -1,6 +1,6 @@
 /**
- * One request and its reply, in HTTP/1.1 or HTTP/2. A body is read only when it is asked for, so after the login, and only up to
- * a limit. A reply leaves in pieces, each when the client has taken the one before. Main thread only.
+ * One request and its reply, in HTTP/1.1 or HTTP/2. A body is read only when it is asked for, so after the login, and
+ * only up to a limit. A reply leaves in pieces, each when the client has taken the one before. Main thread only.
  */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
@@ -31,7 +31,7 @@ const USUAL_HEADERS: ReplyHeaders = {
   "x-content-type-options": "nosniff",
 };
 
-/** What the exchanges of a port share. */
+/** The state that all exchanges of a port share. */
 export interface ExchangeCommons {
   readonly readRoom: ReadRoom;
   readonly longValues: Map<string, LongValue>;
@@ -64,7 +64,7 @@ export class Exchange {
   bodyBytes = 0;
   /** Whether the request has counted towards its rate, which it does once. */
   isCounted = false;
-  /** Whether the reply goes on until the client leaves. */
+  /** Whether the reply continues until the client disconnects. */
   isEndless = false;
   /** Called when the client has gone before the end of the reply. */
   onGone: (reason: EnvelopeError) => void = () => undefined;
@@ -169,7 +169,7 @@ export class Exchange {
     return this.#end();
   }
 
-  /** Ends a body or a reply that has made no progress for too long, and a body that goes on after its reply. */
+  /** Ends a body or a reply that has made no progress for too long, and a body that continues after its reply. */
   check(nowMs: number): void {
     const { settings, traffic } = this.connection.port;
     const { frameIdleMs, outputIdleMs } = settings;
@@ -212,7 +212,7 @@ export class Exchange {
     return splices.length === 0 ? [bytes] : spliced(bytes, splices);
   }
 
-  /** It empties the list, because a stream's last pieces would stay in memory until its next ones come. */
+  /** Empties the list afterwards. Otherwise a stream's last pieces would stay in memory until the next ones arrive. */
   async #sendPieces(pieces: Uint8Array[]): Promise<void> {
     this.#unsentBytes = lengthOf(pieces) - this.longValues.sendingBytes;
     this.connection.changed();

@@ -1,6 +1,7 @@
 /**
- * One connection of the HTTP port. Its first bytes tell HTTP/2 from HTTP/1.1. Streams of HTTP/2 are answered side by side, and
- * pipelined requests of HTTP/1.1 one after the other. Its memory counts as that of a client. Main thread only.
+ * One connection of the HTTP port. Its first bytes tell HTTP/2 from HTTP/1.1. Streams of HTTP/2 are answered side by
+ * side, and pipelined requests of HTTP/1.1 one after the other. Its memory counts as that of a client. Main thread
+ * only.
  */
 import { STATUS_CODES } from "node:http";
 import type { ServerHttp2Session } from "node:http2";
@@ -42,7 +43,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   /** Null once the protocol is known. */
   #firstBytes: Uint8Array | null = new Uint8Array(0);
   #session: ServerHttp2Session | null = null;
-  /** Since when no request is open, or the head of one is due; on the monotonic clock. */
+  /** The start of the idle time, or of the wait for a request's head, on the monotonic clock. */
   #sinceMs: number;
   #isHeadDue = true;
   #isFlushDue = false;
@@ -140,8 +141,8 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   }
 
   /**
-   * While one stream of HTTP/2 waits for its window, Bun queues the data of all others until the next input or drain event. A
-   * client that waits for this data sends nothing, so the event is made here.
+   * While one stream of HTTP/2 waits for its window, Bun queues the data of all others until the next input or drain
+   * event. A client that waits for this data sends nothing, so the event is made here.
    */
   wrote(): void {
     if (this.#session === null || this.#isFlushDue) return;
@@ -203,7 +204,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     if (this.#session !== null || !this.#stream.writable) return;
     const next = this.#oldest;
     if (this.isFinishing || (next === undefined && this.#refusal !== null)) this.#close();
-    // In a later turn, so that a long pipeline does not keep the thread.
+    // The next request is answered in a later turn, so that a long pipeline does not occupy the thread.
     else if (next !== undefined) this.port.clock.soon(() => void this.#answer(next));
   }
 

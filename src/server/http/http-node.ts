@@ -13,12 +13,12 @@ export interface NodeStatus {
   readonly shards: readonly ShardStatus[];
   readonly members: readonly MemberStatus[];
   readonly figures: Readonly<Record<string, number>>;
-  /** Of TLS; null without. */
+  /** The TLS certificate; null without TLS. */
   readonly certificate: CertificateStatus | null;
   /** The features of the members' builds. */
   readonly features: readonly FeatureStatus[];
   readonly allFeatures: readonly FeatureStatus[];
-  /** What keeps the node from taking part in its cluster, and what to do about it. */
+  /** Why the node cannot take part in its cluster, with advice for the operator. */
   readonly problem?: string;
 }
 

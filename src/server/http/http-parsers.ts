@@ -1,6 +1,6 @@
 /**
- * The runtime's servers of HTTP/1.1 and HTTP/2, used as parsers: they get streams and never listen. Bun's own server cannot be
- * used, because it sends no trailers, which gRPC needs. Main thread only.
+ * The runtime's servers of HTTP/1.1 and HTTP/2, used as parsers: they get streams and never listen. Bun's own server
+ * cannot be used, because it sends no trailers, which gRPC needs. Main thread only.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { ServerHttp2Session } from "node:http2";

@@ -1,4 +1,4 @@
-/** The answer to an HTTP request, before it is sent. */
+/** Replies to HTTP requests before they are sent: values, errors and streams. */
 import { visibleJson } from "../../core/text/visible-text.ts";
 import { z } from "zod";
 import { EnvelopeError, type ErrorCode, ERRORS, type Retry, retryOf } from "../../core/errors.ts";
@@ -90,11 +90,9 @@ export function errorResponse(error: EnvelopeError): HttpReply {
   return jsonReply(status, errorJson(error), { ...wait, ...challenge, ...headers });
 }
 
-// A reply that is sent while it is read.
-
 /**
- * Waits for the first piece, so that a refusal gets its status. After that the status has left, and an error becomes the last
- * piece, made of its JSON by `lastPiece`.
+ * Waits for the first piece, so that a refusal gets its status. After that the status has left, and an error becomes
+ * the last piece, made of its JSON by `lastPiece`.
  */
 export async function streamedReply(
   type: string,

@@ -1,4 +1,4 @@
-/** Bytes in JSON. A field such as `key` holds text; bytes that are no text are in `keyBase64` instead. */
+/** Bytes and grants in JSON. A field such as `key` holds text. Bytes that are not text go into `keyBase64` instead. */
 import { z } from "zod";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { badRequest } from "./http-reply.ts";
@@ -61,8 +61,6 @@ export function urlKey(given: Uint8Array | string, encoding: z.infer<typeof KEY_
   if (encoding === "text") return bytes;
   return fromBase64("a key", Buffer.from(bytes).toString().replace(/^=$/, ""), "base64url");
 }
-
-// Grants in JSON.
 
 const RIGHT = z.enum(["read", "write", "admin", "cluster"]);
 

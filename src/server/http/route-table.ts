@@ -1,13 +1,14 @@
-/** Finds the route of a request. */
+/**
+ * Finds the route and the parameters of a request. The path is split before it is decoded and is never normalised, so
+ * an encoded slash stays within its segment. Dot segments are refused, because a proxy in front of the node may read
+ * them differently.
+ */
 import { badRequest, HttpError } from "./http-reply.ts";
 import type { Route } from "./route.ts";
 import { isUtf8 } from "node:buffer";
 
-// Path and query of a request. The path is split before it is decoded and is never normalised, so an encoded slash stays within
-// its segment. Dot segments are refused, because a proxy in front of the node may read them differently.
-
 export interface RequestTarget {
-  /** As it was sent. */
+  /** The path as it was sent. */
   readonly path: string;
   readonly segments: readonly string[];
   readonly query: string;

@@ -42,9 +42,11 @@ interface RouteFacts {
   readonly reply?: z.ZodType;
   /** The content type, if it is not JSON. */
   readonly replyType?: string;
-  /** Of success. Default: 200, or 204 without a reply. */
+  /** The status of success. Default: 200, or 204 without a reply. */
   readonly status?: number;
-  /** For the OpenAPI document: headers of request and reply, and other statuses that are no errors, with their meanings. */
+  /**
+   * For the OpenAPI document: headers of request and reply, and other statuses that are no errors, with their meanings.
+   */
   readonly requestHeaders?: Readonly<Record<string, string>>;
   readonly replyHeaders?: Readonly<Record<string, string>>;
   readonly otherStatuses?: Readonly<Record<number, string>>;

@@ -1,6 +1,7 @@
 /**
- * The subscriptions of this node's clients, and the delivery of messages to them. Channels are shared by all buckets, as in Redis.
- * A subscriber gets a message only if its user may read the channel's name as a key of the publisher's bucket. Main thread only.
+ * The subscriptions of this node's clients, and the delivery of messages to them. Channels are shared by all buckets,
+ * as in Redis. A subscriber gets a message only if its user may read the channel's name as a key of the publisher's
+ * bucket. Main thread only.
  */
 import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
 import type { Changes } from "../../cluster/coordinator.ts";
@@ -11,7 +12,7 @@ import { Right } from "../../record/system/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { Push, type Receiver } from "./push.ts";
 
-/** Of SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. */
+/** The kinds belong to SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. */
 export type TopicKind = "channel" | "pattern" | "sharded";
 
 /** A channel or a pattern with at least one subscriber. */
@@ -47,12 +48,12 @@ export class Channels {
     return this.deliver(message, message.channel);
   }
 
-  /** What `publish` would return. */
+  /** The number that `publish` would return. */
   receiverCount({ bucket, channel, isSharded }: Omit<Publication, "payload">): number {
     return this.#matching(channel, isSharded).reduce((sum, topic) => sum + readersOf(topic, bucket, channel).length, 0);
   }
 
-  /** To the subscribers on this node that may read `key` in the message's bucket. */
+  /** Delivers to the subscribers on this node that may read `key` in the message's bucket. */
   deliver({ bucket, channel, payload, isSharded }: Publication, key: Uint8Array): number {
     let count = 0;
     for (const topic of this.#matching(channel, isSharded)) {

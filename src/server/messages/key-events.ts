@@ -1,6 +1,7 @@
 /**
- * Listens to the writes of the whole cluster, and reports them with the names of their buckets. A notice of a new bucket may
- * arrive before this node knows its name. Then it waits, with all later ones, until the catalog has been read. Main thread only.
+ * Listens to the writes of the whole cluster, and reports them with the names of their buckets. A notice of a new
+ * bucket may arrive before this node knows its name. Then it waits, with all later ones, until the catalog has been
+ * read. Main thread only.
  */
 import type { NoticeListener } from "../../cluster/changes/notice-streams.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";

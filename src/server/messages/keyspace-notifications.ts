@@ -1,6 +1,6 @@
 /**
- * Redis's keyspace notifications: the writes of the whole cluster as messages for the subscribers of this node. Channels name a
- * bucket by its number if it has one, and otherwise by its name. Main thread only.
+ * Redis's keyspace notifications: the writes of the whole cluster as messages for the subscribers of this node.
+ * Channels name a bucket by its number if it has one, and otherwise by its name. Main thread only.
  */
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";

@@ -1,6 +1,6 @@
 /**
- * The keys that this node's clients may have cached. A key leaves the table with its invalidation: after a write, at its expiry,
- * or as the oldest one when the table is full. Main thread only.
+ * The keys that this node's clients may have cached. A key leaves the table with its invalidation: after a write, at
+ * its expiry, or as the oldest one when the table is full. Main thread only.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
@@ -95,7 +95,7 @@ export class TrackedKeys {
     }
   }
 
-  /** Without an invalidation. False if the client did not track the key. */
+  /** Removes a key without an invalidation. Returns false if the client did not track it. */
   delete(tracker: Tracker, name: string): boolean {
     const entry = this.#keys.get(name);
     if (entry === undefined || !entry.trackers.delete(tracker)) return false;
@@ -120,7 +120,10 @@ export class TrackedKeys {
     return entry;
   }
 
-  /** Several clients may have asked, at different times; the earliest expiry counts. After an error the key is due at once. */
+  /**
+   * Several clients may have asked, at different times; the earliest expiry counts. After an error the key is due at
+   * once.
+   */
   #learnExpiry(entry: TrackedKey, result: Result): void {
     entry.isExpiryKnown = true;
     const dueMs = result.kind === "version" ? result.expiryMs : result.kind === "nil" ? 0 : 1;

@@ -1,8 +1,11 @@
-/** One connection with CLIENT TRACKING ON: its options, and the way its invalidations take. Main thread only. */
+/** One connection with CLIENT TRACKING ON: its options, and the receiver of its invalidations. Main thread only. */
 import { Push, type Receiver } from "./push.ts";
 
 export interface TrackingOptions {
-  /** Which keys are tracked: all that are read, those chosen or not excluded by CLIENT CACHING, or all with some prefixes. */
+  /**
+   * Which keys are tracked: all that are read, those chosen or not excluded by CLIENT CACHING, or all with some
+   * prefixes.
+   */
   readonly mode: "default" | "optin" | "optout" | "bcast";
   /** Its own writes are not reported. */
   readonly noLoop: boolean;

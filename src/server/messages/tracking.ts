@@ -1,6 +1,6 @@
 /**
- * CLIENT TRACKING: tells clients when a value that they may have cached has changed, on any node. An invalidation may be needless,
- * but none is missing:
+ * CLIENT TRACKING: tells clients when a value that they may have cached has changed, on any node. An invalidation may
+ * be needless, but none is missing:
  *
  *   - a key is registered before it is read, and an invalidation follows the replies to all earlier reads
  *   - when notices may have been lost, everything is invalidated; until they flow again, so is every key that is read
@@ -105,8 +105,8 @@ export class Tracking implements KeyEventSink {
   }
 
   /**
-   * For NOLOOP. Notices do not name the writer, so one notice of the key is left out for each write of the client. If that is the
-   * notice of another write, the client's own one is reported in its place.
+   * For NOLOOP. Notices do not name the writer, so one notice of the key is left out for each write of the client. If
+   * that is the notice of another write, the client's own one is reported in its place.
    */
   ownWrite(tracker: Tracker, write: Write, waiter: Waiter): Waiter {
     const { type, modifiers } = write;
@@ -147,7 +147,7 @@ export class Tracking implements KeyEventSink {
     this.#broadcasts.clear();
   }
 
-  /** Shards are emptied one after the other, so a client that reads in between is told again. */
+  /** Shards are emptied one after the other, so a client that reads in between gets another invalidation. */
   emptied(bucket: string | null, id: number): void {
     const isFirst = id !== this.#emptiedId;
     this.#emptiedId = id;

@@ -1,4 +1,7 @@
-/** The text formats of Prometheus (0.0.4) and OpenMetrics (1.0). They differ in the name of a counter's family and the last line. */
+/**
+ * The text formats of Prometheus (0.0.4) and OpenMetrics (1.0). They differ in the name of a counter's family and the
+ * last line.
+ */
 import { LATENCY_BOUNDS_MS, type Latencies } from "../../core/reports/node-figures.ts";
 
 export const CONTENT_TYPES = {
@@ -12,7 +15,7 @@ export type Value = number | Latencies;
 export type Sample = readonly [Labels, Value];
 
 export interface Family {
-  /** That of a counter ends in `_total`. A family of `Latencies` is a histogram, and any other a gauge. */
+  /** The name of a counter ends in `_total`. A family of `Latencies` is a histogram, and any other a gauge. */
   readonly name: string;
   readonly help: string;
   readonly samples: readonly Sample[];

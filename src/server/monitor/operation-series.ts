@@ -1,6 +1,7 @@
 /**
- * The latency histograms of a node, one for each protocol, command and bucket. Their number is bounded: only existing buckets get
- * series, those of dropped buckets are removed, and beyond the limit operations count without a bucket. Main thread only.
+ * The latency histograms of a node, one for each protocol, command and bucket. Their number is bounded: only existing
+ * buckets get series, those of dropped buckets are removed, and beyond the limit operations count without a bucket.
+ * Main thread only.
  */
 import { addLatencies, Histogram, NO_LATENCIES } from "../../core/reports/histogram.ts";
 import type { NodeFigures, OperationFigures, OperationKind, Protocol } from "../../core/reports/node-figures.ts";
@@ -21,7 +22,7 @@ export class OperationSeries {
     grpc: new Map(),
   };
   readonly #exists: (bucket: string) => boolean;
-  /** Of removed series, so that the totals never fall. */
+  /** The latencies of removed series, which keep the totals from falling. */
   readonly #removed = { read: NO_LATENCIES, write: NO_LATENCIES, other: NO_LATENCIES };
   #bucketSeriesCount = 0;
   /** Saves the look-ups while one command prevails. */

@@ -1,6 +1,7 @@
 /**
- * Records finished operations of all protocols: in the histograms, in the slow-operation log, and as spans. Each protocol has a
- * timer that begins and ends runs here. An operation that is neither slow nor traced allocates nothing. Main thread only.
+ * Records finished operations of all protocols: in the histograms, in the slow-operation log, and as spans. Each
+ * protocol has a timer that begins and ends runs here. An operation that is neither slow nor traced allocates nothing.
+ * Main thread only.
  */
 import { stageMicros } from "../../cluster/api/answer-times.ts";
 import type { OperationKind, Protocol, SlowOperation } from "../../core/reports/node-figures.ts";
@@ -75,7 +76,10 @@ export class Operations {
     return run;
   }
 
-  /** A connection has written replies. Recording several at once is cheaper than recording each between two system calls. */
+  /**
+   * A connection has written replies. Recording several at once is cheaper than recording each between two system
+   * calls.
+   */
   endSoon(timer: RunTimer): void {
     this.#due[this.#dueCount++] = timer;
     if (this.#dueCount === TIMERS_AT_ONCE) this.endDue();

@@ -1,6 +1,6 @@
 /**
- * Operations as spans, in the JSON encoding of OpenTelemetry's protocol (OTLP): one server span for the operation, and one child for
- * each stage that took time. Keys and values are never part of a span.
+ * Operations as spans, in the JSON encoding of OpenTelemetry's protocol (OTLP): one server span for the operation, and
+ * one child for each stage that took time. Keys and values are never part of a span.
  */
 import { type SlowOperation, STAGES } from "../../core/reports/node-figures.ts";
 import type { TraceContext } from "../../core/reports/trace-context.ts";

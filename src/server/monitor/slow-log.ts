@@ -15,7 +15,7 @@ export class SlowLog {
   #nextId = 0;
   #secondEndsMs = 0;
   #countInSecond = 0;
-  /** Of the entries of this second. */
+  /** The longest duration among the entries of this second. */
   #longestMs = 0;
 
   /** A negative threshold switches the log off. With 0 it keeps every operation. */

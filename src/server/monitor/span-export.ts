@@ -1,6 +1,6 @@
 /**
- * Sends traced operations to a collector, in batches, one request at a time. A slow or absent collector never delays a client:
- * operations beyond the queue's limit and those of a failed request are dropped and counted. Main thread only.
+ * Sends traced operations to a collector, in batches, one request at a time. A slow or absent collector never delays a
+ * client: operations beyond the queue's limit and those of a failed request are dropped and counted. Main thread only.
  */
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { TraceContext } from "../../core/reports/trace-context.ts";
@@ -18,7 +18,7 @@ const CLOSE_MS_MAX = 500;
 type Post = (json: string) => Promise<string | null>;
 
 export class SpanExport {
-  /** Of operations. */
+  /** Counts operations, not spans. */
   readonly counts = { exported: 0, dropped: 0 };
   readonly #source: SpanSource;
   readonly #post: Post;

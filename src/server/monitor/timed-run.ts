@@ -1,6 +1,7 @@
 /**
- * Operations that are timed as one: those of one connection that arrived together and have the same command and bucket. A pipeline
- * so costs one entry in a histogram, not one for each command. Runs are reused (operations.ts). Main thread only.
+ * Operations that are timed as one: those of one connection that arrived together and have the same command and bucket.
+ * A pipeline so costs one entry in a histogram, not one for each command. Runs are reused (operations.ts). Main thread
+ * only.
  */
 import type { AnswerTimes } from "../../cluster/api/answer-times.ts";
 import { text } from "../../core/bytes/bytes.ts";
@@ -21,12 +22,12 @@ export class TimedRun {
   /** On the monotonic clock: when the bytes were read, and when the first handler ran. */
   arrivedMs = 0;
   takenMs = 0;
-  /** Of the answer that completed it. */
+  /** The times of the answer that completed the run. */
   times: AnswerTimes | null = null;
   trace: TraceContext | null = null;
   /** The code with which it failed, if the protocol's timer knows it. */
   error: string | null = null;
-  /** What the protocol's timer waits for: a tag, or a number of replies. */
+  /** The tag, or the number of replies, for which the protocol's timer waits. */
   awaited = 0;
   /** The next run of the same list. */
   next: TimedRun | null = null;

@@ -1,6 +1,6 @@
 /**
- * A byte range that is set to one argument after another, so that a command needs no object for each. It is valid until the next
- * change: the coordinator copies what it keeps before its call returns.
+ * A byte range that is set to one argument after another, so that a command needs no object for each. It is valid until
+ * the next change: the coordinator copies what it keeps before its call returns.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { ByteRange } from "../../record/command-format.ts";

@@ -1,7 +1,7 @@
 /**
- * Limits the memory of all clients together: incomplete and waiting requests, commands queued since MULTI, and unread replies.
- * Each connection has its own limits; this one is for thousands of connections that respect them. Beyond it, the connections that
- * hold most are closed until the rest fits. Main thread only.
+ * Limits the memory of all clients together: incomplete and waiting requests, commands queued since MULTI, and unread
+ * replies. Each connection has its own limits; this one is for thousands of connections that respect them. Beyond it,
+ * the connections that hold most are closed until the rest fits. Main thread only.
  */
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -15,7 +15,7 @@ const GARBAGE_BYTES_MAX = 8 * 1024 * 1024;
 export interface MemoryHolder {
   /** Bytes held now. */
   readonly heldBytes: number;
-  /** Its part of memory that several hold, which is counted by `add`. */
+  /** The holder's part of the memory that it shares with others. `add` counts that memory. */
   readonly sharedBytes?: number;
   /** Bytes at the last count. */
   countedBytes: number;

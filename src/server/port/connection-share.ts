@@ -1,6 +1,6 @@
 /**
- * The costs of one connection, charged to its tenant (turn-shares.ts). They are approximate microseconds, as measured on one
- * machine; only their proportions matter. Main thread only.
+ * The costs of one connection, charged to its tenant (turn-shares.ts). They are approximate microseconds, as measured
+ * on one machine; only their proportions matter. Main thread only.
  */
 import type { Pace, Tenant, TurnShares, TurnTaker } from "./turn-shares.ts";
 

@@ -1,6 +1,7 @@
 /**
- * Estimates the size of the answers to open reads: each counts as much as earlier ones, by a moving average that rises at once
- * and falls slowly. A connection takes no more requests while the estimate exceeds what may wait for a slow reader.
+ * Estimates the size of the answers to open reads: each counts as much as earlier ones, by a moving average that rises
+ * at once and falls slowly. A connection takes no more requests while the estimate exceeds what may wait for a slow
+ * reader.
  */
 import type { Result } from "../../record/result.ts";
 

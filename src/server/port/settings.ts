@@ -16,7 +16,7 @@ export function outputPauseBytes(settings: ClientPortSettings): number {
   return Math.min(OUTPUT_PAUSE_BYTES, outputWorthBytesMax(settings));
 }
 
-/** The same while `keptBytes` of requests wait: short replies take less memory than their long requests. */
+/** The pause limit while `keptBytes` of requests wait. Short replies take less memory than their long requests. */
 export function outputBytesBeside(keptBytes: number, settings: ClientPortSettings): number {
   return Math.min(keptBytes / 2, outputWorthBytesMax(settings));
 }

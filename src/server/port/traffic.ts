@@ -1,6 +1,6 @@
-/** What a port for clients counts, for INFO. Main thread only. */
+/** The counters of the client port, for INFO. Main thread only. */
 
-/** Only tests can make more words (DEBUG ERROR). */
+/** Only DEBUG ERROR can produce more distinct words than this. */
 const ERROR_WORDS_MAX = 128;
 
 export class Traffic {
@@ -8,7 +8,7 @@ export class Traffic {
   sentBytes = 0;
   /** Replies that are errors. */
   errorCount = 0;
-  /** The same by their first word. */
+  /** The number of error replies, by their first word. */
   readonly errors = new Map<string, number>();
   acceptedCount = 0;
   refusedCount = 0;
@@ -23,7 +23,7 @@ export class Traffic {
     if (count > 0 || this.errors.size < ERROR_WORDS_MAX) this.errors.set(word, count + 1);
   }
 
-  /** As CONFIG RESETSTAT; connections are numbered by `acceptedCount`, so it is not reset. */
+  /** Implements CONFIG RESETSTAT. `acceptedCount` is not reset, because it numbers the connections. */
   reset(): void {
     this.receivedBytes = 0;
     this.sentBytes = 0;

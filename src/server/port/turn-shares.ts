@@ -1,15 +1,17 @@
 /**
- * Divides the turns of a node among tenants. A tenant is a user or, for connections without a login, a bucket. The cost of its
- * commands is counted, approximately in microseconds of this thread. While several tenants are active, each may spend `allowance`
- * in a turn, and the rest waits for the next one: deficit round robin (Shreedhar and Varghese, 1995), with a turn as its round. A
- * cost that is known only afterwards is a debt, paid by turns without a share. A single active tenant is limited only as far as
- * the node's heartbeats require it. A turn without work is short, so only larger batches are lost.
+ * Divides the turns of a node among tenants. A tenant is a user or, for connections without a login, a bucket. The cost
+ * of its commands is counted, approximately in microseconds of this thread. While several tenants are active, each may
+ * spend `allowance` in a turn, and the rest waits for the next one: deficit round robin (Shreedhar and Varghese, 1995),
+ * with a turn as its round. A cost that is known only afterwards is a debt, paid by turns without a share. A single
+ * active tenant is limited only as far as the node's heartbeats require it. A turn without work is short, so only
+ * larger batches are lost.
  *
  *   connection ──charge(tenant, cost)──▶ spent ─┬─ < allowance: continues
  *                                               └─ otherwise: wait(tenant, taker) ──turn──▶ taker.takeTurn()
  *
- * A tenant may also have a rate: commands per second, with one second's worth at once (the virtual scheduling algorithm of ITU-T
- * I.371). Connections beyond it wait. If so many wait that the last one would wait for too long, commands are refused.
+ * A tenant may also have a rate: commands per second, with one second's worth at once (the virtual scheduling algorithm
+ * of ITU-T I.371). Connections beyond it wait. If so many wait that the last one would wait for too long, commands are
+ * refused.
  *
  * Shares are given after each turn of the node, or at once while no turn is pending. Main thread only.
  */
@@ -24,7 +26,7 @@ const ALONE_COST = 20_000;
 /** How long a tenant counts as active after its last command. */
 const ACTIVE_MS = 1_000;
 const LOOK_MS = 50;
-/** Commands of this time may come at once. */
+/** A tenant may send the commands of this period at once. */
 const BURST_MS = 1_000;
 
 const BUCKET_PREFIX = "bucket ";
@@ -118,7 +120,7 @@ export class TurnShares {
     return this.allowance !== ALONE_COST;
   }
 
-  /** A connection becomes one of this tenant. */
+  /** Adds a connection to the tenant. */
   enter(name: string): Tenant {
     let tenant = this.#tenants.get(name);
     if (tenant === undefined) {
@@ -226,7 +228,7 @@ export class TurnShares {
 
   readonly #give = (): void => {
     this.#isScheduled = false;
-    // The pending turn has got its work; its end calls this again.
+    // The pending turn already has its work. Its end calls this again.
     if (this.#isGiven && this.#node.isTurnAhead()) return;
     this.#isGiven = true;
     this.#payDebts(this.#clock.monotonicMs());

@@ -1,4 +1,4 @@
-/** How a client's command on many keys takes turns with other clients, by the shares of turn-shares.ts. Main thread only. */
+/** Lets a command on many keys take turns with other clients, by the shares of turn-shares.ts. Main thread only. */
 import type { Bulk } from "../../cluster/commit/job.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { Result } from "../../record/result.ts";

@@ -1,6 +1,6 @@
 /**
- * The transactions of one connection: what it watches, what it has queued since MULTI, those that EXEC has under way,
- * and the interactive one since BEGIN. Main thread only.
+ * The transactions of one connection: its watched keys, the commands queued since MULTI, the transactions that EXEC has
+ * started, and the interactive transaction since BEGIN. Main thread only.
  */
 import type { Waiter } from "../../cluster/api/request.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
@@ -24,22 +24,22 @@ import { TransactionRun } from "./transaction-run.ts";
 import type { WatchList } from "../command/watch-list.ts";
 import type { Invocation } from "../command/scripting.ts";
 
-/** In the tags of replies within a transaction, above the bits that a reply stream uses. */
+/** This bit marks the tags of replies within a transaction. It lies above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;
 
 export class ClientTransactions implements TransactionState {
   open: InteractiveTransaction | null = null;
   last: InteractiveTransaction | null = null;
-  /** What is watched for the next one. */
+  /** The keys that are watched for the next transaction. */
   watches: WatchList | null = null;
-  /** While handlers of queued commands run: where what they read, write and reply goes. */
+  /** While the handlers of queued commands run, this collects their reads, writes and replies. */
   gathering: TransactionRun | null = null;
   readonly #client: ConnectedClient;
   readonly #newReplies: (firstTag: number) => ReplyStream;
   #queue: CommandQueue | null = null;
-  /** Those without a reply, oldest first. */
+  /** The transactions without a reply, oldest first. */
   readonly #runs: TransactionRun[] = [];
-  /** Memory of their commands. */
+  /** The memory of the commands of those transactions. */
   #runBytes = 0;
   readonly #reads = new ReadEstimate();
   /** The tags of replies keep counting through all runs, so a tag names its run, and a late reply finds none. */
@@ -56,7 +56,7 @@ export class ClientTransactions implements TransactionState {
     return waitingBytes + this.#runBytes + (this.last?.heldBytes ?? 0);
   }
 
-  /** Memory of the transactions under way, and what their reads are expected to bring. */
+  /** The memory of running transactions, plus the expected size of their reads. */
   get expectedBytes(): number {
     return this.#runBytes + this.#reads.bytes;
   }
@@ -92,14 +92,14 @@ export class ClientTransactions implements TransactionState {
     this.#queue = new CommandQueue(this.#client.port.settings.valueBytesMax);
   }
 
-  /** Queues no more; what was queued, or null when nothing was begun. */
+  /** Ends the queueing and returns the queue; null if MULTI was not sent. */
   endQueue(): CommandQueue | null {
     const queue = this.#queue;
     this.#queue = null;
     return queue;
   }
 
-  /** Whether the command is to be queued; then it is, or answered with why it cannot be. */
+  /** Queues or refuses a command within a transaction. Returns false if the command must run now. */
   takes(entry: CommandInfo, request: RequestArguments): boolean {
     if (this.open !== null && !entry.afterBegin) {
       this.spoilQueue();
@@ -118,7 +118,7 @@ export class ClientTransactions implements TransactionState {
     return true;
   }
 
-  /** How a command is refused before it is looked at further: with an EXEC goes the transaction. */
+  /** The error for a command that is refused early. A refused EXEC also discards the transaction. */
   refusal(entry: CommandInfo, text: string): string {
     if (entry.name !== "exec") return text;
     this.#queue = null;
@@ -132,7 +132,7 @@ export class ClientTransactions implements TransactionState {
     if (this.#queue !== null) this.#queue.isSpoiled = true;
   }
 
-  /** Carries out what was queued under these conditions, and answers EXEC. */
+  /** Executes the queued commands under these conditions, and answers EXEC. */
   run({ requests, heldBytes }: QueuedCommands, conditions: readonly Condition[]): void {
     const client = this.#client;
     const { coordinator, session } = client;
@@ -222,7 +222,7 @@ export class ClientTransactions implements TransactionState {
     this.addAll({ conditions: [], operations: [operation] }, { resolve }, 0);
   }
 
-  /** As the connection's, of a reply within a transaction. */
+  /** Passes a result to the reply stream of its transaction. */
   resolve(tag: number, result: Result): void {
     const run = this.#runOf(tag);
     run?.replies.resolve(tag - WITHIN_TRANSACTION, result);

@@ -1,10 +1,10 @@
 /**
- * The commands of one connection: taken from the parser one after the other, looked at, and run, queued or refused.
+ * Takes the commands of one connection from the parser, checks each, and runs, queues or refuses it.
  *
  *   parser → over the rate? → known? → arguments, rights, keys → MULTI's queue │ audit log │ wait │ handler
  *
- * A command waits while an act is recorded, and around an exclusive command; port-connection.ts has what else holds a
- * connection up. What has arrived then stays in the parser. Main thread only.
+ * A command waits while an act is recorded, and before and after an exclusive command. port-connection.ts lists the
+ * other reasons for a stall. Received bytes stay in the parser meanwhile. Main thread only.
  */
 import { assert, unreachable } from "../../core/assert.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -42,7 +42,7 @@ interface IntakeClient extends ConnectedClient {
   readonly port: RespPort;
   readonly resumedMs: number;
   readonly transactions: ClientTransactions;
-  /** Takes further commands, if nothing holds them up any more. */
+  /** Takes further commands, unless the connection is still stalled. */
   tryContinue(): void;
 }
 
@@ -73,7 +73,7 @@ export class CommandIntake {
     return this.#recording || ((this.#exclusive || this.#waiting !== null) && this.#replies.openCount > 0);
   }
 
-  /** Takes the next command; false: there is no whole one. */
+  /** Takes the next command. Returns false if none is complete. */
   takeCommand(): boolean {
     const waiting = this.#waiting;
     if (waiting !== null) {
@@ -151,7 +151,7 @@ export class CommandIntake {
     return exclusive === true && !(name === "exec" && this.#client.transactions.isPlain);
   }
 
-  /** Of scripts that have no answer yet. */
+  /** The memory of the scripts that have no answer yet. */
   get scriptBytes(): number {
     return this.#isAfterScript ? this.#client.port.scripts.heldBytesOf(this.#client) : 0;
   }
@@ -163,7 +163,7 @@ export class CommandIntake {
     this.#afterSilence();
   }
 
-  /** Whether it leaves a line in the audit log before it is done. */
+  /** Whether the command is written to the audit log before it runs. */
   #isRecorded(entry: CommandEntry, request: RequestArguments): boolean {
     return entry.keys[0] === 0 && this.#client.login.recordsActs && isAct(entry, request);
   }
@@ -186,7 +186,7 @@ export class CommandIntake {
     this.#client.login.record(name, this.#client.session.bucket.name, recorded, actDetails(entry, request));
   }
 
-  /** The next reply is that of the act, and tells how it ended. */
+  /** The next reply belongs to the act, so it provides the outcome for the audit log. */
   #beginAct(): void {
     const act = this.#act;
     if (act === null) return;
@@ -195,7 +195,7 @@ export class CommandIntake {
     this.#replies.listenToNext((error) => act.end(error));
   }
 
-  /** False: it has been answered with what is wrong with its arguments. */
+  /** Checks arguments, rights and key sizes. Returns false after replying with an error. */
   #isAcceptable(entry: CommandEntry, request: RequestArguments): boolean {
     const { arity } = entry;
     if (arity > 0 ? request.count !== arity : request.count < -arity)
@@ -218,7 +218,7 @@ export class CommandIntake {
     return false;
   }
 
-  /** False: it has been answered that it is not allowed. */
+  /** Returns false after replying that the command is not permitted. */
   #isPermitted(entry: CommandEntry, request: RequestArguments): boolean {
     const bucket = this.#client.transactions.bucketName;
     const { principal } = this.#client.login;
@@ -233,7 +233,7 @@ export class CommandIntake {
 
   #run(entry: CommandEntry, request: RequestArguments): void {
     this.lastCommand = entry.subcommands.length === 0 ? entry.name : fullName(entry, request);
-    // Its keys may be handed on in portions (gather.ts), and they lie in the parser.
+    // The keys of a long command stay in the parser while they are submitted in portions (gather.ts).
     this.#exclusive = this.#isExclusive(entry) || request.count > ARGUMENTS_AT_ONCE;
     const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
     this.#handle(entry, request);
@@ -260,7 +260,7 @@ export class CommandIntake {
     if (name !== "client" && !this.#client.transactions.isQueueing) tracker.isCachingChosen = false;
   }
 
-  /** What was allowed when the command came may not be so any more. */
+  /** Checks the rights again, because they may have changed during the wait. */
   #runAfterWait(entry: CommandEntry, request: RequestArguments): void {
     const isRecorded = this.#act !== null;
     this.#beginAct();

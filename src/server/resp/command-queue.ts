@@ -1,6 +1,6 @@
 /**
- * The commands that a client has queued between MULTI and EXEC, with their own bytes, because the parser continues. Limited in
- * number and bytes; after one refused command the whole transaction fails. Main thread only.
+ * The commands that a client has queued between MULTI and EXEC, with their own bytes, because the parser continues.
+ * Limited in number and bytes; after one refused command the whole transaction fails. Main thread only.
  */
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -31,9 +31,9 @@ export class CommandQueue implements QueuedCommands {
   isSpoiled = false;
   /** The bucket that the last queued SELECT or USE will choose. */
   bucket: string | null = null;
-  /** Of the arguments. */
+  /** The size of all arguments. */
   byteCount = 0;
-  /** Bytes of memory that all of it takes. */
+  /** The memory of the whole list. */
   heldBytes = 0;
   /** Whether all commands only read and write keys. */
   isOnKeys = true;
@@ -73,9 +73,13 @@ export class CommandQueue implements QueuedCommands {
   }
 }
 
-// SELECT and USE between MULTI and EXEC. EXEC runs all handlers at once, so the bucket is looked up when the command is queued.
+// SELECT and USE between MULTI and EXEC. EXEC runs all handlers at once, so the bucket is looked up when the command is
+// queued.
 
-/** Answers the queued command. A missing or forbidden bucket fails the transaction, whose writes would go to the wrong one. */
+/**
+ * Answers the queued command. A missing or forbidden bucket fails the transaction, whose writes would go to the wrong
+ * one.
+ */
 export function queueSelection(client: ConnectedClient, queue: CommandQueue, request: RequestArguments): void {
   const { coordinator, login } = client;
   const done = replyOutcome(client, () => status("QUEUED"));

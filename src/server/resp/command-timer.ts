@@ -1,6 +1,6 @@
 /**
- * Times the commands of one RESP connection. Replies leave in order, so a run has ended when the slot of its last command is no
- * longer open. Main thread only.
+ * Times the commands of one RESP connection. Replies leave in order, so a run has ended when the slot of its last
+ * command is no longer open. Main thread only.
  */
 import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
 import type { OperationKind } from "../../core/reports/node-figures.ts";
@@ -99,7 +99,10 @@ function kindOf({ keys, timedAs, isWrite }: CommandInfo): OperationKind {
   return isWrite ? "write" : "read";
 }
 
-/** The request's bytes are gone when it turns out to be slow, and copying all arguments of every command would cost too much. */
+/**
+ * The request's bytes are gone when it turns out to be slow, and copying all arguments of every command would cost too
+ * much.
+ */
 function keepArguments(run: TimedRun, entry: CommandInfo, request: RequestArguments, wantsAll: boolean): void {
   const first = run.command === entry.name ? 1 : 2;
   run.isUpperCase = request.bytes[request.starts[0]!]! < LOWER_A;

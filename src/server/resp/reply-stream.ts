@@ -1,7 +1,7 @@
 /**
  * The replies of one connection, from slots to socket, in request order. An answer for the oldest open slot is written
- * straight to the output; one that comes early waits in its slot. A slot's shape says what the reply is made of and how
- * it leaves:
+ * straight to the output. An earlier answer for another slot waits there. The shape of a slot decides the content and
+ * the encoding of its reply:
  *
  *   bit    7      6       5      3…0
  *        RESP3  silent  value   ReplyShape
@@ -27,7 +27,7 @@ const NO_SLOT = -1;
 /** More than the first word of any error. */
 const ERROR_BYTES_NOTED = 64;
 const SHAPE_MASK = 0x0f;
-/** What is read for its reply may be as large as a value. */
+/** The reply may be as large as a value. */
 const SHAPE_VALUE = 0x20;
 const SHAPE_SILENT = 0x40;
 const SHAPE_RESP3 = 0x80;
@@ -68,12 +68,12 @@ export class ReplyStream {
     return this.#output.length - this.#sent + this.#slots.waitingBytes;
   }
 
-  /** Bytes of memory that replies take which the client has not got. */
+  /** The memory of the unsent replies. */
   get heldBytes(): number {
     return this.#output.bytes.length + this.#slots.waitingBytes;
   }
 
-  /** Gives back what many open commands took. */
+  /** Frees the memory that many open commands needed. */
   giveBack(): void {
     this.#slots.giveBack();
   }
@@ -83,12 +83,12 @@ export class ReplyStream {
     return this.#reads.openCount;
   }
 
-  /** Bytes that open reads are expected to bring. */
+  /** The expected size of the replies to open reads. */
   get openReadBytes(): number {
     return this.#reads.bytes;
   }
 
-  /** Unsent bytes and those that open reads are expected to bring. */
+  /** Unsent bytes, plus the expected size of the replies to open reads. */
   get expectedBytes(): number {
     return this.#output.length - this.#sent + this.#slots.waitingBytes + this.#reads.bytes;
   }
@@ -107,7 +107,7 @@ export class ReplyStream {
     return tag;
   }
 
-  /** `tell` gets the error text of the next reply that is begun or given a slot, or null, when it is known. */
+  /** `tell` gets the error text of the next reply, or null for success, as soon as that reply is known. */
   listenToNext(tell: (error: string | null) => void): void {
     this.#listener = tell;
     this.#listenedTag = NO_SLOT;
@@ -128,7 +128,7 @@ export class ReplyStream {
     this.#advance();
   }
 
-  /** Answers an open slot with whatever `write` writes; `readBytes`: what a read has brought for that. */
+  /** Answers an open slot with the output of `write`. `readBytes` is the size of the values that were read for it. */
   answer(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
     const slots = this.#slots;
     const shape = slots.shapeOf(tag);
@@ -148,7 +148,7 @@ export class ReplyStream {
     this.#advance();
   }
 
-  /** As `answer`, when the client has gone: only a listener wants to know. */
+  /** Replaces `answer` when the client has gone. Only a listener still needs the outcome. */
   answerUnsent(tag: number, write: (reply: RespWriter) => void): void {
     if (tag !== this.#listenedTag) return;
     const writer = this.#emptyScratch();
@@ -175,8 +175,8 @@ export class ReplyStream {
   }
 
   /**
-   * Hands the output to the socket, at most `bytesMax` of it: "sent" all of it, "full", there is "more" than was to be sent, or
-   * the connection is "gone".
+   * Hands the output to the socket, at most `bytesMax` of it: "sent" all of it, "full", there is "more" than was to be
+   * sent, or the connection is "gone".
    */
   send(connection: Connection, bytesMax: number): "sent" | "full" | "more" | "gone" {
     const output = this.#output;
@@ -212,19 +212,19 @@ export class ReplyStream {
     return this.#slots.has(tag);
   }
 
-  /** Writes all replies to another place: none is missing. */
+  /** Copies all replies to another writer. No slot may be open. */
   writeTo(reply: RespWriter): void {
     reply.encoded(this.#output.bytes.subarray(this.#sent, this.#output.length));
   }
 
-  /** Forgets all replies, those that are to come too. */
+  /** Drops all replies, including the pending ones. */
   abandon(): void {
     this.#slots.clear();
     this.#reads.abandoned();
     this.release();
   }
 
-  /** Forgets what is written and not sent. */
+  /** Drops the unsent output. */
   release(): void {
     this.#output.release();
     this.#sent = 0;
@@ -265,13 +265,14 @@ export class ReplyStream {
     }
   }
 
-  /** The head is written: writes the answers that have waited for it. */
+  /** Call it after the head is written. Writes the answers that have waited for the head. */
   #advance(): void {
     for (let answer = this.#slots.pop(); answer !== null; answer = this.#slots.pop()) this.#output.encoded(answer);
   }
 }
 
-// Adds a message to a connection's output. It cannot wait for a slow reader as a reply does, so the limits are checked at once.
+// Adds a message to a connection's output. It cannot wait for a slow reader as a reply does, so the limits are checked
+// at once.
 
 /** A subscriber with less unsent output stays connected when all clients together hold too much. */
 const SMALL_OUTPUT_BYTES = 64 * 1024;

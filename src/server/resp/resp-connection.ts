@@ -1,13 +1,13 @@
 /**
- * A client that speaks Redis's protocol: commands to the coordinator, replies out in request order.
+ * A connection in Redis's protocol. It submits commands to the coordinator, and sends replies in request order.
  *
  *   bytes → intake (command-intake.ts) → handler → coordinator ──resolve(tag)──▶ reply stream ──▶ socket
  *
- * Between MULTI and EXEC commands are queued. At EXEC their handlers run while the connection *gathers*: what they read,
- * write and reply goes to a transaction (transaction-run.ts) instead of the coordinator and the client.
+ * Between MULTI and EXEC commands are queued. At EXEC their handlers run while the connection *gathers*: their reads,
+ * writes and replies go to a transaction (transaction-run.ts) instead of the coordinator and the client.
  *
- * It is one object on purpose, the connection of its port (port-connection.ts), the waiter of its commands and what handlers
- * talk to, so that no command needs an object or a closure of its own. Main thread only.
+ * One object is the port's connection (port-connection.ts), the waiter of its commands and the client of their
+ * handlers. So no command needs an object or a closure of its own. Main thread only.
  */
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
@@ -39,7 +39,7 @@ import type { RespPort } from "./resp-port.ts";
 import { FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
 import { selectedName } from "../access/bucket-name.ts";
 
-/** Reads are gathered while they are expected to bring no more than this: large values are counted one by one. */
+/** Reads are gathered up to this expected size, so large values are read one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;
 
 /** The first byte of a TLS record: the client took this for a TLS port. */
@@ -121,7 +121,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.coordinator.clients.endOrdering(this.session.ordering);
   }
 
-  /** Looks at the first byte, which tells the protocols apart; false: this one is not spoken. */
+  /** Chooses the protocol by the first byte. Returns false if it is not RESP. */
   #greet(bytes: Uint8Array): boolean {
     this.#isGreeted = bytes.length > 0;
     if (bytes[0] === TLS_HANDSHAKE) {
@@ -168,7 +168,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     return this.#intake.parser.insideFrame;
   }
 
-  /** What CLIENT LIST tells of it. */
+  /** The fields for CLIENT LIST. */
   get shown(): ShownClient {
     const { name, bucket, libraryName, libraryVersion, version } = this.session;
     return {
@@ -212,7 +212,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.setReadMode(this.session.read);
   }
 
-  // ── who it is ──
+  // ── the login ──
 
   principalChanged(): void {
     this.transactions.open?.rightsChanged();

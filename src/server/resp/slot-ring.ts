@@ -1,7 +1,8 @@
 /**
- * The order of replies of one connection. Every command takes the next slot, and replies are sent in the order of slots, whatever
- * the order of their results. A slot consists of a few numbers in typed arrays, and of the bytes of its answer only if that came
- * before an earlier one. The tag of a slot is its running number; its place is the tag modulo the capacity.
+ * The order of replies of one connection. Every command takes the next slot, and replies are sent in the order of
+ * slots, whatever the order of their results. A slot consists of a few numbers in typed arrays, and of the bytes of its
+ * answer only if that came before an earlier one. The tag of a slot is its running number; its place is the tag modulo
+ * the capacity.
  *
  *         head                     tail
  *   … ────┬───────┬───────┬───────┬────          pending: no answer yet
@@ -65,7 +66,9 @@ export class SlotRing {
     return this.#shapes[tag & this.#mask]!;
   }
 
-  /** Removes the answered head. Returns the stored answer of the next one; null if that is pending or does not exist. */
+  /**
+   * Removes the answered head. Returns the stored answer of the next one; null if that is pending or does not exist.
+   */
   pop(): Uint8Array | null {
     const place = this.head & this.#mask;
     const answer = this.#answers[place]!;

@@ -1,7 +1,7 @@
 /**
- * Executes EXEC. The handlers of the queued commands run as usual. But their reads and writes are collected as the operations of
- * one transaction, and their replies go to a separate stream. When the results arrive, each is passed to its waiter, which
- * completes that stream. The stream is the answer to EXEC.
+ * Executes EXEC. The handlers of the queued commands run as usual. But their reads and writes are collected as the
+ * operations of one transaction, and their replies go to a separate stream. When the results arrive, each is passed to
+ * its waiter, which completes that stream. The stream is the answer to EXEC.
  *
  *   queued commands → handlers ─┬─ reads and writes → operations → coordinator.transact ─→ results ─┐
  *                               └─ replies ────────→ stream ←─── waiters ←──────────────────────────┘

@@ -1,11 +1,11 @@
 /**
- * Pages of a shard's keys in the order of their hashes: the keys with the smallest hashes from a given one on. The hash of a key
- * never changes and is the same on every node. So the position between two pages is a number that needs no memory, and a key that
- * exists throughout is in exactly one page.
+ * Pages of a shard's keys in the order of their hashes: the keys with the smallest hashes from a given one on. The hash
+ * of a key never changes and is the same on every node. So the position between two pages is a number that needs no
+ * memory, and a key that exists throughout is in exactly one page.
  *
- * Keys are not stored in this order, so a page requires an iteration over the whole shard, in bounded steps (key-walk.ts). The
- * larger the shard, the more keys a page has, so that a scan needs only some dozens of iterations. For scans that have lost their
- * position. Main thread only.
+ * Keys are not stored in this order, so a page requires an iteration over the whole shard, in bounded steps
+ * (key-walk.ts). The larger the shard, the more keys a page has, so that a scan needs only some dozens of iterations.
+ * For scans that have lost their position. Main thread only.
  */
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { PageResult } from "../../record/result.ts";

@@ -1,6 +1,6 @@
 /**
- * Iterates over the keys of a bucket in some or all shards: one shard after another, one page at a time. Each page is a bounded
- * step of the shard, so a long iteration does not delay others.
+ * Iterates over the keys of a bucket in some or all shards: one shard after another, one page at a time. Each page is a
+ * bounded step of the shard, so a long iteration does not delay others.
  */
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";

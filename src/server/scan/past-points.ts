@@ -1,4 +1,6 @@
-/** What the protocols share for reads of the past: the view of a moment that a client names, and the limits. Main thread only. */
+/**
+ * The moments that clients name in reads of the past: their text forms, their views and their limits. Main thread only.
+ */
 import type { Moment, Moments, PastView, When } from "../../cluster/moments/moments.ts";
 import { stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { PastPoint } from "../../wire/binary-request-format.ts";
@@ -21,8 +23,6 @@ export function viewAt(moments: Moments, point: PastPoint, owner: string): PastV
 export function whenOf({ kind, value }: PastPoint): When {
   return kind === "time" ? Number(value) : stampOfNumber(value);
 }
-
-// Parses the moments that commands name: times, versions and the tokens of snapshots.
 
 export const INVALID_TOKEN = "ERR invalid snapshot: give the text that SNAPSHOT TAKE has returned";
 export const INVALID_VERSION = "ERR invalid version: give an integer of 64 bits without a sign";

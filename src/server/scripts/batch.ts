@@ -1,6 +1,7 @@
 /**
- * Runs jobs one after the other over one view, within their budgets. Nothing leaves it before its lane has committed the view.
- * A view cannot undo a job, so if a later job fails or is slow, the lane runs the earlier ones again without it. Main thread only.
+ * Runs jobs one after the other over one view, within their budgets. No effect is visible before the queue has
+ * committed the view. A view cannot undo a job, so if a later job fails or is slow, the queue runs the earlier ones
+ * again without it. Main thread only.
  */
 import type { Ordering } from "../../cluster/api/request.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
@@ -38,7 +39,7 @@ export class Batch implements Stage {
   readonly scheduler: ScriptScheduler;
   readonly view: KeyView;
   readonly effects: (() => void)[] = [];
-  /** Of the jobs that have run to their end. */
+  /** The results of the finished jobs. */
   readonly results: Result[] = [];
   outputBytes = 0;
   readonly #onSlow: () => void;
@@ -52,7 +53,9 @@ export class Batch implements Stage {
     this.#onSlow = onSlow;
   }
 
-  /** Runs the first jobs, or all. Returns null, or the error of the job behind `results`, which has spoiled the view. */
+  /**
+   * Runs the first jobs, or all. Returns null, or the error of the job behind `results`, which has spoiled the view.
+   */
   *run(jobs: readonly Job[]): Waiting<Result | null> {
     const { view, scheduler } = this;
     for (const job of jobs) {
@@ -77,7 +80,7 @@ export class Batch implements Stage {
     return SLOW_SHARE * this.scheduler.host.settings.scriptStallMs;
   }
 
-  /** Its keys were declared, so only a locked batch can miss one. */
+  /** The keys of an operation were declared, so only a locked batch can miss one. */
   #operation({ bucket }: Job, operation: TransactionOperation): Result {
     const { view, scheduler } = this;
     scheduler.start();

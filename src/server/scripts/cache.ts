@@ -14,7 +14,7 @@ import type { Script, ScriptStore } from "../command/scripting.ts";
 import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 
 const CACHE_BYTES_MAX = 64 * 1024 * 1024;
-/** Of an entry besides text and instructions. */
+/** The memory of an entry besides its text and instructions. */
 const ENTRY_BYTES = 1024;
 const FIRST_LINE_BYTES_MAX = 1024;
 const FLAGS = new Set(["", "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);

@@ -1,4 +1,4 @@
-/** Replies to Lua values and back, by the rules of Redis's "Lua API reference". */
+/** Converts replies to Lua values and back, by the rules of Redis's "Lua API reference", and bytes to Lua's strings. */
 import { byteString } from "../../core/bytes/bytes.ts";
 import type { Task } from "../../lua/functions.ts";
 import { shapeOf } from "../../lua/library/table.ts";
@@ -81,7 +81,7 @@ export class ReplyEncoder {
     this.#hasBooleans = ofScript === 3;
   }
 
-  /** The reply of a single value or a short list of them. Null: it takes `table`. */
+  /** The reply of a single value or a short list of them. Null if the value needs the method `table`. */
   short(value: Value): string | null {
     if (!(value instanceof LuaTable)) return this.scalar(value);
     if (value.hasEntries) return this.#single(value);
@@ -149,7 +149,7 @@ export class ReplyEncoder {
   }
 }
 
-// Conversions between bytes and Lua's strings, which have one character for each byte.
+// Lua's strings have one character for each byte.
 
 /** Up to this length a loop is faster than a call of Buffer. */
 const SHORT_BYTES = 64;

@@ -1,13 +1,14 @@
 /**
- * A queue of jobs that take effect in their order. The jobs that wait are run as one batch and committed as one transaction:
+ * A queue of jobs that take effect in their order, also called a lane. The waiting jobs run as one batch and commit as
+ * one transaction:
  *
  *   fetch the keys ─▶ run the jobs ─▶ commit the writes, if no fetched version has changed ─▶ publish, answer
  *        ▲                                │ conflict
  *        └─────── lock the keys ◀─────────┘
  *
- * The locks are those of interactive transactions. They give progress; safety comes from the conditions alone, so the wait for them
- * is short. Transactions over shards pass them, so a further conflict leads to locked-batch.ts.
- * A batch is repeated only if it surely had no effect. Main thread only.
+ * The locks are those of interactive transactions. They only ensure progress, and the conditions alone ensure safety,
+ * so the wait for locks is short. Transactions over several shards ignore these locks, so a further conflict leads to
+ * locked-batch.ts. A batch is repeated only if it certainly had no effect. Main thread only.
  */
 import type { Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
@@ -26,7 +27,10 @@ const BATCH_JOBS_MAX = 512;
 const BATCH_BYTES = 1024 * 1024;
 const LOCKS_MAX = 4096;
 const CONFLICTS_MAX = 16;
-/** Jobs on different keys conflict by chance, and locks would slow the whole shard. They are first repeated so often without. */
+/**
+ * Jobs on different keys conflict by chance, and locks would slow the whole shard. They are first repeated so often
+ * without.
+ */
 const CHANCE_CONFLICTS_MAX = 2;
 /** After a conflict so many batches lock their keys at once. */
 const WARY_BATCHES = 8;
@@ -51,7 +55,7 @@ export class JobQueue {
   readonly #owner: LaneOwner;
   readonly #ordering: Ordering;
   #batchSize = BATCH_JOBS_MAX;
-  /** Of the first job. */
+  /** The number of conflicts of the first job. */
   #conflictCount = 0;
   #chanceCount = 0;
   #waryCount = 0;
@@ -155,7 +159,8 @@ export class JobQueue {
     const isByChance = this.#waryCount <= 0 && results.length > 1 && this.#usedKeys.length >= results.length;
     if (isByChance && ++this.#chanceCount <= CHANCE_CONFLICTS_MAX) return;
     this.#waryCount = WARY_BATCHES;
-    // Further jobs could bring keys that are not locked. After many conflicts, a smaller batch finds the job that causes them.
+    // Further jobs could bring keys that are not locked. After many conflicts, a smaller batch finds the job that
+    // causes them.
     if (++this.#conflictCount > 1)
       this.#batchSize = this.#conflictCount > 3 ? Math.ceil(results.length / 2) : results.length;
     if (this.#conflictCount === CONFLICTS_MAX) this.#finish([CONTENDED]);
@@ -190,7 +195,7 @@ export class JobQueue {
     this.#owner.closed(this, others);
   }
 
-  /** It waits longer, and delays others longer, with each conflict. */
+  /** With each conflict the queue waits longer, and delays others longer. */
   get #patienceMs(): number {
     return this.#scheduler.host.settings.scriptStallMs * Math.max(1, this.#conflictCount);
   }

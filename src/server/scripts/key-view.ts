@@ -1,6 +1,7 @@
 /**
- * The keys as a batch of scripts sees them: versions fetched from the leaders, under the batch's own writes. Every version that was
- * used becomes a condition of the commit. Versions may be of different moments, but then the commit fails. Main thread only.
+ * The keys as a batch of scripts sees them: versions fetched from the leaders, under the batch's own writes. Every
+ * version that was used becomes a condition of the commit. Versions may be of different moments, but then the commit
+ * fails. Main thread only.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import type { Ordering } from "../../cluster/api/request.ts";
@@ -21,7 +22,7 @@ import { bytesOf } from "./conversions.ts";
 import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
 
 const READS_AT_ONCE = 256;
-/** Where the longest values could take more than this, their lengths are read first. */
+/** If values of the largest size could exceed this together, their lengths are read first. */
 const UNMEASURED_BYTES_MAX = 256 * 1024 * 1024;
 const FIRST_LENGTHS = 32;
 /** Longer values are reserved in the memory of all scripts. */
@@ -46,7 +47,7 @@ interface Fetched {
 export class KeyView {
   /** Why the batch cannot continue. */
   failure: Result | null = null;
-  /** Of what was fetched. */
+  /** The size of the fetched keys and values. */
   byteCount = 0;
   /** Keys that `has` has missed. */
   readonly missing: BucketKey[] = [];
@@ -73,7 +74,7 @@ export class KeyView {
     this.#ordering = ordering;
   }
 
-  /** Time stands still from its first use on, at an instant at which no fetched version has expired. */
+  /** The first use fixes the time, at an instant at which no fetched version has expired. */
   get workspace(): Overlay {
     const { coordinator, settings } = this.#host;
     this.#workspace ??= new Overlay(
@@ -255,7 +256,7 @@ export class KeyView {
     return this.#fits(keys.length, byteCount) ? keys : null;
   }
 
-  /** What must be committed. Null: one read or none, which was true at an instant without a check. */
+  /** The transaction to commit. Null if the batch read at most one key and wrote none, which needs no check. */
   transaction(watched: readonly Condition[]): Transaction | null {
     const operations = this.workspace.plainWrites();
     if (operations.length + watched.length + this.#ranges.length === 0 && this.#conditions.length <= 1) return null;

@@ -1,4 +1,7 @@
-/** The commands without keys that a script may call. Their usual handlers need a connection, or would act before the commit. */
+/**
+ * The commands without keys that a script may call. Their usual handlers need a connection, or would act before the
+ * commit.
+ */
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";

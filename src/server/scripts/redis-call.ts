@@ -1,4 +1,7 @@
-/** `redis.call` and `redis.pcall`: checks a command as a connection would, and runs it. A command that misses keys is run again. */
+/**
+ * `redis.call` and `redis.pcall`: checks a command as a connection would, and runs it. A command that misses keys is
+ * run again.
+ */
 import { Halt, LuaError } from "../../lua/errors.ts";
 import type { Task } from "../../lua/functions.ts";
 import { type Args, RESULTS_MAX } from "../../lua/library/arguments.ts";
@@ -60,7 +63,8 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
   const handler = KEY_HANDLERS.get(entry.name);
   if (handler === undefined) return withoutKeys(program, args, entry);
   const { view } = client;
-  // DEL must not remove its first key before it misses the second. Commands with values between their keys need no such care.
+  // DEL must not remove its first key before it misses the second. Commands with values between their keys need no such
+  // care.
   if (takesManyKeys(entry) && entry.keys[2] === 1) {
     for (let i = entry.keys[0]; i < REQUEST.count; i++) view.has(client.bucketName, REQUEST.view(i));
   }

@@ -1,6 +1,7 @@
 /**
- * Shares the main thread and the memory among a node's scripts. In each turn all quick scripts together get one slice, and one slow
- * script gets another, so the delay of other clients does not grow with the number of scripts. Main thread only.
+ * Shares the main thread and the memory among a node's scripts. In each turn all quick scripts together get one slice,
+ * and one slow script gets another, so the delay of other clients does not grow with the number of scripts. Main thread
+ * only.
  */
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
@@ -16,7 +17,7 @@ import type { CommandTable } from "../command/command-table.ts";
 import type { ScanCursors } from "../command/scan-cursors.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 
-/** What scripts need of their node. */
+/** The interface of the node for scripts. */
 export interface ScriptHost {
   readonly coordinator: Coordinator;
   readonly clock: Clock;
@@ -31,13 +32,13 @@ export interface ScriptHost {
   >;
 }
 
-/** Of `scriptStallMs`. A write takes several turns, and each may have two slices. */
+/** A slice as a share of `scriptStallMs`. A write takes several turns, and each may have two slices. */
 const SLICE_SHARE = 1 / 25;
 /** All unfinished scripts may have so many times the memory of one. */
 const MEMORY_SHARES = 4;
 /** The scripts of a user with any right may hold this much together, whatever those of other users hold. */
 const ASSURED_BYTES = 4 * 1024 * 1024;
-/** A script leaves about as much garbage as this traffic. */
+/** A millisecond of a script leaves about as much garbage as this much traffic. */
 const TRAFFIC_BYTES_PER_MS = 32 * 1024;
 /** For shorter work the real traffic causes enough collections. */
 const UNCOUNTED_MS = 0.1;
@@ -54,10 +55,10 @@ export class ScriptScheduler {
   readonly logged: RepeatedLine;
   readonly slowJobs = new Set<SlowJob>();
   garbage: YoungGarbage | undefined;
-  /** Of the scripts that are paused or waiting: together, and by user. */
+  /** The memory of paused and waiting scripts, in total and by user. */
   #heldBytes = 0;
   readonly #heldBy = new Map<string, number>();
-  /** Of the long values that batches have fetched. */
+  /** The size of the long values that batches have fetched. */
   #fetchedBytes = 0;
   readonly #quick: (() => void)[] = [];
   readonly #slow: (() => void)[] = [];
@@ -90,7 +91,10 @@ export class ScriptScheduler {
     return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
   }
 
-  /** False if there is no room. A negative number gives it back. One batch always has room for all that it may read. */
+  /**
+   * Reserves memory for fetched values, or frees it with a negative number. Returns false if there is no room. One
+   * batch always has room for all that it may read.
+   */
   reserveFetched(byteCount: number): boolean {
     const { scriptMemoryBytes, valueBytesMax } = this.host.settings;
     const bytesMax = Math.max(MEMORY_SHARES * scriptMemoryBytes, RESULT_VALUES_MAX * valueBytesMax);

@@ -1,4 +1,7 @@
-/** The client for which the ordinary handlers run a script's commands on keys. Every operation is answered at once, from a view. */
+/**
+ * The client for which the ordinary handlers run a script's commands on keys. Every operation is answered at once, from
+ * a view.
+ */
 import type { Waiter } from "../../cluster/api/request.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { Write } from "../../cluster/api/write.ts";
@@ -37,7 +40,7 @@ export class ScriptClient implements CommandClient {
   readonly view: KeyView;
   bucketName: string;
   version: RespVersion = 2;
-  /** Of the last command, unless the view misses keys. */
+  /** The reply of the last command. It is not valid while the view misses keys. */
   reply: Value = undefined;
 
   constructor(host: ScriptHost, view: KeyView, bucketName: string) {

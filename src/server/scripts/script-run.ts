@@ -17,20 +17,20 @@ import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptClient, type ScriptProgram } from "./script-client.ts";
 import type { Caller, Invocation, Script } from "../command/scripting.ts";
 
-/** They are all done in one turn. */
+/** The number of effects is limited, because they all run in one turn. */
 const EFFECTS_MAX = 10_000;
 const WAIT: Request = { kind: "wait" };
 const MAY_WRITE = errorLine("ERR Can not execute a script with write flag using *_ro command.");
 
 let sandbox: Environment | null = null;
 
-/** What the scripts of a batch share. */
+/** The state that the scripts of a batch share. */
 export interface Stage {
   readonly scheduler: ScriptScheduler;
   readonly view: KeyView;
   /** To be done after the commit. */
   readonly effects: (() => void)[];
-  /** Of effects and replies. */
+  /** The size of the effects and replies. */
   outputBytes: number;
 }
 
@@ -40,7 +40,7 @@ export class ScriptRun extends Machine implements ScriptProgram {
   readonly isReadOnly: boolean;
   /** Encoded, once it is done. */
   reply = "";
-  /** What it waits for, when it does. */
+  /** The work for which the script is waiting. */
   awaited: Waiting | null = null;
   readonly #stage: Stage;
   readonly #invocation: Invocation;

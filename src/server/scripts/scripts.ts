@@ -1,7 +1,7 @@
 /**
- * The scripts of a node. A script runs on the node of its client, and only its writes go to the log. Jobs with the same first key
- * share a lane (lane.ts), so a hot key costs one commit for many scripts. A caller stays in its lane while it has jobs there, which
- * keeps its order whatever keys they touch. Main thread only.
+ * The scripts of a node. A script runs on the node of its client, and only its writes go to the log. Jobs with the same
+ * first key share a lane (job-queue.ts), so a hot key costs one commit for many scripts. A caller stays in its lane
+ * while it has jobs there, which keeps its order whatever keys they touch. Main thread only.
  */
 import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
@@ -17,7 +17,7 @@ const CALLER_BYTES = 512 * 1024;
 
 interface CallerState {
   lane: JobQueue | null;
-  /** Its jobs in that lane. */
+  /** The number of the caller's jobs in that lane. */
   jobCount: number;
   byteCount: number;
   isFetching: boolean;

@@ -1,6 +1,7 @@
 /**
- * BACKUP: what the subcommands `backup` and `restore` ask of a node. No state belongs to a connection or a node, so
- * each request may go to another member. A pin is its stamp in 16 hexadecimal digits, a dash, and its holder.
+ * BACKUP: the requests that the command line's `backup` and `restore` send to a node. No state belongs to a connection
+ * or a node, so each request may go to another member. A pin is its stamp in 16 hexadecimal digits, a dash, and its
+ * holder.
  */
 import { Feature } from "../../../cluster/api/features.ts";
 import type { Moment } from "../../../cluster/moments/moments.ts";
@@ -20,7 +21,7 @@ import { replyLater, status } from "../../command/replies.ts";
 import { administer } from "../../admin/login-actor.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
-/** Buckets times shards of one request. */
+/** The limit for the number of buckets times the number of shards in one request. */
 const PROBES_MAX = 1024;
 const REPORT_BYTES_MAX = 8 * 1024;
 /** Higher ids belong to hidden buckets. */

@@ -72,7 +72,8 @@ function setActiveExpire(client: ConnectedClient, request: RequestArguments): vo
   else client.replyOk();
 }
 
-// One reply of each type of RESP (DEBUG PROTOCOL), with Redis's content, so that client libraries can test their parsers.
+// One reply of each type of RESP (DEBUG PROTOCOL), with Redis's content, so that client libraries can test their
+// parsers.
 
 const THREE = ":0\r\n:1\r\n:2\r\n";
 const AFTER_ATTRIBUTE = "$39\r\nSome real reply following the attribute\r\n";

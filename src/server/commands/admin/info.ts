@@ -1,6 +1,7 @@
 /**
  * INFO: Redis's sections, as far as they mean something here, and two of our own. Many clients ask for it at every
- * connect, so keys are counted (section keyspace) and shards asked (section shards) only if the request names the section.
+ * connect, so keys are counted (section keyspace) and shards asked (section shards) only if the request names the
+ * section.
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
@@ -114,7 +115,7 @@ function memoryFields(port: CommandPort): Fields {
   ];
 }
 
-/** As Redis writes sizes for people: 512B, 1.50K, 20.00M. */
+/** Formats a size as Redis does: 512B, 1.50K, 20.00M. */
 function sizeText(byteCount: number): string {
   const power = Math.min(Math.floor(Math.log2(Math.max(byteCount, 1)) / 10), 4);
   return power === 0 ? `${byteCount}B` : `${(byteCount / 1024 ** power).toFixed(2)}${"KMGT"[power - 1]}`;

@@ -95,7 +95,7 @@ export function liveName({ control: { settings } }: CommandPort, name: string): 
 }
 
 export interface Change {
-  /** Of redis-tuning.ts or max-memory.ts, not a setting of ours. */
+  /** True for `maxmemory` and REDIS_TUNING, which are not settings of ours. */
   readonly isTuning: boolean;
   readonly name: string;
   readonly text: string;
@@ -130,15 +130,17 @@ function maxMemoryProblem(text: string): string | null {
   return isAccepted ? null : "the data is on disk: limit it with BUCKET QUOTA";
 }
 
-/** Whether the setting is fixed. Its current value is accepted, because programs write back the result of CONFIG GET. */
+/**
+ * Whether the setting is fixed. Its current value is accepted, because programs write back the result of CONFIG GET.
+ */
 export function isRefused(port: CommandPort, name: string, text: string): boolean {
   const isLive = name === "maxmemory" || liveName(port, name) !== null;
   return !isLive && !FIXED.has(name) && !REDIS_TUNING.has(name) && settingText(port, name) !== text;
 }
 
 /**
- * Settings of Redis that tune its storage and memory and change no answer. Programs set them at their start. Any value is
- * accepted, remembered until the node stops, and has no effect here. With their defaults in Redis 7.
+ * Settings of Redis that tune its storage and memory and change no answer. Programs set them at their start. Any value
+ * is accepted, remembered until the node stops, and has no effect here. With their defaults in Redis 7.
  */
 const REDIS_TUNING: ReadonlyMap<string, string> = new Map([
   ["activedefrag", "no"],

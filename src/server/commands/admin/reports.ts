@@ -10,7 +10,7 @@ import { visibleClusterFigures } from "../../monitor/metrics.ts";
 import { unknownForm } from "../../command/texts.ts";
 import { type ReplyValue, reply, replyLater } from "../../command/replies.ts";
 
-/** What a report costs its user's share of the node, in microseconds. */
+/** The cost of a report for the user's share of the node, in microseconds. */
 const REPORT_COST = 1000;
 
 // biome-ignore format: a table

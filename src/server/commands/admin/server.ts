@@ -19,7 +19,7 @@ const SHUTDOWN_FLAGS: ReadonlySet<string> = new Set(["nosave", "save", "now", "f
 
 // biome-ignore format: a table
 export const SERVER_COMMANDS: readonly CommandEntry[] = [
-  // Exclusive, because they concern or end all earlier commands.
+  // Several of these are exclusive, because they concern or end all earlier commands.
   command("wait <replicas> <timeout-ms>", 3, "How many other nodes surely have what was written before", wait,
     { rights: LOGIN, flags: "noscript @connection", exclusive: true, docs: "generic 3.0.0 O(1)",
       tips: "request_policy:all_shards response_policy:agg_min" }),
@@ -103,7 +103,10 @@ function timeoutProblem(request: RequestArguments, index: number): string | null
   return timeout < 0n ? "ERR timeout is negative" : null;
 }
 
-/** Number of other nodes that certainly have every answered write: the majority of the least replicated shard, minus one. */
+/**
+ * Number of other nodes that certainly have every answered write: the majority of the least replicated shard, minus
+ * one.
+ */
 function certainReplicas(client: ConnectedClient): number {
   const counts = client.coordinator.status.shards().map(({ voters }) => Math.floor(voters.length / 2));
   return counts.length === 0 ? 0 : Math.min(...counts);

@@ -1,6 +1,6 @@
 /**
- * Connections as CLIENT LIST shows them: one line each, `field=value`. Libraries fail on a missing field, so all of Redis's are
- * present, in its order. Fields without a meaning here have the values of an idle Redis.
+ * Connections as CLIENT LIST shows them: one line each, `field=value`. Libraries fail on a missing field, so all of
+ * Redis's are present, in its order. Fields without a meaning here have the values of an idle Redis.
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";

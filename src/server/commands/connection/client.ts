@@ -102,7 +102,7 @@ function kill(self: ConnectedClient, request: RequestArguments): void {
   }
 }
 
-/** Within a transaction it would leave gaps in the common reply. */
+/** CLIENT REPLY is refused in a transaction, because it would leave gaps in the reply to EXEC. */
 function setReplies(self: ConnectedClient, request: RequestArguments): void {
   const { session } = self;
   if (self.transactions.isGathering) return self.replyError("ERR CLIENT REPLY is not allowed inside a transaction");

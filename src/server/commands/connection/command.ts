@@ -1,4 +1,7 @@
-/** COMMAND, derived from the rows of the command table. */
+/**
+ * COMMAND and HELP, which are derived from the rows of the command table. HELP replies with short lines, for people who
+ * type over `nc`.
+ */
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";

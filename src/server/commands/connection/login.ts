@@ -6,8 +6,8 @@
  *   AUTH token <token>                       with a token instead of a password
  *   HELLO [2|3 [AUTH <user> <password>] [SETNAME <name>]]
  *
- * Then the connection is in the user's own bucket, if there is one. No later command runs before the answer. Passwords are copied
- * out of the request, and overwritten after the check.
+ * Then the connection is in the user's own bucket, if there is one. No later command runs before the answer. Passwords
+ * are copied out of the request, and overwritten after the check.
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";

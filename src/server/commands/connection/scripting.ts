@@ -1,4 +1,7 @@
-/** EVAL and its relatives, and SCRIPT. There are no functions, but clients flush them before they begin, so that succeeds. */
+/**
+ * EVAL and its relatives, and SCRIPT. There are no functions, but clients flush them before they begin, so that
+ * succeeds.
+ */
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { Result } from "../../../record/result.ts";

@@ -1,6 +1,7 @@
 /**
- * SENTINEL: the questions of Redis clients to Sentinels, by which they find a working node. Every node accepts every command, so
- * each names itself as the master, because it is evidently alive. The others are its replicas and the other Sentinels.
+ * SENTINEL: the questions of Redis clients to Sentinels, by which they find a working node. Every node accepts every
+ * command, so each names itself as the master, because it is evidently alive. The others are its replicas and the other
+ * Sentinels.
  */
 import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";

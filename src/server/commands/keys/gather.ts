@@ -1,12 +1,13 @@
 /**
- * Waiters for commands on several keys: one result for each key, and one reply when all have arrived. The keys are one transaction
- * where that is possible, and otherwise single operations. Very many operations, or results of the transaction, are taken in
- * portions. So other clients get their turns in between, and few operations are under way:
+ * Waiters for commands on several keys: one result for each key, and one reply when all have arrived. The keys are one
+ * transaction where that is possible, and otherwise single operations. Very many operations, or results of the
+ * transaction, are taken in portions. So other clients get their turns in between, and few operations are under way:
  *
  *   run ─▶ portion ─▶ coordinator ──results──▶ more keys? ──turn──▶ next portion
  *                                                   └─ no, or an error ─▶ reply
  *
- * The keys stay in the parser meanwhile, because command-intake.ts takes no other command of the connection. Main thread only.
+ * The keys stay in the parser meanwhile, because command-intake.ts takes no other command of the connection. Main
+ * thread only.
  */
 import { BULK_READ_BYTES_MAX } from "../../../cluster/commit/read-results.ts";
 import type { Waiter } from "../../../cluster/api/request.ts";
@@ -160,7 +161,7 @@ export class GatherCount extends Gather {
 /** OK when all are done. */
 export class GatherOk extends Gather {
   protected override take(): void {
-    // Errors are kept by the caller; anything else is as good as OK.
+    // The base class keeps errors. Every other result counts as OK.
   }
 
   protected override write(reply: RespWriter): void {
@@ -205,8 +206,8 @@ export class GatherValues extends Gather {
 }
 
 /**
- * The values as an array. Those of a finished portion are stored in encoded form, because a million small arrays would take far
- * more memory.
+ * The values as an array. Those of a finished portion are stored in encoded form, because a million small arrays would
+ * take far more memory.
  */
 export class GatherArray extends GatherValues {
   readonly #count: number;

@@ -1,6 +1,6 @@
 /**
- * Interactive transactions as text commands. Between BEGIN and COMMIT the usual commands on keys are answered at once, from the
- * transaction (resp/client-transactions.ts).
+ * Interactive transactions as text commands. Between BEGIN and COMMIT the usual commands on keys are answered at once,
+ * from the transaction (resp/client-transactions.ts).
  *
  *   BEGIN [TIMEOUT <ms>] [RETRY]     COMMIT     ROLLBACK
  *   LOCK SHARED|EXCLUSIVE <key> …    RANGE <prefix> [AFTER <key>] [LIMIT <count>] [REV]     LOCKS

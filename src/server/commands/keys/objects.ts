@@ -51,7 +51,10 @@ const INTEGER_BYTES_MAX = 20;
 const NO_FREQUENCY =
   "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
-/** A node and its version in a memtable (bridge/memtable/memtable-format.ts): a tower one high and a slot of the directory. */
+/**
+ * A node and its version in a memtable (bridge/memtable/memtable-format.ts): a tower one high and a slot of the
+ * directory.
+ */
 const WORD_BYTES = 4;
 const NODE_WORDS = 8;
 const VERSION_WORDS = 7;

@@ -1,4 +1,7 @@
-/** Runs the handler of a command that reads keys against a view of the past. Replies go to the real client. Main thread only. */
+/**
+ * Runs the handler of a command that reads keys against a view of the past. Replies go to the real client. Main thread
+ * only.
+ */
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { assert } from "../../../core/assert.ts";
 import { type Result, errorResult } from "../../../record/result.ts";

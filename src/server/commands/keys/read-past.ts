@@ -27,7 +27,7 @@ export function pastKindOf(request: RequestArguments): PastPoint["kind"] | null 
   return kind === "time" || kind === "version" || kind === "snapshot" ? kind : null;
 }
 
-/** Of a command READ. Each argument of its inner command counts as a key. */
+/** The number of past keys that a READ command reads. Each argument of its inner command counts as a key. */
 export function pastKeyCount(request: RequestArguments): number {
   return pastKindOf(request) === null ? 0 : Math.max(1, request.count - FIRST_INNER - 1);
 }

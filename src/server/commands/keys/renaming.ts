@@ -64,7 +64,7 @@ function move(client: CommandClient, request: RequestArguments): void {
   transfer(client, { type: CommandType.rename, modifiers: MODIFIER_NX, key, value: key, toBucket });
 }
 
-/** The bucket with this number. Null: the error has been replied. */
+/** The name of the bucket with this number. Returns null after replying with an error. */
 function databaseAt(client: CommandClient, request: RequestArguments, index: number): string | null {
   const number = request.integer(index);
   if (number === null) client.replyError(NOT_AN_INTEGER);

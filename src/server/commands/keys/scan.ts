@@ -58,7 +58,9 @@ function scan(client: ConnectedClient, request: RequestArguments): void {
   scanPage(client.port, client.share, query, (error, next, keys) => answer(error, [String(next), keys]));
 }
 
-/** The cursor as Redis parses it (`strtoul`): empty text is 0, a sign is permitted, up to 64 bits. Rounded above 2^53. */
+/**
+ * The cursor as Redis parses it (`strtoul`): empty text is 0, a sign is permitted, up to 64 bits. Rounded above 2^53.
+ */
 export function scanCursor(request: RequestArguments): number | null {
   const [text = ""] = request.text(1).split("\0");
   if (text === "") return 0;
@@ -156,8 +158,8 @@ const COUNTED_KEYS_MAX = 8_192;
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 /**
- * RANDOMKEY: chooses a shard in proportion to its number of keys, and asks it for a sample. The count is bounded, so all shards
- * with many keys have the same weight.
+ * RANDOMKEY: chooses a shard in proportion to its number of keys, and asks it for a sample. The count is bounded, so
+ * all shards with many keys have the same weight.
  */
 function randomKey(client: ConnectedClient): void {
   const { coordinator, session, port } = client;

@@ -1,6 +1,6 @@
 /**
- * SWAPDB: one transaction reads all keys of two buckets and writes each to the other. Watches, histories and rights stay with the
- * buckets, and the limits of a transaction apply. Main thread only.
+ * SWAPDB: one transaction reads all keys of two buckets and writes each to the other. Watches, histories and rights
+ * stay with the buckets, and the limits of a transaction apply. Main thread only.
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { InteractiveTransaction, PageQuery } from "../../../cluster/interactive/interactive.ts";

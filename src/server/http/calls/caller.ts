@@ -41,7 +41,7 @@ export class Caller {
   readonly session: CookieSession | null;
   #identity: Identity | null;
   readonly #calls = new Set<OpenCall>();
-  /** Why no further call begins. */
+  /** The error for all further calls, once the request is ending. */
   #refusal: EnvelopeError | null = null;
   #deadline: Timer | null = null;
 
@@ -147,7 +147,7 @@ export class Caller {
   }
 }
 
-// The sizes that the decoder of the binary protocol limits. Requests from HTTP do not pass it.
+// The decoder of the binary protocol limits these sizes. Requests from HTTP bypass it, so they are checked here.
 
 const NAME_LENGTH_MAX = 1024;
 const PATH_LENGTH_MAX = 64 * 1024;

@@ -1,6 +1,6 @@
 /**
- * The one way in for REST and gRPC: checks where a request comes from and who sends it, before its body is read. Refusals go to
- * the audit log. Changes of users reach the requests that are still open. Main thread only.
+ * The one way in for REST and gRPC: checks where a request comes from and who sends it, before its body is read.
+ * Refusals go to the audit log. Changes of users reach the requests that are still open. Main thread only.
  */
 import { EnvelopeError } from "../../../core/errors.ts";
 import { Right } from "../../../record/system/access-format.ts";
@@ -16,9 +16,9 @@ import { checkHost, corsHeaders, isOwnOrigin } from "../login/site-rules.ts";
 /** No login; any login; the right `cluster`. Rights on buckets and keys are checked with each operation. */
 export type RouteAccess = "public" | "login" | "cluster";
 
-/** What a request is about. */
+/** The route or gRPC method of a request. */
 export interface Purpose {
-  /** For the audit log, so without keys. */
+  /** The name in the audit log, which contains no keys. */
   readonly name: string;
   readonly access: RouteAccess;
   /** False for the routes of supervisors, which answer under any host name and ignore credentials on an open node. */

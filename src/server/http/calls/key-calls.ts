@@ -1,4 +1,7 @@
-/** Operations on keys as REST and gRPC share them. Each of the two adds its parsing and its reply shape. Main thread only. */
+/**
+ * Operations on keys as REST and gRPC share them. Each of the two adds its parsing and its reply shape. Main thread
+ * only.
+ */
 import { assert, unreachable } from "../../../core/assert.ts";
 import type {
   BatchRequest,
@@ -26,7 +29,7 @@ export interface Outcome {
   readonly version?: bigint | undefined;
   readonly expiresAtMs?: number | undefined;
   readonly error?: ErrorReply | undefined;
-  /** Of a call, whose caller cannot tell a number from text or from no answer otherwise. */
+  /** Set for a `call`, whose client could not otherwise distinguish a number from text or from no answer. */
   readonly kind?: OperationReply["type"] | undefined;
   readonly items?: readonly Outcome[] | undefined;
 }
@@ -37,7 +40,7 @@ export interface ReadOptions {
 }
 
 export interface BatchOptions extends ReadOptions {
-  /** That of each operation. */
+  /** The bucket of each operation. */
   readonly buckets: readonly string[];
   readonly operations: readonly KeyOperation[];
   readonly isAtomic: boolean;
@@ -125,7 +128,7 @@ function requestOptions({ consistency = "linearizable", staleMs }: ReadOptions) 
   return { deadlineMs: 0, mode: consistency, staleMs: staleMs ?? 0, once: null, tellsVersion: true };
 }
 
-/** Only the leader knows versions, so the cheaper ways to read go without. */
+/** Only the leader knows versions, so the cheaper read modes return none. */
 function withVersion(operation: KeyOperation, { consistency = "linearizable" }: ReadOptions): KeyOperation {
   return "versioned" in operation ? { ...operation, versioned: consistency === "linearizable" } : operation;
 }
@@ -164,8 +167,9 @@ function fieldsOf(operation: KeyOperation, reply: OperationReply): Outcome {
   }
 }
 
-// Runs independent operations a portion at a time. The size of a value is known only when it has been read, so thousands of reads
-// at once could keep a shard copying for minutes. Rights and rate are judged once, for the whole batch.
+// Runs independent operations a portion at a time. The size of a value is known only when it has been read, so
+// thousands of reads at once could keep a shard copying for minutes. Rights and rate are judged once, for the whole
+// batch.
 
 const PORTION_VALUES_MAX = 32;
 const RESULT_BYTES_MAX = 32 * 1024 * 1024;

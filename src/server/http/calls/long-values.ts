@@ -16,7 +16,7 @@ const STAND_IN_BYTES = 24;
 const SAMPLE_BYTES = 1024;
 
 /**
- * How an encoder writes bytes. `text` is a string of JSON, which json-bytes.ts marks with the stand-in in hexadecimal.
+ * How an encoder writes bytes. `text` is a JSON string, which json-values.ts marks with the stand-in in hexadecimal.
  */
 export type ValueForm = "raw" | "text" | "base64";
 
@@ -27,9 +27,9 @@ export class LongValue {
   readonly name: string;
   bytes: Uint8Array;
   holderCount = 0;
-  /** With room for one encoded form, which is reserved before it is made. */
+  /** The counted memory. It includes room for one encoded form, which is reserved before it is made. */
   countedBytes: number;
-  /** Null until json-bytes.ts has looked. */
+  /** Null until json-values.ts has checked the bytes. */
   isText: boolean | null = null;
   readonly #encoded = new Map<ValueForm, Uint8Array>();
 
@@ -75,7 +75,7 @@ export class LongValue {
   }
 }
 
-/** Where a stand-in lies in encoded bytes, and what takes its place. */
+/** The position of a stand-in in encoded bytes, and the bytes that replace it. */
 export interface Splice {
   readonly start: number;
   readonly end: number;

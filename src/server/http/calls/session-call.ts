@@ -1,7 +1,7 @@
 /**
- * One request of the binary protocol, made for an HTTP client. Like a connection, it waits while the node is congested and until
- * its tenant has a share of the turn. The session runs in events of the node's clock and never within a promise, so a defect
- * there stops the node as anywhere else. Main thread only.
+ * One request of the binary protocol, made for an HTTP client. Like a connection, it waits while the node is congested
+ * and until its tenant has a share of the turn. The session runs in events of the node's clock and never within a
+ * promise, so a defect there stops the node as anywhere else. Main thread only.
  */
 import type { EnvelopeError } from "../../../core/errors.ts";
 import { NO_REQUEST } from "../../../wire/binary-format.ts";

@@ -1,7 +1,7 @@
 /**
- * Logins by cookie. They live in the memory of one node, so that an operator can log in while the cluster has no majority. A
- * session ends with its time, its user or its token, with a new password, and when the user's tokens are revoked.
- * Main thread only.
+ * Logins by cookie. They live in the memory of one node, so that an operator can log in while the cluster has no
+ * majority. A session ends with its time, its user or its token, with a new password, and when the user's tokens are
+ * revoked. Main thread only.
  */
 import { timingSafeEqual } from "node:crypto";
 import type { Identity } from "../../access/access.ts";
@@ -68,7 +68,10 @@ export class CookieSessions {
     return access.principalOf(identity) !== null && access.content.users.get(identity.user)?.hash === hash;
   }
 
-  /** The value of Set-Cookie; without a session it removes the cookie. `origin`: of the page, which may be behind a proxy. */
+  /**
+   * The value of Set-Cookie; without a session it removes the cookie. `origin`: of the page, which may be behind a
+   * proxy.
+   */
   cookie(session: CookieSession | null, origin = ""): string {
     const { hasTls, sessionMs } = this.#node.settings;
     const maxAge = session === null ? 0 : Math.ceil(sessionMs / 1_000);

@@ -1,7 +1,7 @@
 /**
- * Logins by the header Authorization: `Basic` with user and password (RFC 7617), or `Bearer` with a token. Hashing a password is
- * slow by design, so a connection remembers its last login, as on the client port. Any other header replaces it, so this is no
- * way around the limits on guesses. Main thread only.
+ * Logins by the header Authorization: `Basic` with user and password (RFC 7617), or `Bearer` with a token. Hashing a
+ * password is slow by design, so a connection remembers its last login, as on the client port. Any other header
+ * replaces it, so this is no way around the limits on guesses. Main thread only.
  */
 import { unreachable } from "../../../core/assert.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
@@ -13,7 +13,7 @@ const COLON = 0x3a;
 
 interface LastLogin {
   readonly mac: string;
-  /** Of the catalog of users. */
+  /** The version of the catalog of users at the login. */
   readonly version: number;
   readonly identity: Promise<Identity | null>;
 }
@@ -27,7 +27,7 @@ export class HeaderLogins {
     this.#access = access;
   }
 
-  /** As `logIn`. */
+  /** Resolves and rejects as `logIn` does. */
   async identify(header: string, connection: ExchangeOwner): Promise<Identity | null> {
     const mac = new Bun.CryptoHasher("sha256", this.#macKey).update(header).digest("base64");
     const { version } = this.#access.content;

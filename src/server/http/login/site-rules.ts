@@ -1,6 +1,7 @@
 /**
- * Keeps web pages away from the data, with or without users. A page of another site is known by `Origin`. A page whose own name
- * was pointed at this node (DNS rebinding) is known by `Host`. The setting `httpCorsOrigins` admits other sites.
+ * Keeps web pages away from the data, with or without users. A page of another site is known by `Origin`. A page whose
+ * own name was pointed at this node (DNS rebinding) is known by `Host`. The setting `httpCorsOrigins` admits other
+ * sites.
  */
 import { badRequest, HttpError, HttpReply, type ReplyHeaders } from "../http-reply.ts";
 import type { HttpSettings } from "../http-node.ts";

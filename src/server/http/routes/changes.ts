@@ -1,4 +1,4 @@
-/** Routes for what happens to keys: their changes as server-sent events, and the history of one. */
+/** Routes for the changes of keys as server-sent events, and for the history of one key. */
 import { z } from "zod";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { WatchReplyChange } from "../../../wire/binary-reply-format.ts";
@@ -78,7 +78,9 @@ function errorEvent(json: string): string {
   return `event: error\ndata: ${json}\n\n`;
 }
 
-/** Changes are events without a name. An event `progress` only brings an id, so that a quiet watch can be resumed too. */
+/**
+ * Changes are events without a name. An event `progress` only brings an id, so that a quiet watch can be resumed too.
+ */
 async function* events(caller: Caller, options: WatchOptions): AsyncGenerator<string> {
   for await (const { changes, token } of changePages(caller, options)) {
     if (changes.length === 0) yield `event: progress\nid: ${token}\ndata: {}\n\n`;

@@ -1,6 +1,7 @@
 /**
- * The files of the web console, and the hottest keys of a bucket. The files are bundled into lib/console.json and loaded at the
- * first request. They contain no data, so they need no login. Their names have a hash of their content, except the page's.
+ * The files of the web console, and the hottest keys of a bucket. The files are bundled into lib/console.json and
+ * loaded at the first request. They contain no data, so they need no login. Their names have a hash of their content,
+ * except the page's.
  */
 import { hotKeys } from "../../admin/buckets.ts";
 import { z } from "zod";
@@ -41,7 +42,7 @@ export const CONSOLE_ROUTES: readonly Route[] = [
   }),
 ];
 
-/** Only a browser is sent on. Programs get the error of a path without a route. */
+/** Only a browser is redirected. Programs get the error for a path without a route. */
 function rootReply(accepted: string): HttpReply {
   if (accepted.includes("text/html")) return toConsole();
   throw new HttpError(
