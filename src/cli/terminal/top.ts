@@ -27,7 +27,7 @@ export async function runTop(
   using client = await connectForReports(targets);
   const next = updatesFrom(client);
   const first = await next(bucket ?? null);
-  if (isTerminal() && !json && count === undefined) return showLive(new TopScreen(first), next, interval * 1000);
+  if (isTerminal() && !json && count === undefined) return await showLive(new TopScreen(first), next, interval * 1000);
   let isOutputOpen = true;
   process.stdout.once("error", () => {
     isOutputOpen = false;
