@@ -2,6 +2,7 @@
 import { Dispatcher } from "../../src/cluster/routing/dispatcher.ts";
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { connect } from "../../src/client.ts";
+import { countBucket } from "../../src/server/scan/key-walk.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve, until } from "./http/served.ts";
 
@@ -87,6 +88,18 @@ test("every kind of read finds the keys, and a walk asks only their shard", asyn
     for await (const { key } of tx.bucket("reads").scan()) await tx.bucket("reads").put(key, 2);
   });
   expect(await resp.ask("MGET k0 k9")).toBe("2 2");
+});
+
+test.each([0, 2])("a walk counts once if its first page reveals that the bucket lies in shard %d", (home) => {
+  // A node without a replica of the catalog learns of a bucket only when an operation has looked it up.
+  const bucket = { shard: null };
+  const page = (_bucket, shard, _query, waiter) => {
+    bucket.shard = home;
+    waiter.resolve(0, { kind: "page", keys: [], matchCount: shard === home ? 10 : 0, byteCount: 0, next: null });
+  };
+  const counts = [];
+  countBucket({ status: { shardCount: 4 }, keysOf: () => ({ page }) }, bucket, null, (_, keys) => counts.push(keys));
+  expect(counts).toEqual([10]);
 });
 
 test("SWAPDB exchanges keys with a spread bucket, and both keep their placement", async () => {

@@ -48,17 +48,19 @@ function* walking(
   while (!isOver) {
     while (pace !== null && !pace.shares.hasShare(pace.tenant))
       yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
-    const isLast = bucket.shard !== null || shard >= lastShard;
+    const asked = bucket.shard ?? shard;
     const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX), pattern, mode };
     yield (resume) => {
       const resolve = (_: number, result: Result): void => {
         const page = result.kind === "page" ? result : null;
         if (result.kind === "error") error = result;
         after = page?.next?.slice() ?? null;
+        // The node may have learned only with this page that the bucket lies in a single shard.
+        const isLast = bucket.shard === null ? shard >= lastShard : bucket.shard === asked;
         isOver = error !== null || (page !== null && !onPage(page)) || (after === null && isLast);
         resume();
       };
-      coordinator.keysOf(bucket).page(bucket, bucket.shard ?? shard, query, { resolve }, 0);
+      coordinator.keysOf(bucket).page(bucket, asked, query, { resolve }, 0);
     };
     if (after === null) shard += 1;
   }
