@@ -39,6 +39,12 @@ test("a link that leaves the package says that its target is in the repository",
   expect(leaving).toEqual([]);
 });
 
+test("the package has the example files that its pages use", () => {
+  const used = ALL_PAGES.flatMap((page) => textOf(page).match(/\bexamples\/[\w.-]+\w/g) ?? []);
+  expect(used).toContain("examples/cities.csv");
+  expect(used.filter((path) => !manifest.files.includes(dirname(path)))).toEqual([]);
+});
+
 test("the README has every page", () => {
   const readme = textOf("README.md");
   expect(PAGES.filter((page) => !readme.includes(`(${page})`))).toEqual([]);
