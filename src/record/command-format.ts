@@ -180,7 +180,6 @@ export const MODIFIER_GT = 32;
 export const MODIFIER_LT = 64;
 
 const SAFE_MAX = Number.MAX_SAFE_INTEGER;
-const FLAGS_OFFSET = 5;
 const BUCKET_OFFSET = 16;
 const KEY_WORD_OFFSET = 20;
 const VALUE_BYTES_OFFSET = 24;
@@ -276,11 +275,6 @@ export function writeCommandBlob(command: Command, into: ByteWriter): void {
   into.u32(byteCount);
   const offset = into.reserve(byteCount);
   encodeCommand(into.bytes, into.view, offset, command);
-}
-
-/** Whether an encoded command is part of a session. */
-export function hasSession(command: Uint8Array): boolean {
-  return (command[FLAGS_OFFSET]! & FLAG_SESSION) !== 0;
 }
 
 /** The id of the bucket that a `fence` command drops; null if its value is invalid. */
@@ -407,11 +401,6 @@ export class CommandReader {
 
   value(): Uint8Array {
     return this.bytes.subarray(this.valueStart, this.valueEnd);
-  }
-
-  /** The value of a command that carries one u32; null if it is not four bytes long. */
-  numberValue(): number | null {
-    return this.valueEnd - this.valueStart === 4 ? this.view.getUint32(this.valueStart, true) : null;
   }
 }
 

@@ -6,7 +6,6 @@ import { SharedState } from "../../src/bridge/shared-state.ts";
 import { Backlog } from "../../src/cluster/backlog.ts";
 import { Catalog } from "../../src/cluster/catalog/catalog.ts";
 import { ClusterTime } from "../../src/cluster/peers/cluster-time.ts";
-import { ALL_FEATURES } from "../../src/cluster/api/features.ts";
 import type { GroupOptions } from "../../src/cluster/group/group-events.ts";
 import { Lane } from "../../src/cluster/routing/lane.ts";
 import { KeyUse } from "../../src/cluster/key-use/key-use.ts";
@@ -22,6 +21,7 @@ import type { RaftMessage } from "../../src/raft/messages.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { SYNC } from "../../src/core/durability.ts";
 import { entryIndex, entryTerm } from "../../src/record/entry-format.ts";
+import { ALL_FEATURES } from "./all-features.ts";
 
 export const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 

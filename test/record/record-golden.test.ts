@@ -17,7 +17,6 @@ import {
   FLAG_EXPIRY,
   FLAG_SESSION,
   FLAG_TRANSACTION,
-  hasSession,
   MODIFIER_GET,
   MODIFIER_NX,
   sealCommand,
@@ -173,10 +172,10 @@ describe("a command", () => {
     const fence = command(CommandType.fence, 0, "fence", "\u0001\u0002\u0003\u0004", 0);
     const reader = new CommandReader().over(fence);
     reader.read(0, fence.length);
-    expect([fencedBucket(reader.command()), reader.numberValue()]).toEqual([0x0403_0201, 0x0403_0201]);
+    expect(fencedBucket(reader.command())).toBe(0x0403_0201);
     const put = new CommandReader().over(PUT);
     put.read(0, PUT.length);
-    expect(put.numberValue()).toBeNull();
+    expect(fencedBucket(put.command())).toBeNull();
   });
 
   test("with one flipped bit is not accepted", () => {
@@ -356,7 +355,6 @@ describe("what is kept of a session", () => {
     const inSession = { ...put, once: { session: 2 ** 40, sequence: 6 } };
     const once = new Uint8Array(encodedBytes(inSession));
     encodeCommand(once, viewOf(once), 0, inSession);
-    expect([hasSession(bare), hasSession(once)]).toEqual([false, true]);
     const command = new CommandReader().over(once);
     expect(command.read(0, once.length)).toBe(bare.length + 12);
     const { type, modifiers, bucket, expiryMs, sessionId, sequence } = command;

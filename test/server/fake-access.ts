@@ -2,7 +2,7 @@
 import { text, utf8, viewOf } from "../../src/core/bytes/bytes.ts";
 import { AccessAdmin } from "../../src/cluster/catalog/access-admin.ts";
 import { AccessCatalog } from "../../src/cluster/catalog/access-catalog.ts";
-import { ALL_FEATURES, type Features } from "../../src/cluster/api/features.ts";
+import type { Features } from "../../src/cluster/api/features.ts";
 import type { SystemAccess } from "../../src/cluster/catalog/bucket-admin.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import type { Passwords } from "../../src/env/passwords.ts";
@@ -23,6 +23,7 @@ import { CommandType } from "../../src/record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../src/record/result.ts";
 import { Access } from "../../src/server/access/access.ts";
 import type { AuditLog } from "../../src/server/access/audit-log.ts";
+import { ALL_FEATURES } from "../cluster/all-features.ts";
 
 export interface FakeAccess {
   readonly access: Access;

@@ -4,7 +4,6 @@
  * they do from several shards.
  */
 import type { KeyBound } from "../../src/bridge/shard-protocol.ts";
-import { ALL_FEATURES } from "../../src/cluster/api/features.ts";
 import type { BucketRef, Ordering, ReadMode, ShardScan, Waiter } from "../../src/cluster/api/request.ts";
 import { UNSET } from "../../src/core/bucket-settings.ts";
 import type { Coordinator } from "../../src/cluster/coordinator.ts";
@@ -27,6 +26,7 @@ import {
   type StampedResult,
 } from "../../src/record/result.ts";
 import type { Transaction } from "../../src/record/transaction-format.ts";
+import { ALL_FEATURES } from "../cluster/all-features.ts";
 
 type Entry = StampedResult;
 

@@ -78,9 +78,6 @@ export interface Features {
   peerHas(node: NodeId, feature: Feature): boolean;
 }
 
-/** For a shard without a cluster. */
-export const ALL_FEATURES: Features = { isAgreed: () => true, peerHas: () => true };
-
 /** Whether a value from a file or a peer is a list of feature numbers. */
 export function isFeatureList(value: unknown): value is readonly number[] {
   if (!Array.isArray(value) || value.length > FEATURES_MAX) return false;

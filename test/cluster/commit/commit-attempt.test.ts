@@ -5,7 +5,6 @@ import { Attempt } from "../../../src/cluster/commit/attempt.ts";
 import { runBucketWork, runJob } from "../../../src/cluster/commit/job-steps.ts";
 import { transactionJob } from "../../../src/cluster/commit/job.ts";
 import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
-import { ALL_FEATURES } from "../../../src/cluster/api/features.ts";
 import { NO_BYTES, Write } from "../../../src/cluster/api/write.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
@@ -17,6 +16,7 @@ import {
   WaitPolicy,
 } from "../../../src/record/system/commit-format.ts";
 import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
+import { ALL_FEATURES } from "../all-features.ts";
 
 const LOST = errorResult("UNKNOWN_OUTCOME", "lost");
 const locked = (epoch) => lockAnswerResult({ stamp: { high: 1, low: 1 }, epoch, found: [NIL] });

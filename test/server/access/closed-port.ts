@@ -1,11 +1,12 @@
 /** A client port of a node that is not open: two users, an audit log in memory. */
 import { type AppendFile, NOTHING_FOUND } from "../../../src/env/append-file.ts";
 import { RealClock } from "../../../src/env/real-clock.ts";
-import { ALL_FEATURES, type Features } from "../../../src/cluster/api/features.ts";
+import type { Features } from "../../../src/cluster/api/features.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { AuditLog } from "../../../src/server/access/audit-log.ts";
 import { type FakeAccess, fakeAccess } from "../fake-access.ts";
 import { type StartedPort, startPort } from "../started-port.ts";
+import { ALL_FEATURES } from "../../cluster/all-features.ts";
 
 const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
