@@ -9,7 +9,6 @@ import { peek } from "./import/peek.ts";
 const HEAD_BYTES = 4;
 const UTF8_MARK = [0xef, 0xbb, 0xbf] as const;
 const UTF32_MARKS = ["fffe0000", "0000feff"];
-const STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Throws INVALID_ARGUMENT for an unknown encoding. */
 export async function* utf8Chunks(
@@ -30,16 +29,6 @@ export async function* utf8Chunks(
   } catch (cause) {
     if (!(cause instanceof TypeError)) throw cause;
     throw new EnvelopeError("CORRUPTION", `the input is not ${found} throughout: ${cause.message}`);
-  }
-}
-
-/** Null if the bytes are not UTF-8. */
-export function strictText(bytes: Uint8Array): string | null {
-  try {
-    return STRICT.decode(bytes);
-  } catch (cause) {
-    if (cause instanceof TypeError) return null;
-    throw cause;
   }
 }
 

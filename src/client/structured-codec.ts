@@ -13,6 +13,7 @@ import { text, utf8 } from "../core/bytes/bytes.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { findLoss } from "./lost-values.ts";
+import { messageOf } from "../core/errors.ts";
 
 const MAP = 1;
 const SET = 2;
@@ -77,8 +78,4 @@ function decodeStructured(stored: Uint8Array): unknown {
 
 function lossOf(value: unknown): string | null {
   return typeof value === "function" || typeof value === "symbol" ? `a ${typeof value}` : null;
-}
-
-function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
 }

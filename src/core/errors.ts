@@ -121,3 +121,8 @@ export function caught<Value>(work: () => Value): Value | EnvelopeError {
 export function invalidArgument(message: string): EnvelopeError {
   return new EnvelopeError("INVALID_ARGUMENT", message);
 }
+
+/** The message of whatever was thrown. */
+export function messageOf(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause);
+}

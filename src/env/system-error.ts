@@ -10,10 +10,6 @@ export function reasonOf(cause: unknown): string {
   return errnoOf(cause) ?? String(cause);
 }
 
-export function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
-}
-
 /** The result of `run`; null if it fails with one of these system errors. */
 export function nullOn<T>(errnos: readonly string[] | "any", run: () => T): T | null {
   try {

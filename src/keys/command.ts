@@ -115,3 +115,8 @@ export const SYNTAX_ERROR = invalid("syntax error");
 export const NO_INTEGER = errorResult("NOT_AN_INTEGER", "value is not an integer or out of range");
 /** Redis's own words; clients know `valueBytesMax` by that name. */
 export const VALUE_TOO_LONG = errorResult("TOO_LARGE", "string exceeds maximum allowed size (proto-max-bulk-len)");
+
+/** Whether the number of words fits an arity as Redis writes it: a negative one is a minimum. */
+export function hasArity({ count }: Pick<CommandWords, "count">, arity: number): boolean {
+  return arity > 0 ? count === arity : count >= -arity;
+}

@@ -14,7 +14,7 @@ import { isReadRow, type NamedRow, readRow } from "./command-table.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
 import type { ErrorResult, Result } from "../record/result.ts";
 import type { FoundValue } from "./key-context.ts";
-import type { Call, CommandWords, ReadFunction } from "./command.ts";
+import { type CommandWords, hasArity, type ReadFunction } from "./command.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { parseI64 } from "../core/text/integer.ts";
 
@@ -63,10 +63,6 @@ export class WordList implements CommandWords {
   }
 }
 
-export function fitsArity({ arity }: Call<unknown>, { count }: CommandWords): boolean {
-  return arity > 0 ? count === arity : count >= -arity;
-}
-
 /** The value of a write, or the query of a read, which keeps no view of the words. The caller has checked the arity. */
 export function parseCall(row: NamedRow, words: CommandWords, valueBytesMax: number): Uint8Array | Query | ErrorResult {
   if (!isReadRow(row)) return row.call.parse(words, valueBytesMax);
@@ -107,7 +103,7 @@ function decodeQuery(encoded: Uint8Array): ReadFunction | null {
   const run = caught(() => {
     const call = readRow(from.u8())?.call;
     const words = new WordList(Array.from({ length: from.count(BLOB_BYTES_MIN) }, () => from.blob()));
-    return call !== undefined && fitsArity(call, words) ? call.parse(words, ANY_VALUE_BYTES) : null;
+    return call !== undefined && hasArity(words, call.arity) ? call.parse(words, ANY_VALUE_BYTES) : null;
   });
   return typeof run === "function" ? run : null;
 }

@@ -15,7 +15,7 @@
  *
  * Commands and members have their own checksums, so the header's covers only the header.
  */
-import { getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
+import { getU64, readU32, setU64, viewOf } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
 import { corruption, type EnvelopeError } from "../core/errors.ts";
 import { type LogIndex, logIndex, type Term, term } from "../core/ids.ts";
@@ -166,9 +166,5 @@ export function entryTerm(entry: Uint8Array): Term {
 
 /** Reads without a view, which would be one more object for each entry. */
 function u64At(bytes: Uint8Array, offset: number): number {
-  return u32At(bytes, offset + 4) * 0x1_0000_0000 + u32At(bytes, offset);
-}
-
-function u32At(bytes: Uint8Array, offset: number): number {
-  return (bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24)) >>> 0;
+  return readU32(bytes, offset + 4) * 0x1_0000_0000 + readU32(bytes, offset);
 }

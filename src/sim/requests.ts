@@ -1,5 +1,12 @@
 /** The requests that simulated clients make to a node, and the operations of their transactions. */
-import type { BucketRef, Ordering, ReadMode, ShardPage, Waiter } from "../cluster/api/request.ts";
+import {
+  type BucketRef,
+  type Ordering,
+  type ReadMode,
+  type ShardPage,
+  type Waiter,
+  waiterOf,
+} from "../cluster/api/request.ts";
 import { Write, type WriteOptions } from "../cluster/api/write.ts";
 import type { Coordinator, Keys } from "../cluster/coordinator.ts";
 import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
@@ -14,7 +21,7 @@ export type WriteOperation = Extract<TransactionOperation, { kind: "write" }>;
 
 /** Sends a request over a connection of its own. */
 export function submit(request: Request, node: Coordinator, answered: (result: Result) => void): void {
-  request(node, { resolve: (_, result) => answered(result) }, 0, node.clients.newOrdering());
+  request(node, waiterOf(answered), 0, node.clients.newOrdering());
 }
 
 /** A request that is made only when it reaches its node, for example from the node's clock. */

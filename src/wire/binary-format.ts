@@ -20,7 +20,7 @@
  *
  * This file uses no part of Bun: each side passes its own checksum function.
  */
-import { EMPTY_BYTES, plainBytes } from "../core/bytes/bytes.ts";
+import { EMPTY_BYTES, plainBytes, readU32 } from "../core/bytes/bytes.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
@@ -93,7 +93,7 @@ export function compressedParts(
   expandedBytesMax: number,
 ): { readonly expandedBytes: number; readonly compressed: Uint8Array } {
   if (body.length < 4) throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
-  const expandedBytes = u32At(body, 0);
+  const expandedBytes = readU32(body, 0);
   const compressed = body.subarray(4);
   if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
     const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
@@ -155,7 +155,7 @@ export class BinaryFrameReader {
   /** The announced length; 0 if it has not arrived. */
   #frameBytes(): number {
     if (this.#limit - this.#cursor < 4) return 0;
-    const frameBytes = u32At(this.#bytes, this.#cursor);
+    const frameBytes = readU32(this.#bytes, this.#cursor);
     if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
       throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
     }
@@ -167,7 +167,7 @@ export class BinaryFrameReader {
     const start = this.#cursor;
     const end = start + frameBytes;
     this.#cursor = end;
-    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== u32At(bytes, start + 4)) {
+    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== readU32(bytes, start + 4)) {
       throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
     }
     const flags = bytes[start + 9]!;
@@ -176,7 +176,7 @@ export class BinaryFrameReader {
     }
     return {
       type: bytes[start + 8]!,
-      requestId: u32At(bytes, start + 12),
+      requestId: readU32(bytes, start + 12),
       isCompressed: flags === FLAG_COMPRESSED,
       body: bytes.subarray(start + BINARY_HEADER_BYTES, end),
     };
@@ -222,9 +222,4 @@ export class BinaryFrameReader {
     this.#bytes = held;
     this.#isHeld = true;
   }
-}
-
-function u32At(bytes: Uint8Array, offset: number): number {
-  const low = bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16);
-  return (low | (bytes[offset + 3]! << 24)) >>> 0;
 }

@@ -5,7 +5,7 @@
  */
 import * as zlib from "node:zlib";
 import { plainBytes } from "../core/bytes/bytes.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { EnvelopeError, messageOf } from "../core/errors.ts";
 import { COMPRESSED_BODY_BYTES_MIN, EXPANSION_MAX } from "./binary-format.ts";
 import type { CompressionName } from "./binary-messages.ts";
 
@@ -54,8 +54,4 @@ export function expand(name: CompressionName, compressed: Uint8Array, expandedBy
 
 function hasZstd(): boolean {
   return typeof zlib.zstdCompressSync === "function" && typeof zlib.zstdDecompressSync === "function";
-}
-
-function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
 }

@@ -13,7 +13,7 @@
  * `refused`. Both sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
  */
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { EMPTY_BYTES, plainBytes } from "../core/bytes/bytes.ts";
+import { EMPTY_BYTES, plainBytes, readU32 } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
@@ -188,7 +188,7 @@ export class FrameReader {
   }
 
   #announcedBytes(bytes: Uint8Array, offset: number): number {
-    const frameBytes = u32At(bytes, offset + 4);
+    const frameBytes = readU32(bytes, offset + 4);
     if (frameBytes < FRAME_HEADER_BYTES || frameBytes > this.frameBytesMax) {
       throw new EnvelopeError("PROTOCOL", `a peer frame of ${frameBytes} bytes`);
     }
@@ -197,7 +197,7 @@ export class FrameReader {
 }
 
 function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
-  if (crc32Range(bytes, start + 4, end) !== u32At(bytes, start)) {
+  if (crc32Range(bytes, start + 4, end) !== readU32(bytes, start)) {
     throw new EnvelopeError("PROTOCOL", "a peer frame with a wrong checksum");
   }
   const version = bytes[start + 9];
@@ -213,12 +213,7 @@ function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
   }
   return {
     type: type as FrameType,
-    shard: u32At(bytes, start + 8) >>> 16,
+    shard: readU32(bytes, start + 8) >>> 16,
     body: bytes.subarray(start + FRAME_HEADER_BYTES, end),
   };
-}
-
-/** Reads single bytes: a DataView for each frame would be garbage. */
-function u32At(bytes: Uint8Array, at: number): number {
-  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
 }

@@ -9,7 +9,7 @@
  */
 import type { Histogram } from "../../../lib/vendor/histogram.js";
 import { utf8 } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, messageOf } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
 import type { Connection, Network } from "../../env/network.ts";
 import { ReplyCounter } from "../resp/reply-counter.ts";
@@ -164,7 +164,7 @@ class LoadClient {
         if (bucket !== null) await this.#greet("USE", bucket);
         return;
       } catch (cause) {
-        reason = `${target.address}: ${cause instanceof Error ? cause.message : String(cause)}`;
+        reason = `${target.address}: ${messageOf(cause)}`;
       }
     }
     throw new EnvelopeError("UNAVAILABLE", `no target can be reached (${reason})`);

@@ -13,8 +13,8 @@
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible, visibleJson } from "../../core/text/visible-text.ts";
-import { strictText } from "../text-encoding.ts";
 import { escapeBytes, type KeyEntry, unescapeBytes } from "./key-entry.ts";
+import { textIn } from "../../core/text/shown-bytes.ts";
 
 export const CSV_HEADER = "key,value,expiresAt,encoding\r\n";
 
@@ -55,7 +55,7 @@ export function csvRow({ key, value, expiryMs }: KeyEntry): string {
 }
 
 function textOf(bytes: Uint8Array): string | null {
-  return bytes.length > TEXT_BYTES_MAX ? null : strictText(bytes);
+  return bytes.length > TEXT_BYTES_MAX ? null : textIn(bytes);
 }
 
 function isHarmless(text: string): boolean {

@@ -1,7 +1,7 @@
 /** A key with its value and expiry, as import, export and restore move it, and its forms as request and text. */
 import { concatBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible } from "../../core/text/visible-text.ts";
-import { strictText } from "../text-encoding.ts";
+import { textIn } from "../../core/text/shown-bytes.ts";
 
 export interface KeyEntry {
   readonly key: Uint8Array;
@@ -34,7 +34,7 @@ export function setRequest({ key, value, expiryMs }: KeyEntry): Uint8Array {
 const SHOWN_BYTES_MAX = 100;
 
 export function escapeBytes(bytes: Uint8Array): string {
-  const text = strictText(bytes);
+  const text = textIn(bytes);
   if (text !== null) return escapeInvisible(text.replaceAll("\\", "\\\\"), (letter) => hexEscapes(utf8(letter)));
   const letters = Buffer.from(bytes).toString("latin1").replaceAll("\\", "\\\\");
   return letters.replace(/[^ -~]+/g, (run) => hexEscapes(Buffer.from(run, "latin1")));

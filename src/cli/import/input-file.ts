@@ -6,7 +6,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { pipeline, Readable, type Transform } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, messageOf } from "../../core/errors.ts";
 import { peek } from "./peek.ts";
 
 const READ_BYTES = 256 * 1024;
@@ -118,8 +118,4 @@ async function* unpacked(raw: AsyncGenerator<Uint8Array>, path: string): AsyncGe
 
 function unreadable(path: string, cause: unknown): EnvelopeError {
   return new EnvelopeError("MISSING_FILE", `${path} cannot be read: ${messageOf(cause)}`);
-}
-
-function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
 }

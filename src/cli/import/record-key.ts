@@ -7,7 +7,8 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { isRawNumber, parseExact } from "../../core/text/exact-json.ts";
 import { type PathStep, parsePath } from "../../core/text/json-path.ts";
 import type { InputRecord } from "./input-record.ts";
-import { NOT_UTF8, strictText } from "../text-encoding.ts";
+import { NOT_UTF8 } from "../text-encoding.ts";
+import { textIn } from "../../core/text/shown-bytes.ts";
 
 /** `mongoexport` writes some ids as an object with one of these fields. */
 const MONGO_SCALARS = ["$oid", "$uuid", "$numberInt", "$numberLong"];
@@ -25,7 +26,7 @@ export interface KeyTemplate {
 /** Null for a blank line. */
 export function keyOf({ bytes, problem }: InputRecord, template: KeyTemplate): string | KeyProblem | null {
   if (problem !== null) return { problem };
-  const text = strictText(bytes);
+  const text = textIn(bytes);
   if (text === null) return { problem: NOT_UTF8 };
   return text.trim() === "" ? null : template.keyOf(text);
 }

@@ -25,14 +25,12 @@ const DIED = errorResult("DEADLOCK", "waiting for an older transaction's lock co
 const FULL = errorResult("OVERLOADED", `a shard has at most ${LOCKS_MAX} locks; nothing was done`);
 const ANY_READ = { type: "get", bucket: SYSTEM_BUCKET, key: EMPTY_BYTES, metadataOnly: true } as const;
 
-type Answer = Done;
-
 interface Lease {
   renewedMs: number;
   delayMs: number;
   isCommitting: boolean;
   /** The call that waits for locks. */
-  call: { readonly sinceMs: number; readonly answer: Answer } | null;
+  call: { readonly sinceMs: number; readonly answer: Done } | null;
 }
 
 export class ShardLocks {
@@ -50,7 +48,7 @@ export class ShardLocks {
     this.#waitMsMax = requestTimeoutMs / 4;
   }
 
-  lock(body: Uint8Array, answer: Answer): void {
+  lock(body: Uint8Array, answer: Done): void {
     const { owner, isHolding, isCommitting, delayMs, keys } = decodeBody(LOCK_CALL, body);
     if (this.#table.size + keys.length > LOCKS_MAX) return answer(FULL);
     const renewedMs = this.#clock.monotonicMs();
@@ -90,7 +88,7 @@ export class ShardLocks {
   }
 
   /** The holder must read what was proposed before it got the lock, or its commit would fail. */
-  #answerAfterWrites(answer: Answer): void {
+  #answerAfterWrites(answer: Done): void {
     const { admission, openIndex, commitIndex } = this.#group;
     if (openIndex <= commitIndex || admission?.readLatest(ANY_READ, { resolve: () => answer(OK) }) !== true) answer(OK);
   }

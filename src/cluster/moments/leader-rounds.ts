@@ -4,13 +4,12 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import { gather } from "../../core/waiting.ts";
-import type { Done, Result } from "../../record/result.ts";
+import type { Done, ErrorResult, Result } from "../../record/result.ts";
 import { NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { PeerCalls } from "../peers/peer-calls.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import { MOMENT_CALL, type MomentAsk } from "./barrier-format.ts";
 import { Barrier, type BarrierParts, LEADER_MISSING } from "./barrier.ts";
-import type { Failure } from "./moments.ts";
 
 /** The shards of each leader. */
 export type Leaders = ReadonlyMap<NodeId, readonly number[]>;
@@ -33,7 +32,7 @@ export class LeaderRounds {
   }
 
   /** `done` gets all results, or the first error. It runs during the call if all answers are there by then. */
-  ask(leaders: Leaders, ask: MomentAsk, deadlineMs: number, done: (results: Result[] | Failure) => void): void {
+  ask(leaders: Leaders, ask: MomentAsk, deadlineMs: number, done: (results: Result[] | ErrorResult) => void): void {
     const { time, peerCalls } = this.#node;
     const asked = [...leaders];
     let hasFailed = false;

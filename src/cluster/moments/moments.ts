@@ -5,10 +5,8 @@
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import type { Done, Result } from "../../record/result.ts";
+import type { Done, ErrorResult } from "../../record/result.ts";
 import type { ShardScan, Waiter } from "../api/request.ts";
-
-export type Failure = Extract<Result, { readonly kind: "error" }>;
 
 /** One holder's share of a moment. Any node can read, renew and release it. */
 export interface Moment {
@@ -83,7 +81,7 @@ export interface Moments {
   /** On the only node, no key is written while this stays the same. */
   readonly changeCount: number;
   /** Takes a moment: the state of all shards at one instant between the call and the answer. */
-  take(options: TakeOptions, done: (moment: Moment | Failure) => void): void;
+  take(options: TakeOptions, done: (moment: Moment | ErrorResult) => void): void;
   /** Restarts the lease; ok or HISTORY_GONE. */
   renew(moment: Moment, leaseMs: number, done: Done): void;
   /** Releases a moment. Without `done`, the release waits briefly to share a command with others. */

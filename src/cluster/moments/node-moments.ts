@@ -7,24 +7,14 @@ import { firstStampAt, type Stamp, stampNumber, stampOf } from "../../core/stamp
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { Timer } from "../../env/clock.ts";
 import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
-import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, type ErrorResult, OK, type Result } from "../../record/result.ts";
 import { CallType } from "../api/operation.ts";
 import type { ShardScan, Waiter } from "../api/request.ts";
 import { type Dispatcher, PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { waiterBy } from "../routing/own-times.ts";
-import type {
-  Failure,
-  Moment,
-  Moments,
-  NamedBucket,
-  PastGuard,
-  PastView,
-  TakeOptions,
-  VersionsPage,
-  When,
-} from "./moments.ts";
+import type { Moment, Moments, NamedBucket, PastGuard, PastView, TakeOptions, VersionsPage, When } from "./moments.ts";
 import { NOT_UPGRADED, PastRoutes } from "./past-routes.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
 import { onPage, RoutedView, type ViewTerms } from "./routed-view.ts";
@@ -120,7 +110,7 @@ export class NodeMoments implements Moments {
     );
   }
 
-  take(options: TakeOptions, done: (moment: Moment | Failure) => void): void {
+  take(options: TakeOptions, done: (moment: Moment | ErrorResult) => void): void {
     const { random, time, features } = this.#node;
     const { isDurable = false, keepsLater = false, isOptional = false, owner = "" } = options;
     const leaseMs = wholeLease(options.leaseMs);

@@ -15,12 +15,11 @@
 import type { NodeId } from "../../core/ids.ts";
 import { laterStamp, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Holder, isExempt } from "../../record/system/pin-format.ts";
-import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, type ErrorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { LEADER_MISSING } from "./barrier.ts";
 import type { LeaderRounds, Leaders } from "./leader-rounds.ts";
-import type { Failure } from "./moments.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
 
 /** A pause ends by itself after this time, or after PAUSE_TRIPS round trips if that is longer. */
@@ -129,7 +128,7 @@ export class Taker {
     const { askers } = attempt;
     const moment = { stamp, holders: askers.map(({ holder }) => holder) };
     const question = { kind: "pin", round: (paused + 1) >>> 0, paused, moment } as const;
-    this.#rounds.ask(everyLeader(attempt), question, askers.at(-1)!.deadlineMs, (results: Result[] | Failure) => {
+    this.#rounds.ask(everyLeader(attempt), question, askers.at(-1)!.deadlineMs, (results: Result[] | ErrorResult) => {
       if ("kind" in results) {
         this.#unpin(stamp, moment.holders);
         return this.#fail(attempt, results);

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { isAddress } from "../address.ts";
 import { parseByteSize } from "../text/units.ts";
 import { LOG_MODULES, parseModuleLevels } from "../text/log-line.ts";
+import { parseDurability } from "../durability.ts";
 
 export const name = z
   .string({ error: "must be text" })
@@ -22,10 +23,9 @@ export const bytes = (min: number, max: number) =>
 
 export const flag = z.preprocess(booleanFromText, z.boolean("must be true or false"));
 
-const DURABILITY_FORM = /^(?:sync|os|interval:(?:[1-9][0-9]{0,3}|[1-5][0-9]{4}|60000))$/;
 export const durability = z
   .string({ error: "must be text" })
-  .regex(DURABILITY_FORM, { error: "must be sync, os or interval:<ms> with 1 to 60000 ms" });
+  .refine((text) => parseDurability(text) !== null, { error: "must be sync, os or interval:<ms> with 1 to 60000 ms" });
 
 const PEERS_FORM = { error: "must be a list like n1=127.0.0.1:9101,n2=127.0.0.1:9102" };
 export const peers = z.preprocess(

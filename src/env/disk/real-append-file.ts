@@ -9,9 +9,9 @@
  */
 import { constants, type FileHandle, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, messageOf } from "../../core/errors.ts";
 import type { AppendFile, FoundLines } from "../append-file.ts";
-import { messageOf, nullIfMissing } from "../system-error.ts";
+import { nullIfMissing } from "../system-error.ts";
 
 const LINE_FEED = 0x0a;
 /** Bytes read at either end of a file: at least a line, and at the end as many lines as are written at once. */

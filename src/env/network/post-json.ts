@@ -1,5 +1,5 @@
 /** Sends a JSON document to an HTTP server. */
-import { messageOf } from "../system-error.ts";
+import { messageOf } from "../../core/errors.ts";
 
 const ANSWER_MS_MAX = 10_000;
 

@@ -9,7 +9,7 @@ import { dialHost } from "./dial-host.ts";
 import type { Accept, Listener, Network } from "../network.ts";
 import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
 import { splitAddress } from "../../core/address.ts";
-import { messageOf } from "../system-error.ts";
+import { messageOf } from "../../core/errors.ts";
 
 const DIAL_TIMEOUT_MS = 3000;
 

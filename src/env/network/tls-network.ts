@@ -20,8 +20,9 @@ import type { CertificateNames, Credentials, TlsMaterial } from "../credentials.
 import { dialHost } from "./dial-host.ts";
 import type { Accept, Listener, Network } from "../network.ts";
 import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
-import { errnoOf, messageOf } from "../system-error.ts";
+import { errnoOf } from "../system-error.ts";
 import { splitAddress } from "../../core/address.ts";
+import { messageOf } from "../../core/errors.ts";
 
 const HANDSHAKE_MS_MAX = 5000;
 /** The number of TLS 1.3 in the protocol; node:tls calls it TLSv1.3. */

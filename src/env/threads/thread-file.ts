@@ -3,8 +3,7 @@
  * bundler follows imports but not the file names of threads. So a bundled application and the compiled program contain
  * each thread as an asset: one file that `bun run build:threads` makes in dist/threads.
  */
-import { EnvelopeError } from "../../core/errors.ts";
-import { messageOf } from "../system-error.ts";
+import { EnvelopeError, messageOf } from "../../core/errors.ts";
 
 /**
  * `from` is the `import.meta.url` of the calling module, `source` the thread's source file relative to it, and `asset`

@@ -21,6 +21,7 @@ import {
 import type { AppendFile, FoundLines } from "../../env/append-file.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
+import { EnvelopeError, messageOf } from "../../core/errors.ts";
 
 const WAITING_MAX = 1_024;
 const BATCH_MAX = 256;
@@ -164,7 +165,7 @@ export class AuditLog {
       await this.#append(batch);
       return true;
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : String(cause);
+      const why = messageOf(cause);
       this.#log.error("the audit log cannot be written: acts upon the cluster are refused", { why });
       return false;
     }
@@ -273,6 +274,8 @@ export class RecordedAct {
     });
   }
 }
+
+export const NOT_RECORDED = new EnvelopeError("IO", "the audit log cannot be written, so this is not done");
 
 /** Stands for an act that needs no record of its own. */
 export const UNRECORDED = new RecordedAct(

@@ -10,7 +10,7 @@ import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Principal } from "../access/principal.ts";
-import type { RecordedAct } from "../access/audit-log.ts";
+import { NOT_RECORDED, type RecordedAct } from "../access/audit-log.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
 /** Called once with the value or the error, during the call or later. */
@@ -44,8 +44,6 @@ export interface Actor {
   /** How the audit log shows that an act failed with this error. */
   outcomeOf(error: EnvelopeError): string;
 }
-
-const NOT_RECORDED = new EnvelopeError("IO", "the audit log cannot be written, so this is not done");
 
 /** Runs `work` if the actor has the right. For an act, the audit log gets the request before and the outcome after. */
 export function perform<Value>(actor: Actor, task: Task, done: Done<Value>, work: (done: Done<Value>) => void): void {

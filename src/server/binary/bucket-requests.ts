@@ -22,6 +22,7 @@ import {
 } from "../admin/buckets.ts";
 import type { Guard } from "./guard.ts";
 import { failure } from "./replies.ts";
+import { NOT_RECORDED } from "../access/audit-log.ts";
 
 /** Only REST sets `ifId`: dropping or emptying is a CONFLICT unless the bucket has this id. */
 export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS> & { readonly ifId?: number };
@@ -36,7 +37,6 @@ export interface BucketCall {
 }
 
 const NOT_COUNTED = -1;
-const NOT_RECORDED = failure("IO", "the audit log cannot be written, so this is not done", "never");
 const NOT_IN_TIME = failure("CANCELLED", "it was not done: the client had gone or had been answered", "safe");
 const NAME_RULES = failure(
   "INVALID_ARGUMENT",
@@ -106,7 +106,7 @@ function actorOf({ coordinator, guard, isAnswered, answer }: BucketCall, request
       guard.record(actName(task), bucket, (act) => {
         if (act !== null && !isAnswered()) return next(act);
         act?.end(textOf(NOT_IN_TIME));
-        answer(act === null ? NOT_RECORDED : NOT_IN_TIME);
+        answer(act === null ? errorReply(NOT_RECORDED) : NOT_IN_TIME);
       }),
     outcomeOf: (error) => textOf(errorReply(error)),
   };

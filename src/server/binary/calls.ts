@@ -2,9 +2,9 @@
  * The generic operation `call` of the binary protocol, REST, gRPC and the embedded database. It names a row of the
  * command table in keys/, so a new command needs no new message. Main thread only.
  */
-import { invalid } from "../../keys/command.ts";
+import { hasArity, invalid } from "../../keys/command.ts";
 import { errorResult, type ErrorResult } from "../../record/result.ts";
-import { ANY_VALUE_BYTES, fitsArity, parseCall, type Query, WordList } from "../../keys/query.ts";
+import { ANY_VALUE_BYTES, parseCall, type Query, WordList } from "../../keys/query.ts";
 import { NAMED_ROWS, type NamedRow } from "../../keys/command-table.ts";
 import type { KeyOperation } from "../../wire/binary-messages.ts";
 
@@ -35,7 +35,7 @@ export function parsedCall(
   if (long !== undefined)
     return errorResult("TOO_LARGE", `argument of ${long.length} bytes is too large, the limit is ${valueBytesMax}`);
   const words = new WordList(operation.arguments);
-  if (!fitsArity(row.call, words)) return invalid(`wrong number of arguments; the syntax is ${row.call.syntax}`);
+  if (!hasArity(words, row.call.arity)) return invalid(`wrong number of arguments; the syntax is ${row.call.syntax}`);
   return parseCall(row, words, valueBytesMax);
 }
 

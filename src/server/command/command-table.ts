@@ -9,6 +9,7 @@ import type { CommandClient, ConnectedClient } from "./command-client.ts";
 import type { CommandFacts, CommandInfo, CommandKeys, CommandList, SubcommandInfo } from "./command-info.ts";
 import { unknownSubcommand, wrongArity } from "./texts.ts";
 import { reply, status } from "./replies.ts";
+import { hasArity } from "../../keys/command.ts";
 
 /** Executes a command on keys, for any client and in any thread. */
 export type KeyHandler = (client: CommandClient, request: RequestArguments) => void;
@@ -171,10 +172,6 @@ export function chosenSubcommand<Known extends SubcommandInfo>(
 ): Known | null {
   const word = request.word(1);
   return subcommands.find(({ name }) => name === word) ?? null;
-}
-
-export function hasArity(request: RequestArguments, arity: number): boolean {
-  return arity > 0 ? request.count === arity : request.count >= -arity;
 }
 
 export function replyHelp(client: ConnectedClient, name: string, subcommands: readonly Subcommand[]): void {

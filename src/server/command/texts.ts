@@ -2,21 +2,28 @@
 import { TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { rawText } from "../../wire/resp-writer.ts";
-import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import { EnvelopeError, type ErrorCode, ERRORS } from "../../core/errors.ts";
 import type { Result } from "../../record/result.ts";
+import { NOT_RECORDED } from "../access/audit-log.ts";
+import { NO_INTEGER, SYNTAX_ERROR, VALUE_TOO_LONG } from "../../keys/command.ts";
+import { INVALID_BUCKET } from "../access/bucket-name.ts";
 
-export const RATE_LIMITED = "RATELIMIT too many commands a second; it was not executed, and it is safe to retry";
-export const SYNTAX = "ERR syntax error";
+export const OVER_RATE = new EnvelopeError(
+  "RATE_LIMITED",
+  "too many commands a second; it was not executed, and it is safe to retry",
+);
+export const RATE_LIMITED = textOf(OVER_RATE);
+export const SYNTAX = textOf(SYNTAX_ERROR);
 export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
-export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
+export const NOT_AN_INTEGER = textOf(NO_INTEGER);
 /** Clients know `valueBytesMax` by Redis's name. */
-export const VALUE_TOO_LARGE = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+export const VALUE_TOO_LARGE = textOf(VALUE_TOO_LONG);
 export const NO_SUCH_DATABASE = "ERR DB index is out of range";
-export const INVALID_BUCKET_NAME = "ERR invalid bucket name";
+export const INVALID_BUCKET_NAME = textOf(INVALID_BUCKET);
 export const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 export const NOT_LOGGED_IN = "NOAUTH Authentication required.";
 export const WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled.";
-export const ACT_NOT_RECORDED = "IOERR the audit log cannot be written, so this is not done";
+export const ACT_NOT_RECORDED = textOf(NOT_RECORDED);
 export const ACT_INSIDE = "ERR this command cannot be a part of another";
 
 const ECHO_MAX = 128;
@@ -99,4 +106,8 @@ export function errorOf(result: Result | null): string | null {
 export function withGoneNamed(result: Result): Result {
   if (result.kind !== "error" || result.code !== "HISTORY_GONE") return result;
   return { ...result, message: `${result.code} ${result.message}` };
+}
+
+function textOf({ code, message }: Pick<EnvelopeError, "code" | "message">): string {
+  return errorReply(code, message);
 }

@@ -4,6 +4,7 @@ import { Feature } from "../../cluster/api/features.ts";
 import type { Result } from "../../record/result.ts";
 import type { ConnectedClient, Portions } from "../command/command-client.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
+import { waiterOf } from "../../cluster/api/request.ts";
 
 /** Microseconds for a key of a later portion; those of the first one are charged with the command. */
 const KEY_COST = 1;
@@ -29,7 +30,7 @@ export class ClientPortions implements Portions {
     // A transaction reads at the leaders, which these modes ask to avoid.
     const avoidsLeaders = session.read.mode === "follower" || session.read.mode === "stale";
     if (avoidsLeaders && bulk.operationAt(0).kind === "read") return false;
-    const waiter = { resolve: (_: number, result: Result) => done(result) };
+    const waiter = waiterOf(done);
     const { bucket, ordering } = session;
     const keys = coordinator.keysOf(bucket);
     if (count > ARGUMENTS_AT_ONCE) keys.transactBulk(ordering, bucket, bulk, waiter, 0);

@@ -2,7 +2,7 @@
  * The transactions of one connection: its watched keys, the commands queued since MULTI, the transactions that EXEC has
  * started, and the interactive transaction since BEGIN. Main thread only.
  */
-import type { Waiter } from "../../cluster/api/request.ts";
+import { type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -184,7 +184,7 @@ export class ClientTransactions implements TransactionState {
 
   gatherScript(invocation: Invocation, done: (result: Result) => void): void {
     const run = this.gathering!;
-    run.add({ ...invocation, earlierEffects: run.effects.splice(0) }, { resolve: (_, result) => done(result) }, 0);
+    run.add({ ...invocation, earlierEffects: run.effects.splice(0) }, waiterOf(done), 0);
   }
 
   afterExec(followUp: (next: () => void) => void): void {

@@ -34,6 +34,7 @@ import {
   wrongArity,
   OUT_OF_MEMORY,
 } from "../command/texts.ts";
+import { hasArity } from "../../keys/command.ts";
 
 const SCRIPT_ARGUMENTS_MAX = 65_536;
 
@@ -197,8 +198,7 @@ export class CommandIntake {
 
   /** Checks arguments, rights and key sizes. Returns false after replying with an error. */
   #isAcceptable(entry: CommandEntry, request: RequestArguments): boolean {
-    const { arity } = entry;
-    if (arity > 0 ? request.count !== arity : request.count < -arity)
+    if (!hasArity(request, entry.arity))
       return this.#reject(this.#client.transactions.refusal(entry, wrongArity(entry.name)));
     const problem =
       (request.count > ARGUMENTS_AT_ONCE ? countProblem(entry, request) : null) ?? subcommandProblem(entry, request);

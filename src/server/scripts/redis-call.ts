@@ -13,7 +13,7 @@ import { RequestArguments } from "../../wire/request-arguments.ts";
 import { judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { longKey, takesManyKeys, addsData } from "../command/command-info.ts";
-import { type CommandEntry, hasArity } from "../command/command-table.ts";
+import type { CommandEntry } from "../command/command-table.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../command/texts.ts";
@@ -21,6 +21,7 @@ import { errorTable, EXACT_DIGITS, writeString } from "./conversions.ts";
 import { distinctKeys } from "./key-view.ts";
 import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
 import type { ScriptProgram } from "./script-client.ts";
+import { hasArity } from "../../keys/command.ts";
 
 const ARGUMENT_STEPS = 40;
 const KEY_HANDLERS = new Map(COMMANDS_ON_KEYS.map(({ name, handler }) => [name, handler]));

@@ -13,10 +13,11 @@ import type { InputRecord, InputRecords } from "../input-record.ts";
 import { recordsOf } from "../input-records.ts";
 import type { ImportInput } from "../options.ts";
 import { peek } from "../peek.ts";
-import { NOT_UTF8, strictText } from "../../text-encoding.ts";
+import { NOT_UTF8 } from "../../text-encoding.ts";
 import { entryOfRow, exportFields } from "../../export/export-format.ts";
 import type { KeyEntry } from "../../export/key-entry.ts";
 import type { KeyBatch, KeySource, SourceOptions } from "./key-source.ts";
+import { textIn } from "../../../core/text/shown-bytes.ts";
 
 const RESP_START = /^\*\d+\r\n\$/;
 const NEEDS_KEY = "only an export can be imported without --key, which names the field that is the key";
@@ -83,7 +84,7 @@ async function* rowsOf(batches: InputRecords): Found {
 
 /** Null for a blank line. */
 function rowOf({ bytes, problem }: InputRecord): KeyEntry | string | null {
-  const json = strictText(bytes);
+  const json = textIn(bytes);
   if (problem !== null || json === null) return problem ?? NOT_UTF8;
   if (json.trim() === "") return null;
   try {

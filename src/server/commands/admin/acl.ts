@@ -21,17 +21,12 @@ import { ANYBODY } from "../../access/principal.ts";
 import { givenRoles } from "../../access/roles.ts";
 import { NO_OPTIONS, takeBucket, takePassword, type UserOptions } from "../../access/user-options.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import {
-  type CommandEntry,
-  containerCommand,
-  hasArity,
-  subcommand,
-  subcommandProblem,
-} from "../../command/command-table.ts";
+import { type CommandEntry, containerCommand, subcommand, subcommandProblem } from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, wrongArity } from "../../command/texts.ts";
 import { reply } from "../../command/replies.ts";
 import { administer, errorText } from "../../admin/login-actor.ts";
 import { putUser, removeUsers } from "../../admin/users.ts";
+import { hasArity } from "../../../keys/command.ts";
 
 // biome-ignore format: a table
 export const ACL_COMMANDS: readonly CommandEntry[] = [

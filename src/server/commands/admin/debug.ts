@@ -2,18 +2,12 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import {
-  command,
-  type CommandEntry,
-  hasArity,
-  replyHelp,
-  subcommand,
-  type Subcommand,
-} from "../../command/command-table.ts";
+import { command, type CommandEntry, replyHelp, subcommand, type Subcommand } from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, unknownForm } from "../../command/texts.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
 import { waiterFor } from "../../admin/actor.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
+import { hasArity } from "../../../keys/command.ts";
 
 const REFUSED =
   'ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.';

@@ -12,13 +12,13 @@ import {
   command,
   type CommandEntry,
   containerCommand,
-  hasArity,
   helpLines,
   NO_KEYS,
   subcommand,
 } from "../../command/command-table.ts";
 import { SYNTAX } from "../../command/texts.ts";
 import { mapOf, reply, type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../../command/replies.ts";
+import { hasArity } from "../../../keys/command.ts";
 
 // biome-ignore format: a table
 const CONTAINER = containerCommand("command", "The commands and their forms",

@@ -34,7 +34,7 @@ export const STRING_COMMANDS: readonly KeyCommand[] = [
   rowCommand("getdel", "The value of a key, which is removed",
     { flags: "write fast @string", docs: "string 6.2.0 O(1)", keySpecs: "RW access delete" }),
   keyCommand(`getex <key> [${EXPIRY}|PERSIST]`, -2, "The value of a key, whose expiry may change", getex,
-    { rights: onKeys("expire", true), flags: "write fast @string", docs: "string 6.2.0 O(1)",
+    { rights: onKeys("getExpire"), flags: "write fast @string", docs: "string 6.2.0 O(1)",
       keySpecs: "RW access update (RW and UPDATE because it changes the TTL)" }),
   keyCommand("getset <key> <value>", 3, "Sets a key and returns its old value",
     (client, request) => client.write(CommandType.conditionalPut, MODIFIER_GET, request, 1, 2, 0, ReplyShape.plain),

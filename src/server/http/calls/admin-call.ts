@@ -13,13 +13,10 @@ import { ConnectionShare } from "../../port/connection-share.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";
 import { HttpError, thrown } from "../http-reply.ts";
+import { OVER_RATE } from "../../command/texts.ts";
 
 /** The cost in the units of connection-share.ts. */
 const CALL_COST = 10;
-const OVER_RATE = new EnvelopeError(
-  "RATE_LIMITED",
-  "too many commands a second; it was not executed, and it is safe to retry",
-);
 
 /** The routes of administration report these codes as more general ones, and released clients expect that. */
 const REPORTED_AS: Partial<Record<ErrorCode, ErrorCode>> = {

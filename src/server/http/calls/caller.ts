@@ -10,7 +10,7 @@ import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 import type { Identity } from "../../access/access.ts";
 import { ConnectionLogin } from "../../access/connection-login.ts";
-import type { RecordedAct } from "../../access/audit-log.ts";
+import { NOT_RECORDED, type RecordedAct } from "../../access/audit-log.ts";
 import type { Done } from "../../admin/actor.ts";
 import type { LoginActor } from "../../admin/login-actor.ts";
 import type { ClientPort } from "../../client-port.ts";
@@ -94,7 +94,7 @@ export class Caller {
   /** Runs an act once it is in the audit log. Unlike `admin`, it does not wait while the node is congested. */
   async act<Value>(name: string, run: () => Promise<Value>, details: AuditDetails | null = null): Promise<Value> {
     const act = await new Promise<RecordedAct | null>((resolve) => this.login.record(name, "", resolve, details));
-    if (act === null) throw new EnvelopeError("IO", "the audit log cannot be written, so this is not done");
+    if (act === null) throw NOT_RECORDED;
     act.begin();
     try {
       const value = await run();
