@@ -96,6 +96,9 @@ export interface OpenInput<Position> {
   close(): void | Promise<void>;
 }
 
+/** The input does not match the checkpoint, so the same command cannot continue the import. */
+export class OtherInput extends EnvelopeError {}
+
 const PROBLEMS_SHOWN = 20;
 
 /** The first problems of so many, and the number of the rest. */

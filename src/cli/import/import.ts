@@ -16,6 +16,7 @@ import {
   type Comparison,
   type ImportTask,
   type OpenInput,
+  OtherInput,
   type Problem,
   problemLines,
   type Step,
@@ -72,8 +73,14 @@ export async function runImport<Position>(
     await using link = new KeyLink({ ...DEFAULT_TIMES, bucket, giveUpAfterMs, targets, onRetry });
     const pass: Pass<Position> = { options, input, progress, link, interrupted, retryCount: 0 };
     try {
-      if (target !== null) code = (await compare(pass, target.address)) ? code : 1;
-      else if (!(await new ImportRun(pass, isReadOnce, task.isFile).run())) return 1;
+      if (target === null) {
+        const outcome = await new ImportRun(pass, isReadOnce, task.isFile).run();
+        if (outcome === "stopped") return 1;
+        if (outcome === "incomplete") code = 1;
+      } else {
+        if (verifyOnly) await link.requireBucket();
+        if (!(await compare(pass, target.address))) code = 1;
+      }
     } finally {
       progress.endLine();
       await input.close();
@@ -102,8 +109,8 @@ class ImportRun<Position> {
     this.#path = options.checkpoint ?? (isReadOnce ? null : `${input.checkpointStem}.checkpoint`);
   }
 
-  /** Returns whether every entry was stored. */
-  async run(): Promise<boolean> {
+  /** `incomplete`: the import has reached the end of the input, but some entries were not stored. */
+  async run(): Promise<"complete" | "incomplete" | "stopped"> {
     const { options, input, progress } = this.#pass;
     if (options.resume && this.#path === null)
       throw new EnvelopeError("INVALID_ARGUMENT", "--resume of a pipe needs --checkpoint FILE");
@@ -118,8 +125,9 @@ class ImportRun<Position> {
         progress.note(`import stopped: ${cause.code === "CANCELLED" ? "interrupted" : cause.message}`);
         this.#report(null);
       }
-      if (this.#save()) progress.note(`continue with the same command and --resume (checkpoint: ${this.#path})`);
-      if (isReported) return false;
+      if (!(cause instanceof OtherInput) && this.#save())
+        progress.note(`continue with the same command and --resume (checkpoint: ${this.#path})`);
+      if (isReported) return "stopped";
       throw cause;
     } finally {
       clearInterval(saving);
@@ -128,7 +136,7 @@ class ImportRun<Position> {
     this.#report((performance.now() - startedAt) / 1000);
     const { doneCount, failedCount } = this.#tally;
     if (doneCount + failedCount === 0) progress.note(`warning: ${input.emptyWarning}`);
-    return failedCount === 0;
+    return failedCount === 0 ? "complete" : "incomplete";
   }
 
   async #load(found: Checkpoint<Position> | null): Promise<void> {

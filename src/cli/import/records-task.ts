@@ -11,6 +11,7 @@ import {
   type Comparison,
   type ImportTask,
   type OpenInput,
+  OtherInput,
   type Problem,
   problemLines,
   readCheckpoint,
@@ -169,6 +170,7 @@ class Records implements OpenInput<Position> {
 
   #otherInput(): EnvelopeError {
     const why = "the input is not the one it was written for (its acknowledged lines differ)";
-    return new EnvelopeError("INVALID_ARGUMENT", `${this.#checkpointPath}: ${why}`);
+    const advice = "if the file is unchanged, repeat --types and the other options that say how to read it";
+    return new OtherInput("INVALID_ARGUMENT", `${this.#checkpointPath}: ${why}; ${advice}`);
   }
 }

@@ -52,6 +52,18 @@ export class KeyLink implements AsyncDisposable {
     return this.#exchange(commands, true);
   }
 
+  /** Throws NO_BUCKET if the bucket does not exist. It uses a link without a bucket, because USE could create it. */
+  async requireBucket(): Promise<void> {
+    const { bucket } = this.#options;
+    if (bucket === null) return;
+    await using link = new KeyLink({ ...this.#options, bucket: null });
+    const [names] = await link.read([["BUCKET", "LIST"]]);
+    if (names?.kind !== "array" || textsOf(names).includes(bucket)) return;
+    // The list also omits a bucket in which the user has no right. This question throws that refusal.
+    await link.read([["BUCKET", "INFO", bucket]]);
+    throw new EnvelopeError("NO_BUCKET", `no such bucket '${bucket}'`);
+  }
+
   async destination(): Promise<Destination> {
     const info = await this.#text("INFO", "envelopedb");
     const bucketId = (await (await this.#sessions())?.bucketId().catch(throwRefusal)) ?? null;
@@ -138,13 +150,18 @@ const NO_KEY = -2;
 /** For each key, how the server's entry differs from it, or null. */
 export async function differences(link: KeyLink, round: readonly KeyWrite[]): Promise<(string | null)[]> {
   const ask = (...commands: string[]): Promise<readonly Reply[]> =>
-    link.read(commands.flatMap((command) => round.map(({ key }) => [command, key])));
+    link.read(commands.flatMap((command) => round.map(({ key }) => [command, key]))).catch(throwWithRight);
   const replies = await ask("GET", "PEXPIRETIME");
   // Redis before 7.0 only tells the time that is left.
   const isRelative = replies.at(-1)?.kind === "error";
   const expiries = isRelative ? await ask("PTTL") : replies.slice(round.length);
   const since = isRelative ? Date.now() : 0;
   return round.map((entry, i) => difference(entry, replies[i]!, expiries[i]!, since));
+}
+
+function throwWithRight(cause: unknown): never {
+  if (!(cause instanceof EnvelopeError && cause.message.includes("NOPERM"))) throw cause;
+  throw new EnvelopeError(cause.code, `${cause.message} (verifying needs the right read)`);
 }
 
 function difference(entry: KeyWrite, stored: Reply, expiry: Reply, since: number): string | null {

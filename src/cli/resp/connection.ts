@@ -47,9 +47,11 @@ export class ServerConnection {
     this.target = target;
     this.#socket = socket;
     this.#options = options;
-    // Without setEncoding, chunks are always bytes. No Redis reply begins like a TLS alert.
+    // Without setEncoding, chunks are always bytes. No Redis reply begins like a TLS alert or like HTTP.
     socket.once("data", (chunk) => {
       if (chunk[0] === TLS_ALERT) this.close("the port speaks TLS: connect with it (--tls)", true);
+      else if (chunk.toString("latin1", 0, 5) === "HTTP/")
+        this.close("the port speaks HTTP: use the client port", true);
     });
     socket.on("data", (chunk) => this.#receive(chunk as Uint8Array));
     socket.on("error", (error) => this.close(error.message));
