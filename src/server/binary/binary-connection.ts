@@ -126,6 +126,12 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     return this.session.isBeingGreeted || this.session.keys.isInsideBatch;
   }
 
+  /** A client sends its calls for all buckets over one connection, so a backlog of one bucket must not block it. */
+  protected override get isOverdue(): boolean {
+    const { clock, shares } = this.port;
+    return clock.monotonicMs() - this.#receivedMs > shares.delayMsMax;
+  }
+
   protected get isInsideRequest(): boolean {
     return this.#magicBytes < BINARY_MAGIC.length || this.#frames.insideFrame;
   }

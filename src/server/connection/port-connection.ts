@@ -225,6 +225,11 @@ export abstract class PortConnection
     return this.#isStalled;
   }
 
+  /** Whether the waiting requests are older than `rateDelayMs`. A protocol with ordered replies lets them wait. */
+  protected get isOverdue(): boolean {
+    return false;
+  }
+
   /** Has the port flush this connection in this turn: it has replies, or a stall may have ended. */
   protected touch(): void {
     if (this.#isDirty) return;
@@ -289,7 +294,13 @@ export abstract class PortConnection
     const { port } = this;
     if (this.isHeldUp || this.replies.openCount >= port.settings.requestsInflightMax) return true;
     if (this.replies.expectedBytes > port.outputPauseBytes && !this.#mayAnswerMore()) return true;
-    return port.coordinator.clients.congested || !port.shares.admits(this.share.tenant);
+    return port.coordinator.clients.congested || !this.#isAdmitted();
+  }
+
+  /** Overdue requests do not wait for the rate. They are taken, and those beyond the rate are refused. */
+  #isAdmitted(): boolean {
+    const { shares, tenant } = this.share;
+    return shares.admits(tenant) || (shares.hasShare(tenant) && this.isOverdue);
   }
 
   /** Whether requests that wait take more memory than the replies that the client does not read. */
@@ -301,7 +312,7 @@ export abstract class PortConnection
   #waitForWhatBlocks(): void {
     const { port } = this;
     if (port.coordinator.clients.congested) port.waitForRelief(this);
-    else if (!port.shares.admits(this.share.tenant)) this.share.wait();
+    else if (!this.#isAdmitted()) this.share.wait();
   }
 
   #watchFrame(byteCount: number): void {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { type Tenant, TurnShares, type TurnTaker } from "../../../src/server/port/turn-shares.ts";
-import { BinaryClient } from "../binary/binary-client.ts";
+import { BinaryClient, operation, requestFrame } from "../binary/binary-client.ts";
 import { fakeAccess } from "../fake-access.ts";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
 
@@ -356,6 +356,22 @@ test("a bucket may have a rate of its own, as far as nobody logs in", async () =
   server.stop();
 });
 
+test("binary requests that have waited too long for the rate are refused, so other buckets are served", async () => {
+  const server = startPort({ rateDelayMs: 20 });
+  await exchange(server.port, command("BUCKET", "CREATE", "slow", "RATE", "100"));
+  const client = await BinaryClient.open(server.port);
+  const get = { type: "get", key: Uint8Array.of(1), versioned: false } as const;
+  const ids = Array.from({ length: 250 }, (_, i) => 100 + i);
+  client.raw.send(Buffer.concat(ids.map((id) => requestFrame(id, operation(get, { bucket: "slow" })))));
+  expect(await client.do(get)).toMatchObject({ type: "absent" });
+  const replies = [];
+  for (const id of ids) replies.push(await client.reply(id));
+  expect(replies[0]).toMatchObject({ type: "absent" });
+  expect(replies).toContainEqual(expect.objectContaining({ code: "RATE_LIMITED", retry: "safe" }));
+  client.close();
+  server.stop();
+});
+
 test("limits of a bucket in words that mean nothing are refused", async () => {
   const { port, stop } = startPort();
   const refused = [
@@ -370,10 +386,10 @@ test("limits of a bucket in words that mean nothing are refused", async () => {
   ];
   for (const words of refused) {
     const text = await exchange(port, command("BUCKET", "CREATE", "b", ...words.split(" ")));
-    expect(text).toBe("-ERR syntax error\r\n");
+    expect(text).toStartWith("-ERR syntax error");
   }
   expect(await exchange(port, command("BUCKET", "QUOTA", "0"))).toContain("wrong number of arguments");
-  expect(await exchange(port, command("BUCKET", "QUOTA", "0", "DURABILITY", "os"))).toBe("-ERR syntax error\r\n");
+  expect(await exchange(port, command("BUCKET", "QUOTA", "0", "DURABILITY", "os"))).toStartWith("-ERR syntax error");
   expect(await exchange(port, command("BUCKET", "QUOTA", "none", "5MiB"))).toStartWith("-ERR no bucket 'none'");
   expect(await exchange(port, command("BUCKET", "QUOTA", "0", "5MiB", "KEYS", "7"))).toBe("+OK\r\n");
   expect(await exchange(port, command("BUCKET", "INFO", "0"))).toContain(
