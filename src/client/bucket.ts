@@ -261,9 +261,7 @@ export class TypedBucket<T> implements Bucket<T> {
     options: CallOptions = {},
   ): Promise<CallResult> {
     checkOptions("call", options);
-    const list = checkedList(args, "args").map((one) =>
-      keyBytes(typeof one === "number" || typeof one === "bigint" ? String(one) : one),
-    );
+    const list = checkedList(args, "args").map(argumentBytes);
     const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list } as const;
     // Only the server knows whether the command writes, so it is sent with a write's session.
     return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
@@ -336,4 +334,10 @@ export function keyEntry({ key, expiryMs }: ScanReplyEntry): KeyEntry {
 
 export function valueEntry<T>({ key, expiryMs }: ScanReplyEntry, value: T): Entry<T> {
   return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+}
+
+function argumentBytes(argument: CallArgument): Uint8Array {
+  if (typeof argument === "number" || typeof argument === "bigint") return keyBytes(String(argument));
+  if (typeof argument === "string" || argument instanceof Uint8Array) return keyBytes(argument);
+  throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
 }

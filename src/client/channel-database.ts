@@ -154,11 +154,13 @@ class ChannelBuckets implements Buckets {
   }
 }
 
-/** The settings among the options of a call. */
+/** The settings among the options of a call. Each may also have the name under which `list` reports it. */
 function settingsIn(options: CreateOptions, rows: readonly BucketSetting[]): Partial<BucketSettings> {
   // An empty durability, such as that of an unset variable, means the node's setting.
   const given: GivenSettings = { ...options, durability: options.durability || undefined };
-  const settings = parseSettings(Object.fromEntries(rows.map(({ name }) => [name, given[name]])));
+  const settings = parseSettings(
+    Object.fromEntries(rows.map(({ name, field }) => [name, given[name] === undefined ? given[field] : given[name]])),
+  );
   if (typeof settings === "string") throw new InvalidArgumentError(settings);
   return settings;
 }

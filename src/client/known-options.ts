@@ -3,7 +3,7 @@
  * with `{ ttl: 5 }` learns about `ttlMs`. The tables must list every option of the types, or this file does not
  * compile.
  */
-import { BUCKET_SETTINGS, type BucketSetting, CHANGEABLE_SETTINGS } from "../core/bucket-settings.ts";
+import { BUCKET_SETTINGS, type BucketSetting, CHANGEABLE_SETTINGS, whyFixed } from "../core/bucket-settings.ts";
 import type {
   BucketOptions,
   CallOptions,
@@ -31,7 +31,13 @@ const READ: Names<ReadOptions> = { ...CALL, read: true };
 const PUT: Names<PutOptions<unknown>> = { ...CALL, ...CONDITION, ...EXPIRY };
 const RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true } as const;
 const SCAN: Names<ScanOptions> = { ...CALL, ...RANGE, versions: true };
-const namesOf = (rows: readonly BucketSetting[]) => Object.fromEntries(rows.map(({ name }) => [name, true]));
+const namesOf = (rows: readonly BucketSetting[]) =>
+  Object.fromEntries(
+    rows.flatMap(({ name, field }) => [
+      [name, true],
+      [field, true],
+    ]),
+  );
 const TLS: Names<TlsOptions> = { ca: true, cert: true, key: true, serverName: true };
 const CONNECT: Names<ConnectOptions> = {
   nodes: true,
@@ -95,7 +101,7 @@ export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
     throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
   }
   const known = OPTIONS[of];
-  for (const name in options) if (!Object.hasOwn(known, name)) warnOfUnknown(name, Object.keys(known));
+  for (const name in options) if (!Object.hasOwn(known, name)) warnOfUnknown(of, name);
 }
 
 /** Warns of a condition that is present but undefined. It has no effect, but its author usually means an absent key. */
@@ -114,8 +120,10 @@ export function warnIfUndefined(condition: Condition<unknown>): void {
   }
 }
 
-function warnOfUnknown(name: string, known: readonly string[]): void {
-  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`);
+function warnOfUnknown(of: keyof typeof OPTIONS, name: string): void {
+  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
+  const hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
 }
 
 function warnOnce(subject: string, text: string): void {

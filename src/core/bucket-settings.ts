@@ -219,6 +219,10 @@ export function isLimit({ right }: BucketSetting): boolean {
   return right === "cluster";
 }
 
+export function whyFixed({ name }: BucketSetting): string {
+  return `${name} cannot be changed after the bucket is created`;
+}
+
 /** The settings, or the reason why one of them is invalid. */
 export function parseSettings(given: GivenSettings): Partial<BucketSettings> | string {
   const settings: Record<string, number | string> = {};

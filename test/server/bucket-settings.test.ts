@@ -1,5 +1,5 @@
 /** Every port sets and shows every row of the table of bucket settings. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { connect, type Database } from "../../src/client.ts";
 import { BUCKET_SETTINGS, type BucketSetting, infoName, UNSET } from "../../src/core/bucket-settings.ts";
 import { decodeWhole } from "../../src/core/bytes/message-fields.ts";
@@ -94,6 +94,38 @@ test("an invalid value changes nothing, and the error names the setting", async 
   ]);
   expect(await resp.ask("BUCKET ALTER kept DURABILITY os")).toContain("syntax error");
   expect(await client.buckets.list()).toContainEqual({ name: "kept", durability: "sync", quotaBytes: 1 << 20 });
+});
+
+test("the library says that a fixed setting cannot be changed, and changes the others", async () => {
+  using warn = spyOn(process, "emitWarning").mockImplementation(() => {});
+  await client.buckets.create("fixed");
+  await client.buckets.alter("fixed", { placement: "single", quotaKeys: 5 });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("placement cannot be changed after")]]);
+  expect(await client.buckets.list()).toContainEqual({ name: "fixed", durability: "sync", quotaKeys: 5 });
+});
+
+test("a bucket can be created with the settings that the list reports for another", async () => {
+  await client.buckets.create("model", { history: "1h", changes: "2h", rate: 7 });
+  const { name: _, ...settings } = (await client.buckets.list()).find(({ name }) => name === "model");
+  await client.buckets.create("copy", settings);
+  expect(await client.buckets.list()).toContainEqual({ name: "copy", ...settings });
+});
+
+test("REST takes a size with a unit", async () => {
+  expect((await served.ask("PUT /v1/buckets/sized", { quotaBytes: "1MiB" })).status).toBe(201);
+  expect((await served.ask("PATCH /v1/buckets/sized", { quotaBytes: "1MB" })).outcome).toBe("400 INVALID_ARGUMENT");
+  expect((await served.ask("GET /v1/buckets/sized")).json.quotaBytes).toBe(1 << 20);
+});
+
+test.each([
+  ["CREATE x QUOTA 100MB", "QUOTA is a size like 4096 or 100MiB"],
+  ["CREATE x KEYS", "KEYS is a whole number"],
+  ["CREATE x PLACMENT single", "the options are DURABILITY, QUOTA, KEYS"],
+  ["ALTER 0 QUOTA 2MiB", "QUOTA is changed with BUCKET QUOTA"],
+  ["QUOTA 0 HISTORY 1h", "HISTORY is changed with BUCKET ALTER"],
+  ["ALTER 0 DURABILITY os", "durability cannot be changed after"],
+])("BUCKET %s explains its syntax error", async (words, reason) => {
+  expect(await resp.ask(`BUCKET ${words}`)).toStartWith(`ERR syntax error: ${reason}`);
 });
 
 test("the command that gives a shard history and changes has the bytes that releases read", () => {

@@ -137,6 +137,6 @@ test("a watch follows the one shard, resumes from its token, and ends when the b
 
 test("the placement is fixed, and has two values", async () => {
   expect(await resp.ask("BUCKET CREATE odd PLACEMENT double")).toBe("ERR placement is spread or single");
-  expect(await resp.ask("BUCKET ALTER 0 PLACEMENT single")).toBe("ERR syntax error");
+  expect(await resp.ask("BUCKET ALTER 0 PLACEMENT single")).toStartWith("ERR syntax error");
   expect((await served.ask("PATCH /v1/buckets/0", { placement: "single" })).status).toBe(400);
 });

@@ -1,5 +1,6 @@
 /** The arguments of audited commands. They are parsed, so that no password or token reaches the log. */
 import type { AuditDetails } from "../../core/reports/audit-format.ts";
+import { type GivenSettings, parseSettings, showSettings } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -14,6 +15,8 @@ export interface Audit {
   readonly details?: (request: RequestArguments) => AuditDetails | null;
   /** The argument after the subcommand is a token or a password. */
   readonly hidesTarget?: boolean;
+  /** The argument after the subcommand is the bucket that the command changes. */
+  readonly namesBucket?: boolean;
 }
 
 /** Modifiers of ACL SETUSER that hold no secret. */
@@ -75,6 +78,11 @@ export function userDetails(options: UserOptions | EnvelopeError): AuditDetails 
     ...(rate === null ? {} : { rate }),
     ...(bucket === null ? {} : { bucket }),
   };
+}
+
+export function bucketDetails(given: GivenSettings): AuditDetails | null {
+  const settings = parseSettings(given);
+  return typeof settings === "string" || Object.keys(settings).length === 0 ? null : showSettings(settings, "name");
 }
 
 export function grantDetails(grants: readonly Grant[] | EnvelopeError | null): AuditDetails | null {

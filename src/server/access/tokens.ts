@@ -14,7 +14,7 @@
  * that were issued with an older version of the catalog, so no clocks are compared. Main thread only.
  */
 import { errors, jwtVerify, SignJWT } from "jose";
-import { ALL_RIGHTS, type Grant, isAccessName, type TokenKeyRecord } from "../../record/system/access-format.ts";
+import { ALL_RIGHTS, type Grant, type TokenKeyRecord } from "../../record/system/access-format.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 
 const ISSUER = "envelopedb";
@@ -113,9 +113,9 @@ function textOf(bytes: Uint8Array): string {
   return bytes.toBase64({ alphabet: "base64url", omitPadding: true });
 }
 
-/** Tells the id of a token from a token, which is a secret. */
+/** Whether the text has the form of a token's id. Any other text may be a secret. */
 export function isTokenId(text: string): boolean {
-  return isAccessName(text) && !text.includes(".");
+  return /^[0-9a-f]{32}$/.test(text);
 }
 
 /** The name of the entry that revokes all tokens of a user. */

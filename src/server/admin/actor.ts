@@ -24,6 +24,8 @@ export interface Task {
   readonly command: string;
   /** The name of the bucket, user, role or member. Never a secret. */
   readonly target?: string;
+  /** The bucket in the audit record, if it is not the one that the client has selected. */
+  readonly bucket?: string;
   readonly permits: (principal: Principal) => boolean;
   /** An act changes the node or the cluster. It runs only after its record is in the audit log. */
   readonly isAct: boolean;

@@ -8,9 +8,11 @@ import {
   isLimit,
   parseSettings,
   settingsWhere,
+  whyFixed,
 } from "../../core/bucket-settings.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
+import { bucketDetails } from "../access/act-details.ts";
 import { type BucketOperationName, bucketRights } from "../access/operation-rights.ts";
 import { type Actor, type Done, failureOf, isOperator, perform, type Task, waiterFor } from "./actor.ts";
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
@@ -31,7 +33,7 @@ export interface CountedBucket {
  */
 export function createBucket(actor: Actor, name: string, given: GivenSettings, done: Done): void {
   const { buckets } = actor.coordinator;
-  onBucket(actor, name, act("bucket|create", "createBucket", name), done, (done) => {
+  onBucket(actor, name, act("bucket|create", "createBucket", name, given), done, (done) => {
     const settings = parseSettings(given);
     if (typeof settings === "string") return done(invalidArgument(settings));
     const created: Done = (error) => {
@@ -52,13 +54,13 @@ export function createBucket(actor: Actor, name: string, given: GivenSettings, d
 /** Changes all given settings or none. Limits need another right than the other settings, and have their own record. */
 export function alterBucket(actor: Actor, name: string, given: GivenSettings, done: Done): void {
   const rows = BUCKET_SETTINGS.filter((row) => given[row.name] !== undefined);
-  const alter = act("bucket|alter", "configureBucket", name);
+  const alter = act("bucket|alter", "configureBucket", name, given);
   const quota = { ...alter, command: "bucket|quota", permits: isOperator };
   const work = (done: Done): void => {
     const changes = parseSettings(given);
     const fixed = rows.find(({ isChangeable }) => !isChangeable);
     if (typeof changes === "string") done(invalidArgument(changes));
-    else if (fixed !== undefined) done(invalidArgument(`${fixed.name} cannot be changed after the bucket is created`));
+    else if (fixed !== undefined) done(invalidArgument(whyFixed(fixed)));
     else actor.coordinator.buckets.alter(name, changes, waiterFor(done), 0);
   };
   if (!rows.some(isLimit)) onBucket(actor, name, alter, done, work);
@@ -130,8 +132,8 @@ function need(command: string, operation: BucketOperationName, name: string): Ta
   return { command, permits: (principal) => principal.may(bucketRights(operation), name, null), isAct: false };
 }
 
-function act(command: string, operation: BucketOperationName, name: string): Task {
-  return { ...need(command, operation, name), target: name, isAct: true };
+function act(command: string, operation: BucketOperationName, name: string, given: GivenSettings = {}): Task {
+  return { ...need(command, operation, name), target: name, bucket: name, isAct: true, details: bucketDetails(given) };
 }
 
 /** Checks the name after the right and the record, so that the audit log has malformed acts too. */

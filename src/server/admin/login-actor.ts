@@ -48,7 +48,7 @@ export class LoginActor implements Actor {
 
   refuse(task: Task): EnvelopeError {
     const { login } = this.client;
-    login.refused(task.isAct ? actName(task) : task.command, this.#bucket, "command");
+    login.refused(task.isAct ? actName(task) : task.command, task.bucket ?? this.#bucket, "command");
     if (login.isStranger) return new EnvelopeError("UNAUTHENTICATED", "Authentication required.");
     return forbidden(task.command);
   }
@@ -59,7 +59,7 @@ export class LoginActor implements Actor {
       act?.abandon();
       next(CLIENT_GONE);
     };
-    this.client.login.record(actName(task), this.#bucket, recorded, task.details);
+    this.client.login.record(actName(task), task.bucket ?? this.#bucket, recorded, task.details);
   }
 
   outcomeOf(error: EnvelopeError): string {

@@ -15,7 +15,6 @@ export interface RoleInfo {
   readonly grants: readonly Grant[];
 }
 
-const NOT_CHANGEABLE = new NotFound("there is no such role that could be changed");
 const HOLDERS_SHOWN_MAX = 5;
 
 /** Sorted by name, with the built-in roles. */
@@ -42,7 +41,7 @@ export function addRole(actor: LoginActor, name: string, grants: Parsed<readonly
 export function changeRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>, done: Done): void {
   perform(actor, operatorAct("role|set", name, grantDetails(grants)), done, (done) => {
     if (actor.access.content.roles.has(name)) saveRole(actor.access, name, grants, done);
-    else done(NOT_CHANGEABLE);
+    else done(notChangeable(name));
   });
 }
 
@@ -52,7 +51,7 @@ export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boo
   perform(actor, operatorAct("role|del", name), done, (done) => {
     const rest = new Map(access.content.roles);
     const known = rest.get(name);
-    if (known === undefined) return done(NOT_CHANGEABLE);
+    if (known === undefined) return done(notChangeable(name));
     if (isForced instanceof EnvelopeError) return done(isForced);
     rest.delete(name);
     if (!isManageable(access, rest)) return done(NO_MANAGER);
@@ -69,6 +68,11 @@ export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boo
       error === null ? removeEntry(access, "roles", name, known.revision, done) : done(error),
     );
   });
+}
+
+function notChangeable(name: string): NotFound {
+  const reason = BUILT_IN_ROLES.has(name) ? `: ${name} is built in` : "";
+  return new NotFound(`there is no such role that could be changed${reason}`);
 }
 
 function infoOf({ content }: Access, name: string): RoleInfo | null {

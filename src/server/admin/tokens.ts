@@ -39,6 +39,7 @@ const LIFETIME_MS_MAX = TOKEN_SECONDS_MAX * 1000;
 const FORGET_MS = 3_600_000;
 const FORGET_COUNT = 16;
 const INVALID_TOKEN = invalidArgument("the token is invalid or has expired");
+const NO_TOKEN_ID = invalidArgument(`${INVALID_TOKEN.message}: the id of a token has 32 hexadecimal digits`);
 
 export function listTokens(actor: LoginActor, done: Done<TokenList>): void {
   perform(actor, operatorQuery("token|list"), done, (done) => {
@@ -95,6 +96,7 @@ export function revokeToken(actor: LoginActor, given: string, done: Done): void 
       access.content.revocations.has(id) ? done(null) : putRevocation(access, id, expiresMs, done);
     const nowMs = actor.coordinator.wallMs();
     if (isTokenId(given)) return revoke(given, nowMs + LIFETIME_MS_MAX);
+    if (!given.includes(".")) return done(NO_TOKEN_ID);
     if (given.length > TOKEN_BYTES_MAX) return done(INVALID_TOKEN);
     const { act } = actor.client.login;
     readToken(access.content, given, nowMs).then(

@@ -8,6 +8,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
+import type { RecordedAct } from "../access/audit-log.ts";
 import type { Actor, Done, Task } from "../admin/actor.ts";
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
 import {
@@ -102,12 +103,14 @@ function actorOf({ coordinator, guard, isAnswered, answer }: BucketCall, request
       const { code, message } = guard.refuse(task.isAct ? actName(task) : request.type, bucket);
       return new EnvelopeError(code, message);
     },
-    record: (task, next) =>
-      guard.record(actName(task), bucket, (act) => {
+    record(task, next) {
+      const recorded = (act: RecordedAct | null): void => {
         if (act !== null && !isAnswered()) return next(act);
         act?.end(textOf(NOT_IN_TIME));
         answer(act === null ? errorReply(NOT_RECORDED) : NOT_IN_TIME);
-      }),
+      };
+      guard.record(actName(task), bucket, recorded, task.details);
+    },
     outcomeOf: (error) => textOf(errorReply(error)),
   };
 }

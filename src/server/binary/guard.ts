@@ -9,7 +9,7 @@ import { type LoginOutcome, TOKEN_USER, tooManyLogins } from "../access/access.t
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
-import { type RecordedAct, UNRECORDED } from "../access/audit-log.ts";
+import { UNRECORDED } from "../access/audit-log.ts";
 import { WholeRange } from "./key-commands.ts";
 import { failure } from "./replies.ts";
 import { nameOf, needs } from "./rights.ts";
@@ -24,7 +24,7 @@ export interface Guard {
   readonly principal: Principal;
   mayLock(bucket: string, key: Uint8Array): boolean;
   /** `done` gets the act when it is in the audit log; null if that failed, and then it must not be executed. */
-  record(act: string, bucket: string, done: (act: RecordedAct | null) => void): void;
+  readonly record: ConnectionLogin["record"];
   /** The client has used a session that does not exist, has ended, or belongs to another user. */
   missedSession(): void;
   /** The owner of the sessions that the client opens and uses. */
@@ -96,8 +96,8 @@ export class LoginGuard implements Guard {
     return this.#login.isStranger ? LOGIN_NEEDED : FORBIDDEN;
   }
 
-  record(act: string, bucket: string, done: (act: RecordedAct | null) => void): void {
-    this.#login.record(act, bucket, done);
+  record(...args: Parameters<Guard["record"]>): void {
+    this.#login.record(...args);
   }
 
   mayLock(bucket: string, key: Uint8Array): boolean {

@@ -27,7 +27,7 @@ import {
   maySubscribe,
 } from "../access/operation-rights.ts";
 import type { Principal } from "../access/principal.ts";
-import { selectedName } from "../access/bucket-name.ts";
+import { bucketName, selectedName } from "../access/bucket-name.ts";
 
 export const NO_LOGIN: Need = { kind: "nothing" };
 export const LOGIN: Need = { kind: "login" };
@@ -143,6 +143,11 @@ export function describeAct(entry: CommandInfo, request: RequestArguments): stri
   const name = fullName(entry, request);
   const hasTarget = name !== entry.name && request.count > 2 && audit.hidesTarget !== true;
   return hasTarget && NAMES_SOMETHING.test(request.text(2)) ? `${name} ${request.text(2)}` : name;
+}
+
+/** The bucket that an act names; null if it names none. */
+export function actBucket(entry: CommandInfo, request: RequestArguments): string | null {
+  return request.count > 2 && auditOf(entry, request)?.namesBucket === true ? bucketName(request.view(2)) : null;
 }
 
 export function actDetails(entry: CommandInfo, request: RequestArguments): AuditDetails | null {

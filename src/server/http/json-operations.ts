@@ -4,9 +4,10 @@
  */
 import { z } from "zod";
 import { unreachable } from "../../core/assert.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
 import { badRequest, ERROR, errorJson } from "./http-reply.ts";
-import { bytesFields, bytesFrom, bytesJson } from "./json-values.ts";
+import { bytesFields, bytesFrom, bytesJson, fromBase64 } from "./json-values.ts";
 import type { Outcome } from "./calls/key-calls.ts";
 
 export const VERSION = z
@@ -131,10 +132,12 @@ export function callOf(
   key: Uint8Array,
   { name, arguments: given = [] }: z.infer<z.ZodObject<typeof CALL>>,
 ): KeyOperation {
-  const list = given.map((one) => {
+  const list = given.map((one, i) => {
     if (typeof one === "number" && Number.isInteger(one) && !Number.isSafeInteger(one))
       throw badRequest("arguments: give an integer beyond 53 bits as text");
-    return bytesFrom("argument", typeof one === "object" ? { argumentBase64: one.base64 } : { argument: String(one) })!;
+    if (typeof one === "object") return fromBase64(`arguments[${i}].base64`, one.base64, "base64");
+    if (!String(one).isWellFormed()) throw badRequest(`arguments[${i}] has a lone surrogate; send its bytes as base64`);
+    return utf8(String(one));
   });
   return { type: "call", key, name, arguments: list };
 }

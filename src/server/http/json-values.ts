@@ -41,7 +41,7 @@ export function bytesFrom<Name extends string>(name: Name, json: BytesJson<NoInf
   return utf8(text);
 }
 
-function fromBase64(name: string, encoded: string, alphabet: "base64" | "base64url"): Uint8Array {
+export function fromBase64(name: string, encoded: string, alphabet: "base64" | "base64url"): Uint8Array {
   try {
     return Uint8Array.fromBase64(encoded, { alphabet });
   } catch (cause) {
@@ -68,7 +68,8 @@ export const GRANT = z
   .strictObject({
     bucket: z.string().min(1).describe("A name, or a pattern such as `stock-*`."),
     ...bytesFields("prefix"),
-    rights: z.array(RIGHT).min(1),
+    prefix: z.string().optional().describe("The start of the keys, such as `eu:`. A star is an ordinary character."),
+    rights: z.array(RIGHT).min(1).describe("`admin` has no effect with a prefix. `cluster` also needs the bucket `*`."),
   })
   .meta({ id: "Grant" });
 

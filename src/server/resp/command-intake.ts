@@ -9,7 +9,7 @@
 import { assert, unreachable } from "../../core/assert.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
-import { actDetails, describeAct, fullName, isAct, judge } from "../command/command-rights.ts";
+import { actBucket, actDetails, describeAct, fullName, isAct, judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
 import type { RecordedAct } from "../access/audit-log.ts";
 import type { Tracker } from "../messages/tracker.ts";
@@ -184,7 +184,8 @@ export class CommandIntake {
       }
       this.#client.tryContinue();
     };
-    this.#client.login.record(name, this.#client.session.bucket.name, recorded, actDetails(entry, request));
+    const bucket = actBucket(entry, request) ?? this.#client.session.bucket.name;
+    this.#client.login.record(name, bucket, recorded, actDetails(entry, request));
   }
 
   /** The next reply belongs to the act, so it provides the outcome for the audit log. */
@@ -225,7 +226,8 @@ export class CommandIntake {
     const verdict = judge(principal, bucket, entry, request, this.#client.coordinator);
     if (verdict === "allowed") return true;
     const name = fullName(entry, request);
-    const isTooMuch = this.#client.login.refused(describeAct(entry, request) ?? name, bucket, verdict);
+    const act = describeAct(entry, request) ?? name;
+    const isTooMuch = this.#client.login.refused(act, actBucket(entry, request) ?? bucket, verdict);
     this.#client.replyError(principal.isLoggedIn ? noPermission(verdict, name) : NOT_LOGGED_IN);
     if (isTooMuch) this.#client.finish();
     return false;

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "../../../src/client.ts";
 import type { EnvelopeError } from "../../../src/core/errors.ts";
 import { ConnectionLogin } from "../../../src/server/access/connection-login.ts";
 import { ANYBODY, NOBODY } from "../../../src/server/access/principal.ts";
@@ -12,6 +13,7 @@ import { asker, basic, type Served, serve, until } from "../http/served.ts";
 import { startClosedPort } from "./closed-port.ts";
 
 const PASSWORD = "long-enough";
+const TOKEN_ID = "0123456789abcdef".repeat(2);
 const GRANTS = [{ bucket: "b", prefix: "p", rights: ["read"] }];
 /** The same call in both protocols. The calls remove what they add. */
 const CALLS: readonly (readonly [command: string, request: string, body?: object])[] = [
@@ -30,6 +32,7 @@ const CALLS: readonly (readonly [command: string, request: string, body?: object
   ["USER UNLOCK u", "POST /v1/users/u/unlock"],
   ["USER PASSWORD old short", "PUT /v1/session/password", { oldPassword: "old", password: "short" }],
   ["TOKEN ISSUE none 9 GRANT b p* read", "POST /v1/tokens", { user: "none", seconds: 9, grants: GRANTS }],
+  [`TOKEN REVOKE ${TOKEN_ID}`, `DELETE /v1/tokens/${TOKEN_ID}`],
   ["TOKEN REVOKE abc", "DELETE /v1/tokens/abc"],
   ["TOKEN REVOKE a.b.c", "DELETE /v1/tokens/a.b.c"],
   ["TOKEN REVOKE USER u", "DELETE /v1/users/u/tokens"],
@@ -39,6 +42,7 @@ const CALLS: readonly (readonly [command: string, request: string, body?: object
   ["ROLE DEL r FORCE", "DELETE /v1/roles/r?force"],
   ["USER DEL u", "DELETE /v1/users/u"],
   ["BUCKET ALTER 0 HISTORY 0", "PATCH /v1/buckets/0", { history: 0 }],
+  ["BUCKET QUOTA 1 KEYS 9", "PATCH /v1/buckets/1", { quotaKeys: 9 }],
 ];
 
 let path: string;
@@ -106,6 +110,38 @@ test("a change of a bucket that needs two rights is refused before any of it is 
     await served.ask("PATCH /v1/buckets/0", { rate: 5, history: 0 }, basic("operator", PASSWORD));
   });
   expect(records).toEqual(['["denied","operator","bucket|alter 0","0","command",null]']);
+});
+
+test("the audit log names the bucket and the settings of a change, in every protocol", async () => {
+  await using client = await connect({ nodes: [served.client], user: "root", password: PASSWORD });
+  const redis = new Bun.RedisClient(`redis://root:${PASSWORD}@${served.client}`);
+  const records = await recordsOf(async () => {
+    await redis.send("BUCKET", ["CREATE", "o", "QUOTA", "1KiB"]);
+    await root("PATCH /v1/buckets/o", { history: "3h" });
+    await client.buckets.alter("o", { quotaKeys: 2000 });
+    await redis.send("BUCKET", ["DROP", "o"]);
+  });
+  redis.close();
+  expect(records.map((line) => JSON.parse(line)).filter(([event]) => event === "act")).toEqual([
+    ["act", "root", "bucket|create o", "o", "asked", { quotaBytes: 1024 }],
+    ["act", "root", "bucket|alter o", "o", "asked", { history: 10_800_000 }],
+    ["act", "root", "bucket|quota o", "o", "asked", { quotaKeys: 2000 }],
+    ["act", "root", "bucket|drop o", "o", "asked", null],
+  ]);
+});
+
+test("text that cannot be the id of a token is not reported as revoked", async () => {
+  const { id } = (await root("POST /v1/tokens", { user: "ann", seconds: 60 })).json;
+  for (const text of [id.slice(0, -1), "ann"]) {
+    const { outcome, json } = await root(`DELETE /v1/tokens/${text}`);
+    expect([outcome, json?.error.message]).toEqual(["400 INVALID_ARGUMENT", expect.stringContaining("32 hex")]);
+    expect((await root("GET /v1/tokens")).json.revoked).not.toContain(text);
+  }
+});
+
+test("the refusal to remove a built-in role says that it is one", async () => {
+  const { status, json } = await root("DELETE /v1/roles/reader");
+  expect([status, json.error.message]).toEqual([404, expect.stringMatching(/^there is no such role.*built in/)]);
 });
 
 test("calls of administration count against the user's rate", async () => {

@@ -203,7 +203,7 @@ test("users, roles and tokens from the first command to the last", async () => {
     [
       "+OK\r\n+OK\r\n+OK\r\n-ERR there is such a user already\r\n-ERR a name has 1 to 64 letters, digits, '.', '_', '@' or '-', and begins with a letter or digit\r\n",
       "-ERR there is no role 'nothing'\r\n*1\r\n$22\r\norders eu:* read,write\r\n",
-      "-ERR there is no such role that could be changed\r\n",
+      "-ERR there is no such role that could be changed: reader is built in\r\n",
       "-ERR nobody would be left who may manage users: some enabled user needs the right cluster on every bucket (role cluster)\r\n".repeat(
         2,
       ),

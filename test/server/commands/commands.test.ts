@@ -111,7 +111,7 @@ describe("buckets", () => {
     expect(await ask(["BUCKET", "CREATE", "b2", "DURABILITY", "interval:500"])).toBe("+OK\r\n");
     expect(await ask(["BUCKET", "INFO", "b2"])).toContain(bulk("durability") + bulk("interval:500"));
     for (const options of [["DURABILITY"], ["DURABILITY", "never"], ["COLOUR", "os"], ["DURABILITY", "os", "os"]]) {
-      expect(await ask(["BUCKET", "CREATE", "b3", ...options])).toBe("-ERR syntax error\r\n");
+      expect(await ask(["BUCKET", "CREATE", "b3", ...options])).toStartWith("-ERR syntax error");
     }
     expect(await ask(["BUCKET", "DROP", "b2"])).toBe("+OK\r\n");
     expect(await ask(["LIST", "BUCKETS"])).toContain(bulk("b1"));

@@ -52,3 +52,9 @@ test("a call counts towards the quota of its bucket", async () => {
   await write();
   expect((await write()).json.error.code).toBe("QUOTA_EXCEEDED");
 });
+
+test("the error about a bad argument names what the caller can give", async () => {
+  const { json } = await call("k", "append", [{ base64: "!!" }]);
+  expect(json.error.message).toBe("arguments[0].base64 is not base64");
+  await expect(served.database.bucket("0").call("set", "k", [true])).rejects.toThrow("a string, a number");
+});

@@ -3,9 +3,11 @@ import {
   BUCKET_SETTINGS,
   type BucketSetting,
   CHANGEABLE_SETTINGS,
+  type GivenSettings,
   infoName,
   isLimit,
   showSettings,
+  whyFixed,
 } from "../../../core/bucket-settings.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { KeyUseReport } from "../../../core/reports/key-use-report.ts";
@@ -26,6 +28,7 @@ import { actorOf, administer, LoginActor, replyOutcome, selectionProblem } from 
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { type Audit, bucketDetails } from "../../access/act-details.ts";
 import { bucketRights } from "../../access/operation-rights.ts";
 import { AUDITED, CLUSTER, LOGIN, onBucket, onNamedBucket } from "../../command/command-rights.ts";
 import { bucketName, numberedBucket } from "../../access/bucket-name.ts";
@@ -45,8 +48,9 @@ import { walkKeys } from "../../scan/key-walk.ts";
 
 const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
 const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
-/** Released builds answer an invalid value of these options with a plain syntax error. */
-const TERSE: ReadonlySet<string> = new Set(["durability", "quota", "keys", "rate"]);
+/** Released builds answer an invalid value of these options with a syntax error, so the reply still begins like that. */
+const SYNTAX_ERRORS: ReadonlySet<string> = new Set(["durability", "quota", "keys", "rate"]);
+const ON_BUCKET: Audit = { namesBucket: true };
 
 // biome-ignore format: a table
 export const BUCKET_COMMANDS: readonly CommandEntry[] = [
@@ -67,15 +71,16 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
     subcommand("hotkeys <name>", 3, "The keys that are used most, as JSON.", onNamed(hotKeys, reportText),
       { rights: onNamedBucket("scan") }),
     subcommand(`create <name> [${usageOf(BUCKET_SETTINGS)}]`, -3, "Create a bucket.",
-      withOptions(BUCKET_SETTINGS, createBucket), { rights: onNamedBucket("createBucket"), audit: AUDITED }),
+      withOptions(BUCKET_SETTINGS, createBucket),
+      { rights: onNamedBucket("createBucket"), audit: auditWith(BUCKET_SETTINGS) }),
     subcommand(`alter <name> ${usageOf(ALTERABLE)}`, -5, "Change settings of the bucket.",
-      withOptions(ALTERABLE, alterBucket), { rights: onNamedBucket("configureBucket"), audit: AUDITED }),
-    subcommand("drop <name>", 3, "Remove a bucket with all its keys.", onNamed(dropBucket), { audit: AUDITED }),
+      withOptions(ALTERABLE, alterBucket), { rights: onNamedBucket("configureBucket"), audit: auditWith(ALTERABLE) }),
+    subcommand("drop <name>", 3, "Remove a bucket with all its keys.", onNamed(dropBucket), { audit: ON_BUCKET }),
     // Limits are set by other users than those whom they affect.
     subcommand(`quota <name> [<bytes>] [${usageOf(LIMITS)}]`, -4, "Limit bytes, keys or commands a second.",
-      withOptions(LIMITS, alterBucket), { rights: CLUSTER, audit: AUDITED }),
+      withOptions(LIMITS, alterBucket), { rights: CLUSTER, audit: auditWith(LIMITS) }),
     subcommand("number <name> <1-15>", 4, "Let SELECT of the number choose the bucket.", numberBucket,
-      { rights: CLUSTER, audit: AUDITED }),
+      { rights: CLUSTER, audit: ON_BUCKET }),
   ]),
   command("flushdb [ASYNC|SYNC]", -1, "Removes all keys of the bucket", flushdb,
     { rights: onBucket("emptyBucket"), audit: AUDITED, flags: "write @keyspace @dangerous", exclusive: true,
@@ -178,24 +183,47 @@ function usageOf(rows: readonly BucketSetting[]): string {
   return `${rows.map(({ word }) => word.toUpperCase()).join("|")} <value> ...`;
 }
 
-/** CREATE, ALTER or QUOTA: pairs of an option and a value. QUOTA may leave out the option before its first value. */
+/** CREATE, ALTER or QUOTA. */
 function withOptions(rows: readonly BucketSetting[], run: typeof alterBucket): CommandHandler {
   return (client, request) => {
-    const words = request.texts(3);
-    if (rows === LIMITS && words.length % 2 === 1) words.unshift("quota");
     const name = bucketName(request.view(2));
-    const given: Record<string, string> = {};
-    for (let i = 0; i < words.length; i += 2) {
-      const row = rows.find(({ word }) => word === words[i]!.toLowerCase());
-      const text = words[i + 1];
-      if (row === undefined || text === undefined) return client.replyError(SYNTAX);
-      if (row.type.parse(text) === null)
-        return client.replyError(TERSE.has(row.word) ? SYNTAX : `ERR ${row.word} is ${row.type.syntax}`);
-      given[row.name] = text;
-    }
-    if (name === null) client.replyError(INVALID_BUCKET_NAME);
+    const given = givenIn(request, rows);
+    if (typeof given === "string") client.replyError(given);
+    else if (name === null) client.replyError(INVALID_BUCKET_NAME);
     else run(actorOf(client), name, given, replyOutcome(client));
   };
+}
+
+function auditWith(rows: readonly BucketSetting[]): Audit {
+  const details: Audit["details"] = (request) => {
+    const given = givenIn(request, rows);
+    return typeof given === "string" ? null : bucketDetails(given);
+  };
+  return { ...ON_BUCKET, details };
+}
+
+/** Parses pairs of an option and a value, or returns the error reply. QUOTA may leave out its first option. */
+function givenIn(request: RequestArguments, rows: readonly BucketSetting[]): GivenSettings | string {
+  const words = request.texts(3);
+  if (rows === LIMITS && words.length % 2 === 1) words.unshift("quota");
+  const given: Record<string, string> = {};
+  for (let i = 0; i < words.length; i += 2) {
+    const row = BUCKET_SETTINGS.find(({ word }) => word === words[i]!.toLowerCase());
+    const text = words[i + 1];
+    if (row === undefined || !rows.includes(row)) return `${SYNTAX}: ${whyNoOption(row, rows)}`;
+    if (text === undefined || row.type.parse(text) === null) {
+      const isSyntaxError = text === undefined || SYNTAX_ERRORS.has(row.word);
+      return `${isSyntaxError ? `${SYNTAX}: ${row.word.toUpperCase()}` : `ERR ${row.word}`} is ${row.type.syntax}`;
+    }
+    given[row.name] = text;
+  }
+  return given;
+}
+
+function whyNoOption(row: BucketSetting | undefined, rows: readonly BucketSetting[]): string {
+  if (row === undefined) return `the options are ${rows.map(({ word }) => word.toUpperCase()).join(", ")}`;
+  if (!row.isChangeable) return whyFixed(row);
+  return `${row.word.toUpperCase()} is changed with BUCKET ${isLimit(row) ? "QUOTA" : "ALTER"}`;
 }
 
 /** A subcommand whose only argument is the name of a bucket. */

@@ -20,8 +20,10 @@ function givenSchema({ form, max = Number.MAX_SAFE_INTEGER }: BucketSetting["typ
 
 function bodyOf(rows: readonly BucketSetting[]) {
   const fields = rows.map(({ name, type, description }) => {
-    const syntax = type.form === "size" ? "a number of bytes; 0 is no limit" : type.syntax;
-    return [name, givenSchema(type).describe(`${description} It is ${syntax}.`).optional()] as const;
+    // A size with a unit is converted first. So the schema stays an integer, as generated clients expect.
+    const toBytes = (given: unknown) => (typeof given === "string" ? (type.parse(given) ?? given) : given);
+    const schema = type.form === "size" ? z.preprocess(toBytes, givenSchema(type)) : givenSchema(type);
+    return [name, schema.describe(`${description} It is ${type.syntax}.`).optional()] as const;
   });
   return z.strictObject(Object.fromEntries(fields));
 }
