@@ -48,7 +48,7 @@ import { walkKeys } from "../../scan/key-walk.ts";
 
 const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
 const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
-/** Released builds answer an invalid value of these options with a syntax error, so the reply still begins like that. */
+/** Released builds answer an invalid value of these options with a syntax error, so the reply begins with it. */
 const SYNTAX_ERRORS: ReadonlySet<string> = new Set(["durability", "quota", "keys", "rate"]);
 const ON_BUCKET: Audit = { namesBucket: true };
 
