@@ -13,6 +13,7 @@ import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 const ROOT = join(import.meta.dir, "..");
 const FILE_LINES_MAX = 400;
 const FOLDER_FILES_MAX = 25;
+const COMMENT_COLUMNS_MAX = 120;
 const ARCHITECTURE = "docs/internals/architecture.md";
 
 /** The only files of src/env that code below the composition roots may import. */
@@ -209,6 +210,11 @@ test("no two classes have the same name", () => {
   const names = production.flatMap((path) => [...sourceOf(path).matchAll(/^(?:export )?(?:abstract )?class (\w+)/gm)]);
   const twice = [...Map.groupBy(names, ([, name]) => name)].filter(([, all]) => all.length > 1);
   expect(twice.map(([name]) => name)).toEqual([]);
+});
+
+test("comments fit the width of the code", () => {
+  const isTooLong = (line) => line.length > COMMENT_COLUMNS_MAX && /^\s*(\/\*|\*|\/\/)/.test(line);
+  expect(production.filter((path) => sourceOf(path).split("\n").some(isTooLong))).toEqual([]);
 });
 
 test("no file imports itself, by whatever way", () => {

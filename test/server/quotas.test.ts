@@ -40,3 +40,15 @@ for (const shards of [1, 4]) {
     expect(replies.some((reply) => reply.includes("QUOTA"))).toBe(true);
   });
 }
+
+test("overwrites pass in a bucket that is nearly full, and new keys stop at its quota", async () => {
+  await using db = await open({ path: ":memory:", logLevel: "silent" });
+  await db.buckets.create("few", { quotaKeys: 100 });
+  const bucket = db.bucket("few");
+  const put = (count: number, name: (i: number) => string) =>
+    Promise.allSettled(Array.from({ length: count }, (_, i) => bucket.put(name(i), i)));
+  const refused = (outcomes) => outcomes.filter(({ status }) => status === "rejected").length;
+  expect(refused(await put(90, (i) => `k${i}`))).toBe(0);
+  expect(refused(await put(100, (i) => `k${i % 90}`))).toBe(0);
+  expect(refused(await put(50, (i) => `new${i}`))).toBe(40);
+});

@@ -6,9 +6,9 @@
  *   since     everything written since that iteration began, counted as growth (write-growth.ts), without deletions
  *
  * The sum is never below the real size. A copy waits until the length of its source has been read (key-lengths.ts). The
- * bucket is counted again when half of the distance to the limit may have been used. At the limit, writes are refused
- * until a count has found less, so overwriting a key again and again does not use up the quota. Writes wait briefly for
- * a leader's first count. If that takes longer, they are judged by the part that it has found so far.
+ * bucket is counted again when half of the distance to the limit may have been used. Overwrites raise the sum but not
+ * the size. So if only the sum is at the limit, writes wait briefly for a new count, as they do for a leader's first
+ * one. If the count takes longer, they are judged by what is known so far.
  *
  * The quota applies to the whole bucket. If it is spread, each shard may hold an equal part and a quarter more, because
  * keys are not spread evenly. A write that begins below the limit is still refused if it would end above that quarter,
@@ -30,10 +30,10 @@ import { type Growth, WriteGrowth } from "./write-growth.ts";
 const PAGE_KEYS = 512;
 const PAGE_BYTES_MAX = 256 * 1024;
 const PAGE_PAUSE_MS = 1;
-/** The shortest time between two counts of a bucket; also at least this many times the duration of the last one. */
+/** Two counts are so many times the duration of the first apart, and at least PAUSE_MS unless writes wait. */
 const PAUSE_MS = 1_000;
 const PAUSE_FACTOR = 4;
-const FIRST_COUNT_WAIT_MS = 250;
+const COUNT_WAIT_MS = 250;
 const SLACK = 1.25;
 const NOTHING: Readonly<Amount> = { byteCount: 0, keyCount: 0 };
 const SWEEP_COUNT_MIN = 64;
@@ -68,10 +68,11 @@ interface Usage {
   /** The growth since the current count began. */
   underway: Amount;
   isCounting: boolean;
-  /** The earliest time of the next count. */
+  /** The earliest time of the next count, and of one for which writes wait. */
   pauseUntilMs: number;
-  /** Writes wait for the first count until then. */
-  readonly patienceEndMs: number;
+  restUntilMs: number;
+  /** Writes wait for a count until then; null if none has waited since the last write was admitted. */
+  patienceEndMs: number | null;
   readonly lengths: KeyLengths;
 }
 
@@ -118,7 +119,7 @@ export class BucketUsage {
     const quota = this.#quotas.quotaOf(command.bucket);
     if (quota === null || !this.#growth.of(command).isAny) return false;
     const usage = this.#usageOf(command.bucket);
-    if (this.#isFull(usage, quota)) return false;
+    if (this.#isFull(usage, quota)) return usage.isCounted && this.awaitsCount(command.bucket);
     const hasCopies = this.#growth.copyCount > 0 && quota.bytes > 0;
     const lacksSources = hasCopies && !usage.lengths.hasAll(command, false);
     if (this.awaitsCount(command.bucket) || lacksSources) return true;
@@ -126,12 +127,20 @@ export class BucketUsage {
     return this.#overshoots(usage, quota, growth) && !usage.lengths.hasAll(command, true);
   }
 
-  /** Whether writes to the bucket wait for its first count. */
+  /** Whether writes to the bucket wait for a count: the first one, or one that may show that it is not full. */
   awaitsCount(bucket: number): boolean {
-    const usage = this.#quotas.quotaOf(bucket) === null ? null : this.#usageOf(bucket);
-    if (usage === null || usage.isCounted) return false;
+    const quota = this.#quotas.quotaOf(bucket);
+    if (quota === null) return false;
+    const usage = this.#usageOf(bucket);
+    const nowMs = this.#clock.monotonicMs();
+    if (usage.isCounted) {
+      const hadRoom = this.#parts(quota, usage.counted, NOTHING) < this.#partsMax(quota);
+      if (!hadRoom || !this.#isFull(usage, quota)) return false;
+      usage.pauseUntilMs = usage.restUntilMs;
+    }
     this.#count(bucket, usage);
-    return this.#clock.monotonicMs() < usage.patienceEndMs;
+    usage.patienceEndMs ??= nowMs + COUNT_WAIT_MS;
+    return nowMs < usage.patienceEndMs;
   }
 
   /** Returns the error that refuses a write. If it returns null, the write is accepted and has been counted. */
@@ -165,6 +174,7 @@ export class BucketUsage {
     if (isRefused || !usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway)
       this.#count(bucket, usage);
     if (isRefused) return FULL;
+    if (usage.isCounted) usage.patienceEndMs = null;
     addTo(usage.since, gross);
     addTo(usage.underway, gross);
     return null;
@@ -201,8 +211,8 @@ export class BucketUsage {
         this.#group.readLatest({ type: "get", bucket, key, metadataOnly: true }, waiterOf(done));
       usage = {
         ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
-        ...{ isCounted: false, isCounting: false, pauseUntilMs: 0 },
-        patienceEndMs: this.#clock.monotonicMs() + FIRST_COUNT_WAIT_MS,
+        ...{ isCounted: false, isCounting: false, pauseUntilMs: 0, restUntilMs: 0 },
+        patienceEndMs: this.#clock.monotonicMs() + COUNT_WAIT_MS,
         lengths: new KeyLengths(read, this.#clock, () => this.#limits.valueBytesMax),
       };
       if (this.#usages.size >= this.#sweepCount) this.#sweep();
@@ -225,7 +235,8 @@ export class BucketUsage {
     const end = (): void => {
       usage.isCounting = false;
       const nowMs = this.#clock.monotonicMs();
-      usage.pauseUntilMs = nowMs + Math.max(PAUSE_MS, PAUSE_FACTOR * (nowMs - startedMs));
+      usage.restUntilMs = nowMs + PAUSE_FACTOR * (nowMs - startedMs);
+      usage.pauseUntilMs = Math.max(nowMs + PAUSE_MS, usage.restUntilMs);
     };
     const take = (result: Result): void => {
       if (result.kind === "error") return end();

@@ -220,6 +220,7 @@ test("each write of a transaction counts, also of one within it", () => {
   const inner = encodeTransaction({ conditions: [], operations: [write(put, "c"), write(put, "d")] });
   const four = [write(put, "a"), write(put, "b"), write(CommandType.transaction, "a", inner)];
   expect([shard.transact(...four), shard.transact(...four), shard.transact(...four)]).toEqual([true, true, true]);
+  shard.keys = 12;
   expect(shard.transact(...four)).toBe(false);
 });
 
@@ -265,6 +266,7 @@ test("a copy counts with the length that its source has by then", () => {
     ...["b", "c", "d", "e"].map((to) => write(CommandType.copy, "a", to)),
   ];
   expect(shard.transact(...chain)).toBe(false);
+  shard.bytes = 1_000;
   expect(copies("large", 10)).toBe(3);
 });
 
