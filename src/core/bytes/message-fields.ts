@@ -1,6 +1,7 @@
 /**
- * Messages declared once, as tables of fields: type, encoder and decoder all follow from the table. The fields are encoded in the
- * order of the table. Meant for rare messages; frequent ones are encoded by hand, because a loop over fields takes longer.
+ * Messages declared once, as tables of fields: type, encoder and decoder all follow from the table. The fields are
+ * encoded in the order of the table. Meant for rare messages; frequent ones are encoded by hand, because a loop over
+ * fields takes longer.
  *
  *   record({ file: u32, offset: u64 })                               { file, offset }
  *   variants("kind", { id: u64 }, { open: [0, { … }], … })           common fields, u8 code, fields of the variant
@@ -58,7 +59,10 @@ export function nullable<Value>(field: Field<Value>): Field<Value | null> {
   };
 }
 
-/** A u32 count and the elements. `leastBytes` of an element: a count that cannot fit is refused before anything is allocated. */
+/**
+ * A u32 count and the elements. `leastBytes` of an element: a count that cannot fit is refused before anything is
+ * allocated.
+ */
 export function list<Value>(field: Field<Value>, leastBytes: number): Field<readonly Value[]> {
   return {
     write(values, into) {

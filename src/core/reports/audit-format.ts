@@ -1,8 +1,9 @@
 /**
- * The audit log: lines of JSON, each with the SHA-256 of the line before it, so that a line changed, left out, added or moved
- * breaks the chain at that place.
+ * The audit log: lines of JSON, each with the SHA-256 of the line before it, so that a line changed, left out, added or
+ * moved breaks the chain at that place.
  *
- *   {"sequence":7,"time":"2026-01-02T03:04:05.678Z","event":"act","user":"ann","address":"10.0.0.7","command":"user|set bob",
+ *   {"sequence":7,"time":"2026-01-02T03:04:05.678Z","event":"act","user":"ann","address":"10.0.0.7",
+ *    "command":"user|set bob",
  *    "bucket":"0","outcome":"asked","details":{"roles":["clerk"]},"first":1,"previous":"<64 hexadecimal digits>"}
  *
  *   sequence   one more than that of the line before it; 1 at the very beginning
@@ -11,12 +12,13 @@
  *   first      the oldest line that is kept: rotation may have deleted those before it, and nothing else may have
  *   previous   SHA-256 of the line before it without its line feed; 64 zeros at the very beginning
  *
- * The chain continues over files: `audit.log` follows `audit.log.1`. Each line proves all lines before it. The end of the chain
- * is in `audit.head`, and wherever operators have noted it:
+ * The chain continues over files: `audit.log` follows `audit.log.1`. Each line proves all lines before it. The end of
+ * the chain is in `audit.head`, and wherever operators have noted it:
  *
- *   {"sequence":7,"hash":"<SHA-256 of line 7>","first":1}     and blanks up to 160 bytes, so that it is overwritten in place
+ *   {"sequence":7,"hash":"<SHA-256 of line 7>","first":1}     padded to 160 bytes, to be overwritten in place
  *
- * Lines of earlier versions have no `first`: for them, lines removed at the start cannot be detected. No thread of its own.
+ * Lines of earlier versions have no `first`: for them, lines removed at the start cannot be detected. No thread of its
+ * own.
  */
 import { text, utf8 } from "../bytes/bytes.ts";
 import { visibleJson } from "../text/visible-text.ts";
@@ -26,8 +28,8 @@ export type AuditDetails = Readonly<Record<string, DetailValue>>;
 
 export interface AuditEvent {
   /**
-   * `refused`: a connection was refused before login. `start`: a node begins to write. `rotate`: the next line is in a new file,
-   * and old files may be deleted.
+   * `refused`: a connection was refused before login. `start`: a node begins to write. `rotate`: the next line is in a
+   * new file, and old files may be deleted.
    */
   readonly event: "login" | "login-failed" | "denied" | "act" | "ended" | "refused" | "start" | "rotate";
   /** Empty before a login. */
