@@ -99,7 +99,7 @@ class Shard implements UsageGroup {
   transact(...operations: readonly TransactionOperation[]): boolean {
     const value = encodeTransaction({ conditions: [], operations });
     const command = { type: CommandType.transaction, bucket: BUCKET, key: whole(utf8("")), value: whole(value) };
-    while (this.usage.mustWait(command)) this.step();
+    for (; this.usage.mustWait(command); this.now += 1) this.step();
     return this.send(CommandType.transaction, value);
   }
 }
