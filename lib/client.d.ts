@@ -1,15 +1,15 @@
 interface Codec<T> {
-    /** For error messages. */
+    /** The codec's name in error messages. */
     readonly name: string;
     encode(value: T): Uint8Array;
     /** `stored` may be a view of a larger buffer; parts of it that are returned must be copied. */
     decode(stored: Uint8Array): T;
 }
-/** Bytes unchanged. A long array with its own buffer is returned without a copy. */
+/** Stores bytes unchanged. A long array with its own buffer is returned without a copy. */
 declare const bytes: Codec<Uint8Array>;
-/** Text as UTF-8. */
+/** Stores text as UTF-8. */
 declare const text: Codec<string>;
-/** JSON text. Only a schema can check that a value is a T. */
+/** Stores values as JSON text. Only a schema can check that a value is a T. */
 declare function json<T>(): Codec<T>;
 
 /** The values of a setting. The catalog stores a `Value`, replies contain a `Shown`, and programs pass a `Given`. */
@@ -123,8 +123,8 @@ type SettingOptions<IsChangeable extends boolean> = {
 };
 
 /**
- * The used part of the Standard Schema interface (standardschema.dev, version 1), which validators like zod, valibot and arktype
- * implement. Only types.
+ * The part of the Standard Schema interface (standardschema.dev, version 1) that the client uses. Validators like zod,
+ * valibot and arktype implement it. Types only.
  */
 interface StandardSchema<T> {
     readonly "~standard": {
@@ -154,9 +154,9 @@ interface SchemaIssue {
  * The interface of a database, the same over the network (`connect`) and inside the process. Types only; bucket.ts and
  * channel-database.ts implement it.
  *
- * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call may be
- * repeated. A key is text, which is sent as UTF-8, or bytes. A missing value is `undefined`, never `null`, which is a JSON value.
- * Runs on Bun, Node and Deno.
+ * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call
+ * may be repeated. A key is text, which is sent as UTF-8, or bytes. A missing value is `undefined`, never `null`, which
+ * is a JSON value. Runs on Bun, Node and Deno.
  *
  * Length: it is the whole public interface, whose types refer to each other.
  */
@@ -164,7 +164,7 @@ interface SchemaIssue {
 type Key = string | Uint8Array;
 /** The version of a key. Every write of the key creates a greater one, even with the same value. */
 type Version = bigint;
-/** The result of `put`; void if the cluster does not report versions. */
+/** The result of `put`: the new version, or void if the cluster does not report versions. */
 type ToldVersion = Version | void;
 /**
  * The consistency of a read.
@@ -178,9 +178,9 @@ type ReadMode = "linearizable" | "lease" | "follower" | {
     readonly stale: number;
 };
 interface CallOptions {
-    /** The longest the call may take, with all its retries: then DEADLINE_EXCEEDED. */
+    /** The longest time that the call may take, including retries. Then it rejects with DEADLINE_EXCEEDED. */
     readonly timeoutMs?: number;
-    /** Ends the call early: CANCELLED, with the signal's reason as `cause`. */
+    /** Cancels the call, which rejects with CANCELLED and has the signal's reason as `cause`. */
     readonly signal?: AbortSignal;
     /** A W3C `traceparent`: the node records its work for this call in that trace. */
     readonly traceparent?: string | undefined;
@@ -188,22 +188,31 @@ interface CallOptions {
 interface ReadOptions extends CallOptions {
     readonly read?: ReadMode;
 }
-/** If the condition does not hold, the write is rejected with CONFLICT and changes nothing. At most one of them. */
+/**
+ * The condition of a write. If it does not hold, the write rejects with CONFLICT and changes nothing. Give at most one
+ * of the fields.
+ */
 interface Condition<T> {
     readonly ifAbsent?: true;
     readonly ifPresent?: true;
-    /** Null: the key must be absent. Undefined is no condition, so write `seen?.version ?? null`. */
+    /**
+     * The version that the key must have, or null if the key must be absent. Undefined means no condition, so write
+     * `seen?.version ?? null`.
+     */
     readonly ifVersion?: Version | null;
     readonly ifValue?: T;
 }
-/** When a key expires. At most one of them; without any it never does. */
+/** When a key expires. Give at most one of the fields. Without any, the key never expires. */
 interface Expiry {
     readonly ttlMs?: number;
     readonly expiresAt?: Date;
     /** Keeps the expiry of the previous value. */
     readonly keepTtl?: true;
 }
-/** Gets undefined for an absent key. It may be called several times, so it should have no other effect. */
+/**
+ * Computes a key's new value from its present one, which is undefined if the key is absent. It may be called several
+ * times, so it should have no side effects.
+ */
 type Updater<T> = (value: T | undefined) => T | PromiseLike<T>;
 interface PutOptions<T> extends CallOptions, Condition<T>, Expiry {
 }
@@ -232,22 +241,27 @@ interface Metadata {
     readonly expiresAt: Date | null;
 }
 interface ScanOptions extends CallOptions {
-    /** Only keys that begin with this. */
+    /** Returns only keys that begin with this prefix. */
     readonly prefix?: Key;
-    /** From this key on, inclusive. */
+    /** The lower bound of the keys, inclusive. */
     readonly start?: Key;
-    /** Up to this key, exclusive. */
+    /** The upper bound of the keys, exclusive. */
     readonly end?: Key;
-    /** From the last key to the first. */
+    /** Returns the keys in descending order. */
     readonly reverse?: boolean;
     readonly limit?: number;
     readonly keysOnly?: boolean;
-    /** With the version of each value, for a later `ifVersion`; takes a second request for each page. Not with `keysOnly`. */
+    /**
+     * Also returns the version of each value, for a later `ifVersion`. This takes a second request for each page, and
+     * cannot be combined with `keysOnly`.
+     */
     readonly versions?: boolean;
 }
 /**
- * The promise of `put`: of the version that it has written. It is also a `Promise<void>`, which `put` gave before it told versions:
- * `VersionCallback` is no plain function type, so the compiler accepts callbacks of either promise.
+ * The promise that `put` returns. It resolves to the version that was written.
+ *
+ * It also counts as a `Promise<void>`, which `put` returned in earlier releases. `VersionCallback` is not a plain
+ * function type, so that the compiler accepts callbacks for either promise.
  */
 interface Written<V> {
     then<A = V, B = never>(onfulfilled?: VersionCallback<V, A | PromiseLike<A>> | null, onrejected?: ((reason: any) => B | PromiseLike<B>) | null): Promise<A | B>;
@@ -260,9 +274,11 @@ interface VersionCallback<V, R> {
     readonly __version?: never;
 }
 /**
- * The result of one step of a batch: what the call of the same name gives, or what it is rejected with. `version` is the one that
- * the step has written, for a later `ifVersion`; all steps of an atomic batch have the same. It is not enumerable, so copies
- * and JSON leave it out. Undefined: as for `put`, or the step is a `check`, which writes nothing.
+ * The result of one step of a batch: the value or the error of the method with the same name.
+ *
+ * `version` is the version that the step has written, for a later `ifVersion`. All steps of an atomic batch have the
+ * same one. It is not enumerable, so copies and JSON leave it out. It is undefined for a `check`, which writes nothing,
+ * and while a node of the cluster runs an older build.
  */
 type StepResult = {
     readonly kind: "done";
@@ -271,7 +287,7 @@ type StepResult = {
     readonly kind: "deleted";
     readonly existed: boolean;
 }
-/** In the type of what was added; the new length of an `append` is a bigint. */
+/** An `increment` gives a value of the same type as its argument. An `append` gives the new length as a bigint. */
  | {
     readonly kind: "number";
     readonly value: number | bigint;
@@ -285,65 +301,78 @@ type CallArgument = string | number | bigint | Uint8Array;
 /** `true` stands for OK, and null for a missing value. */
 type CallResult = true | null | bigint | Uint8Array | readonly CallResult[];
 interface CommitOptions extends CallOptions {
-    /** All or none, and no read sees a part of it. */
+    /** Executes all steps or none. No read sees only some of them. */
     readonly atomic?: boolean;
 }
-/** Writes that are sent together. Without `atomic` each succeeds or fails by itself. */
+/** Writes that are sent together. Unless the batch is committed with `atomic`, each succeeds or fails by itself. */
 interface Batch<T> {
     readonly size: number;
     put(key: Key, value: T, options?: Condition<T> & Expiry): this;
     delete(key: Key, options?: Condition<T>): this;
     increment(key: Key, by?: number | bigint): this;
     append(key: Key, piece: string | Uint8Array): this;
-    /** Writes nothing: an atomic batch is carried out only if the condition holds on this key too. */
+    /** Adds a condition without a write. An atomic batch is executed only if this condition holds too. */
     check(key: Key, condition: Condition<T>): this;
-    /** Sends it once; a result for each step, in order. An atomic batch is rejected as a whole. */
+    /**
+     * Sends the batch, and returns a result for each step, in order. A batch can be committed only once. If an atomic
+     * batch fails, the whole call rejects.
+     */
     commit(options?: CommitOptions): Promise<readonly StepResult[]>;
 }
 interface BucketOptions<T> {
-    /** How values become bytes: `json()` (default), `text`, `bytes`, or one of your own. */
+    /** Converts values to bytes and back: `json()` (the default), `text`, `bytes`, or a codec of your own. */
     readonly codec?: Codec<T>;
     /** Checks values before they are written and after they are read: zod, valibot, arktype, or any Standard Schema. */
     readonly schema?: StandardSchema<T>;
-    /** The default consistency of its reads. */
+    /** The default consistency of reads from this bucket. */
     readonly read?: ReadMode;
 }
 interface Bucket<T> {
     readonly name: string;
     get(key: Key, options?: ReadOptions): Promise<T | undefined>;
-    /** With the version, for a later `ifVersion`. Always linearizable. */
+    /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
     getVersioned(key: Key, options?: CallOptions): Promise<Versioned<T> | undefined>;
-    /** In the order of the keys. Each is read separately, so the result is no snapshot. */
+    /** Returns the values in the order of the keys. Each key is read separately, so the result is not a snapshot. */
     getMany(keys: readonly Key[], options?: ReadOptions): Promise<(T | undefined)[]>;
-    /** The same with versions, for a later `ifVersion`. Always linearizable. */
+    /** Like `getMany`, with the version of each value for a later `ifVersion`. The reads are always linearizable. */
     getManyVersioned(keys: readonly Key[], options?: CallOptions): Promise<(Versioned<T> | undefined)[]>;
     has(key: Key, options?: ReadOptions): Promise<boolean>;
     metadata(key: Key, options?: CallOptions): Promise<Metadata | undefined>;
-    /** One field of a JSON value, found by the server: `address.city`, `tags[0]`, `["any.name"]`. NOT_JSON if it is none. */
+    /**
+     * Returns one field of a JSON value, which the server extracts. Paths look like `address.city`, `tags[0]` or
+     * `["any.name"]`. Rejects with NOT_JSON if the value is not JSON.
+     */
     path<F = unknown>(key: Key, path: string, options?: ReadOptions): Promise<F | undefined>;
-    /** The version that it has written, for a later `ifVersion`. Undefined as long as a node of the cluster runs an older build. */
+    /**
+     * Stores a value and returns its new version, for a later `ifVersion`. The version is undefined while a node of the
+     * cluster runs an older build.
+     */
     put<V = ToldVersion>(key: Key, value: T, options?: PutOptions<T>): Written<undefined extends V ? V : ToldVersion>;
     put(key: Key, value: T, options?: PutOptions<T>): Promise<void>;
     /**
-     * Replaces the value by the result of `change`, and returns that. After a concurrent write `change` is called again
-     * with the newer value, until the timeout. The key keeps its expiry unless the options give one.
+     * Replaces the value with the result of `change`, and returns the new value. After a concurrent write, `change` is
+     * called again with the newer value, until the timeout. The key keeps its expiry unless the options set one.
      */
     update(key: Key, change: Updater<T>, options?: CallOptions & Expiry): Promise<T>;
-    /** Puts, and returns the previous value. */
+    /** Stores a value and returns the previous one. */
     swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
-    /** Not atomic: rejected with the first error, when others may have been written. */
+    /**
+     * Stores many values, not atomically. If one fails, the call rejects with the first error, and others may have been
+     * written.
+     */
     putMany(entries: Iterable<readonly [Key, T]>, options?: CallOptions & Expiry): Promise<void>;
-    /** Returns whether the key existed. */
+    /** Deletes a key, and returns whether it existed. */
     delete(key: Key, options?: DeleteOptions<T>): Promise<boolean>;
-    /** Deletes, and returns the previous value. */
+    /** Deletes a key, and returns its previous value. */
     take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
-    /** Returns the number of keys that existed. Not atomic. */
+    /** Deletes many keys, not atomically. Returns the number of keys that existed. */
     deleteMany(keys: readonly Key[], options?: CallOptions): Promise<number>;
     /** Appends to the value, and returns its new length in bytes. */
     append(key: Key, piece: string | Uint8Array, options?: CallOptions): Promise<number>;
     /**
-     * Adds to a decimal integer of 64 bits; absent counts as 0. Gives the new value, in the type of `by`. A `bigint` is exact; a
-     * `number` is the nearest one where the value is no safe integer any more (`Number.isSafeInteger`).
+     * Adds to a 64-bit decimal integer, and returns the new value in the type of `by`. An absent key counts as 0. A
+     * `bigint` result is exact. A `number` is rounded if the value is beyond `Number.MAX_SAFE_INTEGER` in either
+     * direction.
      */
     increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
     increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
@@ -355,26 +384,31 @@ interface Bucket<T> {
     call(name: string, key: Key, args?: readonly CallArgument[], options?: CallOptions): Promise<CallResult>;
     batch(): Batch<T>;
     /**
-     * Every committed change of a key or prefix, once and in the order of each key, over failovers and lost connections. The bucket
-     * needs the setting `changes`.
+     * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
+     * failovers and lost connections. The bucket needs the setting `changes`.
      */
     watch(target: WatchTarget, options?: WatchOptions): Watcher<T>;
-    /** The bucket as it was. This and the next two need the setting `history`. No request is sent by this. */
+    /** Returns the bucket as it was at a past time, without sending a request. Needs the bucket setting `history`. */
     at(time: PastTime): PastBucket<T>;
-    /** The kept versions of a key, newest first. */
+    /** Lists the retained versions of a key, newest first. Needs the bucket setting `history`. */
     versions(key: Key, options?: VersionsOptions): AsyncIterableIterator<KeyVersion<T>>;
-    /** The keys whose value or expiry differs between two moments, in key order. `to` is now by default. */
+    /**
+     * Lists the keys whose value or expiry differs between two moments, in key order. `to` defaults to now. Needs the
+     * bucket setting `history`.
+     */
     changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T>>;
-    /** Sets the expiry, in milliseconds from now or as a date. False if the key does not exist. */
+    /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
     expire(key: Key, when: number | Date, options?: CallOptions): Promise<boolean>;
-    /** Removes the expiry. False if the key does not exist or has none. */
+    /** Removes the expiry. Returns false if the key does not exist or has no expiry. */
     persist(key: Key, options?: CallOptions): Promise<boolean>;
-    /** Milliseconds until the key expires; null if it never does. */
+    /** Returns the milliseconds until the key expires, or null if it never does. */
     ttl(key: Key, options?: ReadOptions): Promise<number | null | undefined>;
     /**
-     * Entries in the order of their keys as bytes, over all shards. Pages are fetched as they are consumed; leaving the loop
-     * ends it at the server. On a single node it shows one moment. In a cluster a key that exists throughout is returned, and
-     * concurrent writes may be seen or not; `snapshot` gives one moment there. `timeoutMs` is for each page.
+     * Lists the entries of all shards, in the byte order of their keys. Pages are fetched as they are consumed, and
+     * `timeoutMs` applies to each page. Leaving the loop ends the scan at the server.
+     *
+     * On a single node the scan shows one moment. In a cluster it returns every key that exists throughout, and may or
+     * may not see concurrent writes. Use `snapshot` to scan one moment there.
      */
     scan(options: ScanOptions & {
         readonly keysOnly: true;
@@ -389,17 +423,17 @@ interface Bucket<T> {
 type WatchTarget = Key | {
     readonly prefix: Key;
 };
-/** `timeoutMs` is for the start only. `signal` ends the loop with CancelledError. */
+/** `timeoutMs` applies only to the start of the watch. `signal` ends the loop with CancelledError. */
 interface WatchOptions extends CallOptions {
     /** The token after which the watch begins (default: now). */
     readonly since?: string | undefined;
-    /** Whether events have the value that the key had before (default: false). */
+    /** Whether events include the key's previous value (default: false). */
     readonly previous?: boolean;
 }
 type WatchEvent<T> = KeyEntry & {
     readonly previous: T | undefined;
     readonly version: bigint;
-    /** As `since`, it resumes after this event. */
+    /** Pass this as `since` to resume after this event. */
     readonly token: string;
 } & ({
     readonly type: "put";
@@ -409,9 +443,9 @@ type WatchEvent<T> = KeyEntry & {
     readonly value: undefined;
 });
 interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
-    /** Resolves to the first token when the watch has begun: it misses no write that is sent afterwards. */
+    /** Resolves to the first token once the watch has begun. The watch misses no write that is sent after that. */
     readonly ready: Promise<string>;
-    /** Resumes after the last event that was returned. It also advances while a loop waits. */
+    /** Pass this as `since` to resume after the last returned event. It also advances while the loop waits. */
     readonly token: string | undefined;
     /** Ends the watch and its loop. Leaving the loop or closing the database does the same. */
     close(): void;
@@ -419,7 +453,7 @@ interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
 interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
-    /** A page shows the writes that the transaction had made when it was fetched. */
+    /** Each page includes the writes that the transaction had made when the page was fetched. */
     scan(options: TransactionScanOptions & {
         readonly keysOnly: true;
     }): AsyncIterableIterator<KeyEntry>;
@@ -429,45 +463,53 @@ interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany
 }
 type TransactionScanOptions = Pick<ScanOptions, "prefix" | "start" | "end" | "reverse" | "limit">;
 interface LockOptions {
-    /** May be left out if the function has opened exactly one bucket. */
+    /** The bucket of the keys. It may be left out if the function has opened exactly one bucket. */
     readonly bucket?: string | {
         readonly name: string;
     };
-    /** Other transactions may take shared locks on the keys too. */
+    /** Takes shared locks, which other transactions may hold on the same keys. */
     readonly shared?: boolean;
 }
 interface Transaction {
     /** 1 in the first run of the function, 2 in its first repetition, and so on. */
     readonly attempt: number;
-    /** By its name, or a bucket of the database with its codec and schema. */
+    /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
     bucket<T = unknown>(bucket: string | Bucket<T>, options?: Omit<BucketOptions<T>, "read">): TransactionBucket<T>;
-    /** Waits for locks on the keys, and holds them until the end. Taken before the keys are read, they avoid repetitions. */
+    /**
+     * Waits for locks on the keys, and holds them until the transaction ends. Lock contended keys before you read them,
+     * so that the function need not run again.
+     */
     lock(keys: readonly Key[], options?: LockOptions): Promise<void>;
 }
-/** A moment of a history: a date, milliseconds since 1970, or a version. A time includes all writes of its millisecond. */
+/**
+ * A moment of a history: a date, milliseconds since 1970, or a version. A time includes all writes of its millisecond.
+ */
 type PastTime = Date | number | Version;
 type CountOptions = CallOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
-/** A bucket at one moment. Keys expire as of then. Every call may be rejected with HISTORY_GONE. */
+/** A bucket at one moment. Expiry is judged as of that moment. Every call may reject with HISTORY_GONE. */
 interface PastBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan"> {
     count(options?: CountOptions): Promise<number>;
 }
-/** All buckets at one moment. It keeps replaced values until it is closed, at most for the setting `snapshotAgeMs`. */
+/**
+ * All buckets at one moment. The database retains replaced values until the snapshot is closed or is older than the
+ * setting `snapshotAgeMs`.
+ */
 interface Snapshot extends AsyncDisposable {
-    /** It shows exactly the writes whose versions are not greater. */
+    /** The snapshot shows exactly the writes up to and including this version. */
     readonly version: Version;
     readonly time: Date;
     bucket<T = unknown>(name: string, options?: BucketOptions<T>): PastBucket<T>;
-    /** Never rejects: if no node answers, the snapshot ends with its lease. */
+    /** Releases the snapshot. It never rejects: if no node answers, the snapshot ends when its lease expires. */
     close(): Promise<void>;
 }
 interface VersionsOptions extends CallOptions {
     readonly limit?: number;
-    /** Only older versions than this one. */
+    /** Returns only versions that are older than this one. */
     readonly before?: Version;
 }
 interface KeyVersion<T> {
     readonly version: Version;
-    /** When it was written. */
+    /** The time at which this version was written. */
     readonly time: Date;
     readonly deleted: boolean;
     /** Undefined for a deletion. */
@@ -494,111 +536,112 @@ interface BucketInfo extends Partial<ShownSettings<"field">> {
 /** Milliseconds, or a number with a unit: "500ms", "90s", "15m", "12h", "7d", "2w". */
 type Duration = number | string;
 /**
- * The settings of a bucket that can be changed. A duration may be `true` (a day), and `false` or 0 turn it off. A size is
- * a number of bytes, or a text such as "100MiB". A limit of 0 is no limit.
+ * The settings of a bucket that can be changed. A duration may be `true` (one day); `false` or 0 turns the setting off.
+ * A size is a number of bytes, or a text such as "100MiB". A limit of 0 means no limit.
  */
 interface AlterOptions extends CallOptions, SettingOptions<true> {
 }
-/** Also has the settings that are fixed when a bucket is created. */
+/** The settings of a new bucket, including those that cannot be changed later. */
 interface CreateOptions extends AlterOptions, SettingOptions<false> {
-    /** An existing bucket is left unchanged, without an error. */
+    /** If the bucket exists, leaves it unchanged and does not reject. */
     readonly ifAbsent?: boolean;
 }
 interface Buckets {
-    /** BUCKET_EXISTS when there is one of that name. */
+    /** Creates a bucket. Rejects with BUCKET_EXISTS if the name is taken. */
     create(name: string, options?: CreateOptions): Promise<void>;
-    /** Changes the given settings. NO_BUCKET when there is none. */
+    /** Changes the given settings. Rejects with NO_BUCKET if the bucket does not exist. */
     alter(name: string, options: AlterOptions): Promise<void>;
-    /** NO_BUCKET when there is none. */
+    /** Deletes a bucket with all its keys. Rejects with NO_BUCKET if it does not exist. */
     drop(name: string, options?: CallOptions): Promise<void>;
     /** Removes all keys. */
     empty(name: string, options?: CallOptions): Promise<void>;
-    /** Sorted by name. */
+    /** Lists the buckets, sorted by name. */
     list(options?: CallOptions): Promise<readonly BucketInfo[]>;
-    /** Walks over all keys of a bucket to count them. NO_BUCKET when there is none. */
+    /** Counts the keys of a bucket by scanning all of them. Rejects with NO_BUCKET if it does not exist. */
     count(name: string, options?: CallOptions): Promise<number>;
 }
 interface Database extends AsyncDisposable {
-    /** No request is sent by this; a bucket that does not exist is noticed by the first call. */
+    /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
     bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
     readonly buckets: Buckets;
-    /** Takes a snapshot, which sees every write that was answered before. Close it, or declare it with `await using`. */
+    /** Takes a snapshot that includes every write acknowledged so far. Close it, or declare it with `await using`. */
     snapshot(options?: CallOptions): Promise<Snapshot>;
     status(options?: CallOptions): Promise<DatabaseStatus>;
     /**
-     * Runs a function as one strictly serializable transaction, and returns its value. If it throws, nothing is written. After a
-     * conflict or a failover it runs again, so it should have no effects outside of `tx`. `timeoutMs` covers all attempts.
+     * Runs a function as one strictly serializable transaction, and returns its value. If it throws, nothing is written.
+     * After a conflict or a failover it runs again, so it should have no effects outside of `tx`. `timeoutMs` covers all
+     * attempts.
      */
     transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options?: CallOptions): Promise<R>;
-    /** Waits for open calls, up to their timeout. Later calls are rejected. */
+    /** Closes the database. Open calls may finish within their timeouts, and later calls reject. */
     close(): Promise<void>;
 }
 /** The cluster as one node sees it. */
 interface DatabaseStatus {
     readonly node: string;
     readonly members: readonly MemberInfo[];
-    /** For each shard the name of its leader; null: none is known. */
+    /** The name of each shard's leader; null if none is known. */
     readonly leaders: readonly (string | null)[];
     /** Statistics of that node. */
     readonly figures: ReadonlyMap<string, number>;
 }
 interface MemberInfo {
     readonly name: string;
-    /** `host:port` for clients; null where it is not known. */
+    /** The `host:port` for clients; null if it is unknown. */
     readonly clientAddress: string | null;
     readonly isConnected: boolean;
 }
 
 interface TlsOptions {
-    /** PEM of the trusted authorities; default: those of the system. */
+    /** The trusted certificate authorities, as PEM (default: those of the system). */
     readonly ca?: string;
-    /** PEM of the client's own certificate and key, if the server requires one. */
+    /** The client's own certificate and key, as PEM, if the server requires one. */
     readonly cert?: string;
     readonly key?: string;
     /** The name that the server's certificate must contain; default: the host of the address. */
     readonly serverName?: string;
 }
 interface ConnectOptions {
-    /** `host:port` of some nodes. The client learns the others from them. */
+    /** The `host:port` of one or more nodes. The client learns the others from them. */
     readonly nodes: readonly string[];
     readonly user?: string;
     readonly password?: string;
-    /** Replaces user and password. A function is called for each new connection. */
+    /** A token to log in with, instead of a user and password. A function is called for each new connection. */
     readonly token?: string | (() => Promise<string>);
     readonly tls?: TlsOptions;
     /** Identifies this client in the nodes' lists of connections. */
     readonly clientName?: string;
-    /** Default timeout of a call. */
+    /** The default timeout of a call. */
     readonly timeoutMs?: number;
     /** Timeout for connecting to a node, including its greeting. */
     readonly connectTimeoutMs?: number;
-    /** A connection is closed if nothing has arrived for this long while answers are due. */
+    /** A connection is closed if it receives nothing for this long while requests are open. */
     readonly silenceMs?: number;
     readonly connectionsPerNode?: number;
-    /** Compress large requests and replies if both sides support it. */
+    /** Compresses large requests and replies if both sides support it. */
     readonly compress?: boolean;
-    /** How reads are answered, unless the bucket or the call sets it. */
+    /** The consistency of reads, unless the bucket or the call sets another. */
     readonly read?: ReadMode;
     /**
-     * Execute each write once, even if it must be sent several times. Otherwise a write whose connection is lost is not repeated
-     * but rejected with UNKNOWN_OUTCOME.
+     * Executes each write exactly once, even if it must be sent several times. If this is off, a write whose connection
+     * is lost is not repeated, and rejects with UNKNOWN_OUTCOME.
      */
     readonly exactlyOnce?: boolean;
-    /** How long the cluster remembers the writes of a silent client. */
+    /** How long the cluster remembers the writes of an idle client, so that it can recognize their retries. */
     readonly sessionTtlMs?: number;
-    /** Limit of open calls, and of the bytes of their keys and values. Further calls wait. */
+    /** The limits of open calls, and of the bytes of their keys and values. Further calls wait. */
     readonly pendingMax?: number;
     readonly pendingBytesMax?: number;
     /**
-     * Limit of waiting calls; more are refused with OVERLOADED. 0: no call waits, which is the default if `pendingMax` or
-     * `pendingBytesMax` is set.
+     * The limit of waiting calls. Further calls reject with OVERLOADED. With 0 no call waits; that is the default if
+     * `pendingMax` or `pendingBytesMax` is set.
      */
     readonly waitingMax?: number;
 }
 
 /**
- * Connects to a cluster through any of its nodes. UNAVAILABLE if none of the given nodes can be reached; BAD_CREDENTIALS if they
- * refuse the user.
+ * Connects to a cluster through any of its nodes. Rejects with UNAVAILABLE if none of the given nodes can be reached,
+ * and with BAD_CREDENTIALS if they refuse the user.
  */
 declare function connect(options: ConnectOptions): Promise<Database>;
 
@@ -865,9 +908,9 @@ declare class EnvelopeError extends Error {
 }
 
 /**
- * One class for each stable code (core/errors.ts), so that `catch` can distinguish them by `instanceof` as well as by `code`. The
- * table at the end covers the closed set: a new code breaks the compile here. Errors of the server and of the client are of the
- * same classes.
+ * One class for each stable code (core/errors.ts), so that `catch` can distinguish errors by `instanceof` as well as by
+ * `code`. The table at the end must list every code, or this file does not compile. Errors of the server and of the
+ * client have the same classes.
  */
 
 interface CodedError<Code extends ErrorCode> extends EnvelopeError {
@@ -996,7 +1039,7 @@ declare class DeadlineExceededError extends DeadlineExceededError_base {
 declare const CancelledError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"CANCELLED">;
 declare class CancelledError extends CancelledError_base {
 }
-/** The bucket's schema refuses a value, written or read. */
+/** The bucket's schema rejects a value that was written or read. */
 declare class SchemaError extends InvalidArgumentError {
     readonly issues: readonly SchemaIssue[];
     constructor(message: string, issues: readonly SchemaIssue[]);
@@ -1008,7 +1051,10 @@ declare class SchemaError extends InvalidArgumentError {
  */
 declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?: unknown): EnvelopeError;
 
-/** Keeps Date, Map, Set, BigInt and bytes, even nested. Undefined fields are omitted, as in JSON. */
+/**
+ * Stores values as MessagePack. It preserves Date, Map, Set, BigInt and bytes, even nested. Undefined fields are
+ * omitted, as in JSON.
+ */
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, bytes, connect, errorOf, json, structured, text };

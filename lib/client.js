@@ -1809,6 +1809,9 @@ function compareBytes(a, b) {
   }
   return a.length - b.length;
 }
+function readU32(bytes, offset) {
+  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
+}
 var copy = Buffer.prototype.copy;
 
 // src/core/errors.ts
@@ -1872,6 +1875,9 @@ function retryOf(code) {
 }
 function isErrorCode(code) {
   return Object.hasOwn(ERRORS, code);
+}
+function messageOf(cause) {
+  return cause instanceof Error ? cause.message : String(cause);
 }
 
 // src/client/errors.ts
@@ -2376,6 +2382,21 @@ class Random {
   }
   chance(probability) {
     return this.fraction() < probability;
+  }
+  pick(items) {
+    return items[this.below(items.length)];
+  }
+  pickIfAny(items) {
+    return items[this.below(Math.max(1, items.length))];
+  }
+  weighted(choices) {
+    let rest = this.fraction() * choices.reduce((sum, [weight]) => sum + weight, 0);
+    for (const [weight, item] of choices) {
+      rest -= weight;
+      if (rest < 0)
+        return item;
+    }
+    return choices.at(-1)[1];
   }
 }
 function rotateLeft(value, bits) {
@@ -3081,6 +3102,9 @@ function refuseEndless(name, ms) {
 
 // src/client/transport/retrying-caller.ts
 var SESSION_CLOSE_MS = 1000;
+function plainCall(kind, request, node = null) {
+  return { kind, byteCount: 0, leader: () => node, request: (deadlineMs) => ({ ...request, deadlineMs }) };
+}
 
 class RetryingCaller {
   settings;
@@ -3207,7 +3231,7 @@ class RetryingCaller {
   }
   async#askPlace(bucket) {
     try {
-      const { buckets } = await this.#ask((deadlineMs) => ({ type: "describeBucket", deadlineMs, bucket, countKeys: false }), this.settings.timeoutMs, "buckets");
+      const { buckets } = await this.#ask({ type: "describeBucket", bucket, countKeys: false }, this.settings.timeoutMs, "buckets");
       const [found] = buckets;
       return found === undefined ? null : { seed: found.seed, shard: found.shard ?? null };
     } catch (cause) {
@@ -3218,12 +3242,11 @@ class RetryingCaller {
   }
   async#openSession() {
     const ttlMs = this.settings.sessionTtlMs;
-    const request = (deadlineMs) => ({ type: "openSession", deadlineMs, ttlMs });
-    return (await this.#ask(request, this.settings.timeoutMs, "session")).session;
+    return (await this.#ask({ type: "openSession", ttlMs }, this.settings.timeoutMs, "session")).session;
   }
   async#closeSession(session) {
     try {
-      await this.#ask((deadlineMs) => ({ type: "closeSession", deadlineMs, session }), SESSION_CLOSE_MS, "done");
+      await this.#ask({ type: "closeSession", session }, SESSION_CLOSE_MS, "done");
     } catch (cause) {
       if (!(cause instanceof EnvelopeError))
         throw cause;
@@ -3232,7 +3255,7 @@ class RetryingCaller {
   async#ask(request, timeoutMs, type) {
     const patience = this.patience({ timeoutMs });
     try {
-      const reply = await this.#attempts({ kind: "read", byteCount: 0, leader: () => null, request }, null, patience);
+      const reply = await this.#attempts(plainCall("read", request), null, patience);
       return expected(reply, [type]);
     } finally {
       patience.release();
@@ -3463,6 +3486,9 @@ var UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset
 function isLimit({ right }) {
   return right === "cluster";
 }
+function whyFixed({ name }) {
+  return `${name} cannot be changed after the bucket is created`;
+}
 function parseSettings(given) {
   const settings = {};
   for (const [name, text] of Object.entries(given)) {
@@ -3501,7 +3527,10 @@ var READ = { ...CALL, read: true };
 var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
 var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
 var SCAN = { ...CALL, ...RANGE, versions: true };
-var namesOf = (rows) => Object.fromEntries(rows.map(({ name }) => [name, true]));
+var namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
+  [name, true],
+  [field, true]
+]));
 var TLS = { ca: true, cert: true, key: true, serverName: true };
 var CONNECT = {
   nodes: true,
@@ -3562,7 +3591,7 @@ function checkOptions(of, options) {
   const known = OPTIONS[of];
   for (const name in options)
     if (!Object.hasOwn(known, name))
-      warnOfUnknown(name, Object.keys(known));
+      warnOfUnknown(of, name);
 }
 function warnIfUndefined(condition) {
   if (condition.ifVersion === undefined && "ifVersion" in condition) {
@@ -3572,8 +3601,10 @@ function warnIfUndefined(condition) {
     warnOnce("ifValue", "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`");
   }
 }
-function warnOfUnknown(name, known) {
-  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`);
+function warnOfUnknown(of, name) {
+  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
+  const hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
 }
 function warnOnce(subject, text) {
   if (warned.has(subject) || warned.size >= WARNINGS_MAX)
@@ -4105,7 +4136,7 @@ function replaceBody(writer, start, compressed) {
 function compressedParts(body, expandedBytesMax) {
   if (body.length < 4)
     throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
-  const expandedBytes = u32At(body, 0);
+  const expandedBytes = readU32(body, 0);
   const compressed = body.subarray(4);
   if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
     const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
@@ -4146,7 +4177,7 @@ class BinaryFrameReader {
   #frameBytes() {
     if (this.#limit - this.#cursor < 4)
       return 0;
-    const frameBytes = u32At(this.#bytes, this.#cursor);
+    const frameBytes = readU32(this.#bytes, this.#cursor);
     if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
       throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
     }
@@ -4157,7 +4188,7 @@ class BinaryFrameReader {
     const start = this.#cursor;
     const end = start + frameBytes;
     this.#cursor = end;
-    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== u32At(bytes, start + 4)) {
+    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== readU32(bytes, start + 4)) {
       throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
     }
     const flags = bytes[start + 9];
@@ -4166,7 +4197,7 @@ class BinaryFrameReader {
     }
     return {
       type: bytes[start + 8],
-      requestId: u32At(bytes, start + 12),
+      requestId: readU32(bytes, start + 12),
       isCompressed: flags === FLAG_COMPRESSED,
       body: bytes.subarray(start + BINARY_HEADER_BYTES, end)
     };
@@ -4205,10 +4236,6 @@ class BinaryFrameReader {
     this.#bytes = held;
     this.#isHeld = true;
   }
-}
-function u32At(bytes, offset) {
-  const low = bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16;
-  return (low | bytes[offset + 3] << 24) >>> 0;
 }
 
 // src/client/scan.ts
@@ -4459,17 +4486,7 @@ class PastCalls extends KeyCalls {
   async count(options = {}) {
     checkOptions("count", options);
     const { bucket, prefix, lower, upper } = wireScan(this.bucket, options);
-    const at = this.#point();
-    const request = (deadlineMs) => ({
-      type: "countAt",
-      deadlineMs,
-      bucket,
-      at,
-      prefix,
-      lower,
-      upper
-    });
-    const call = { kind: "read", byteCount: 0, leader: () => null, request };
+    const call = plainCall("read", { type: "countAt", bucket, at: this.#point(), prefix, lower, upper });
     return Number((await this.caller.perform(call, options, ["integer"])).value);
   }
 }
@@ -4976,7 +4993,7 @@ class TypedBucket {
   }
   async call(name, key, args = [], options = {}) {
     checkOptions("call", options);
-    const list = checkedList(args, "args").map((one) => keyBytes(typeof one === "number" || typeof one === "bigint" ? String(one) : one));
+    const list = checkedList(args, "args").map(argumentBytes);
     const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
     return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
   }
@@ -5032,6 +5049,13 @@ function keyEntry({ key, expiryMs }) {
 }
 function valueEntry({ key, expiryMs }, value) {
   return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+}
+function argumentBytes(argument) {
+  if (typeof argument === "number" || typeof argument === "bigint")
+    return keyBytes(String(argument));
+  if (typeof argument === "string" || argument instanceof Uint8Array)
+    return keyBytes(argument);
+  throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
 }
 
 // src/client/values.ts
@@ -5114,8 +5138,7 @@ class HeldSnapshot {
   }
   static async take(caller, options, open) {
     checkOptions("call", options);
-    const request = (deadlineMs) => ({ type: "takeSnapshot", deadlineMs, leaseMs: LEASE_MS });
-    const call = { kind: "read", byteCount: 0, leader: () => null, request };
+    const call = plainCall("read", { type: "takeSnapshot", leaseMs: LEASE_MS });
     return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
   }
   bucket(name, options = {}) {
@@ -5127,7 +5150,7 @@ class HeldSnapshot {
     clearInterval(this.#timer);
     this.#open.delete(this);
     const { version, id } = this.#taken;
-    this.#closed ??= this.#send((deadlineMs) => ({ type: "releaseSnapshot", deadlineMs, version, id }), RELEASE_MS).then(() => {
+    this.#closed ??= this.#send({ type: "releaseSnapshot", version, id }, RELEASE_MS).then(() => {
       return;
     });
     return this.#closed;
@@ -5142,13 +5165,13 @@ class HeldSnapshot {
   }
   async#renew() {
     const { version, id } = this.#taken;
-    const error = await this.#send((deadlineMs) => ({ type: "renewSnapshot", deadlineMs, version, id, leaseMs: LEASE_MS }), RENEW_MS);
+    const error = await this.#send({ type: "renewSnapshot", version, id, leaseMs: LEASE_MS }, RENEW_MS);
     if (error?.code === "HISTORY_GONE" || this.#caller.isClosed)
       await this.close();
   }
   async#send(request, timeoutMs) {
     try {
-      await this.#caller.perform({ kind: "read", byteCount: 0, leader: () => this.#taken.node, request }, { timeoutMs }, ["done"]);
+      await this.#caller.perform(plainCall("read", request, this.#taken.node), { timeoutMs }, ["done"]);
       return null;
     } catch (cause) {
       if (cause instanceof EnvelopeError)
@@ -5355,12 +5378,7 @@ async function send(attempt, grant, patience) {
   return reply.type === "error" ? errorFrom(reply) : null;
 }
 async function settle(caller, { once, session }, doubt, patience) {
-  const call = {
-    kind: "read",
-    byteCount: 0,
-    leader: () => null,
-    request: (deadlineMs) => ({ type: "settle", deadlineMs, once })
-  };
+  const call = plainCall("read", { type: "settle", once });
   const { remainingMs: timeoutMs, signal } = patience;
   try {
     const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
@@ -5506,8 +5524,8 @@ class ChannelDatabase {
   }
   async status(options = {}) {
     const [status, known] = await Promise.all([
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "status", deadlineMs }), options, "status"),
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "topology", deadlineMs }), options, "topology")
+      ask(this.#caller, "read", { type: "status" }, options, "status"),
+      ask(this.#caller, "read", { type: "topology" }, options, "topology")
     ]);
     const { members, leaders } = known.topology;
     return {
@@ -5552,21 +5570,17 @@ class ChannelBuckets {
     await this.#set(name, false, settingsIn(given, CHANGEABLE_SETTINGS), given);
   }
   async#set(name, creates, settings, options) {
-    const bucket = checkedText(name);
-    const request = (deadlineMs) => settingRequest({ deadlineMs, bucket }, creates, settings);
-    await this.#caller.perform({ kind: "admin", byteCount: 0, leader: () => null, request }, options, ["done"]);
+    const request = settingRequest(checkedText(name), creates, settings);
+    await this.#caller.perform(plainCall("admin", request), options, ["done"]);
   }
   async drop(name, options = {}) {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "dropBucket", deadlineMs, bucket }), options, "done");
+    await ask(this.#caller, "admin", { type: "dropBucket", bucket: checkedText(name) }, options, "done");
   }
   async empty(name, options = {}) {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "emptyBucket", deadlineMs, bucket }), options, "done");
+    await ask(this.#caller, "admin", { type: "emptyBucket", bucket: checkedText(name) }, options, "done");
   }
   async list(options = {}) {
-    const request = (deadlineMs) => ({ type: "listBuckets", deadlineMs });
-    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
+    const { buckets } = await ask(this.#caller, "read", { type: "listBuckets" }, options, "buckets");
     return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [], shard }) => {
       const known = more.map((pair) => parseSettings(Object.fromEntries([pair]))).filter((one) => typeof one !== "string");
       const settings = settingsWhere(Object.assign({ historyMs, changesMs }, ...known), isSet);
@@ -5574,36 +5588,30 @@ class ChannelBuckets {
     });
   }
   async count(name, options = {}) {
-    const bucket = checkedText(name);
-    const request = (deadlineMs) => ({
-      type: "describeBucket",
-      deadlineMs,
-      bucket,
-      countKeys: true
-    });
+    const request = { type: "describeBucket", bucket: checkedText(name), countKeys: true };
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
     return buckets[0]?.keyCount ?? 0;
   }
 }
 function settingsIn(options, rows) {
   const given = { ...options, durability: options.durability || undefined };
-  const settings = parseSettings(Object.fromEntries(rows.map(({ name }) => [name, given[name]])));
+  const settings = parseSettings(Object.fromEntries(rows.map(({ name, field }) => [name, given[name] === undefined ? given[field] : given[name]])));
   if (typeof settings === "string")
     throw new InvalidArgumentError(settings);
   return settings;
 }
-function settingRequest(target, creates, settings) {
+function settingRequest(bucket, creates, settings) {
   const { durability: level, historyMs = null, changesMs = null, ...more } = settings;
   if (Object.keys(more).length > 0)
-    return { type: "setBucket", ...target, creates, settings: settingTexts(settings) };
+    return { type: "setBucket", bucket, creates, settings: settingTexts(settings) };
   const durability = level === undefined ? "" : durabilityText(level);
   if (creates && historyMs === null && changesMs === null)
-    return { type: "createBucket", ...target, durability };
-  return { type: "configureBucket", ...target, durability: creates ? durability : null, historyMs, changesMs };
+    return { type: "createBucket", bucket, durability };
+  return { type: "configureBucket", bucket, durability: creates ? durability : null, historyMs, changesMs };
 }
 async function ask(caller, kind, request, options, type) {
   checkOptions("call", options);
-  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
+  return caller.perform(plainCall(kind, request), options, [type]);
 }
 
 // src/client/transport/open-socket.ts
@@ -6905,9 +6913,6 @@ function expand(name, compressed, expandedBytes) {
 function hasZstd() {
   return typeof zlib.zstdCompressSync === "function" && typeof zlib.zstdDecompressSync === "function";
 }
-function messageOf(cause) {
-  return cause instanceof Error ? cause.message : String(cause);
-}
 
 // src/client/transport/socket-channel.ts
 var import_crc_32 = __toESM(require_crc32(), 1);
@@ -7306,21 +7311,18 @@ function encodeStructured(value) {
   } catch (cause) {
     if (cause instanceof InvalidArgumentError)
       throw cause;
-    throw new InvalidArgumentError(`the codec structured cannot hold the value: ${messageOf2(cause)}`);
+    throw new InvalidArgumentError(`the codec structured cannot hold the value: ${messageOf(cause)}`);
   }
 }
 function decodeStructured(stored) {
   try {
     return import_msgpack.decode(stored.slice(), options);
   } catch (cause) {
-    throw new InvalidArgumentError(`the value was not written with the codec structured: ${messageOf2(cause)}`);
+    throw new InvalidArgumentError(`the value was not written with the codec structured: ${messageOf(cause)}`);
   }
 }
 function lossOf(value) {
   return typeof value === "function" || typeof value === "symbol" ? `a ${typeof value}` : null;
-}
-function messageOf2(cause) {
-  return cause instanceof Error ? cause.message : String(cause);
 }
 export {
   AbortedError,

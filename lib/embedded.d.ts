@@ -1,7 +1,9 @@
 import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
 export { AbortedError, AlterOptions, BadCredentialsError, Batch, BucketExistsError, BucketInfo, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, KeyVersion, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
 
-/** All access of a node to the world outside its memory. The real node and the simulator implement the same interface. */
+/**
+ * All access of a node to the world outside its memory. The real node and the simulator implement the same interface.
+ */
 
 /** Writes structured lines for operators; the fields hold plain values. */
 interface Logger {
@@ -25,14 +27,14 @@ interface Logger {
  */
 interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"> {
     /**
-     * First closes the database that this program has open on the directory, if there is one. For `bun --hot`, which runs
-     * the program again in the same process. Open calls are finished before.
+     * First closes the database that this program has open on the directory, if there is one, after its open calls have
+     * finished. Use it with `bun --hot`, which runs the program again in the same process.
      */
     readonly replace?: boolean;
 }
 /**
- * Except `path`, these are settings of a server's storage (docs/reference/settings.md) or of a client, with their
- * defaults here.
+ * Apart from `path`, these are settings of a server's storage (docs/reference/settings.md) or of a client. Each states
+ * its default in an embedded database.
  */
 interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendingMax" | "pendingBytesMax"> {
     /** The data directory; it is created if it is missing. ":memory:" uses no files, and the data is lost at `close`. */
@@ -41,13 +43,13 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly log?: Logger;
     /** The lowest severity that is logged (default: "warn"). */
     readonly logLevel?: "debug" | "info" | "warn" | "error" | "silent";
-    /** Partitions of the key space, fixed when the directory is made (default: 1). */
+    /** The number of partitions of the key space, fixed when the directory is created (default: 1). */
     readonly shards?: number;
-    /** Threads that host shards; 0: the thread that calls `open` does (default: 0). */
+    /** The number of threads that host shards. With 0, they run on the thread that calls `open` (default: 0). */
     readonly workers?: number;
-    /** Threads that flush and compact; 0: the shards' threads do (default: 0). */
+    /** The number of threads that flush and compact. With 0, the shards' own threads do that (default: 0). */
     readonly compactors?: number;
-    /** Planned memory. Memtables, block cache and log tail are sized by it unless they are set. */
+    /** The memory budget. It determines the sizes of memtables, block cache and log tail unless they are set. */
     readonly memoryBytes?: number;
     /**
      * When a write is acknowledged, in buckets without their own durability: "sync", "interval:<ms>" or "os" (default:
@@ -58,27 +60,28 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly keyBytesMax?: number;
     /** The longest value (default: 16 MiB). */
     readonly valueBytesMax?: number;
-    /** The longest wait of a request (default: 5,000). */
+    /** The longest time that a request may wait (default: 5,000). */
     readonly requestTimeoutMs?: number;
-    /** Log that is not yet on disk, per shard (default: 64 MiB). */
+    /** The limit of log that is not yet on disk, per shard (default: 64 MiB). */
     readonly uncommittedBytes?: number;
-    /** The newest log entries, which stay in memory, per shard (default: 8 MiB). */
+    /** The size of the newest log entries that stay in memory, per shard (default: 8 MiB). */
     readonly logTailBytes?: number;
-    /** One segment of the log (default: 32 MiB). */
+    /** The size of a segment of the log (default: 32 MiB). */
     readonly segmentBytes?: number;
-    /** Limit of log that a start has to replay, per shard (default: 256 MiB). */
+    /** The limit of log that has to be replayed at a start, per shard (default: 256 MiB). */
     readonly replayBytes?: number;
     /**
-     * How the log is written: through the page cache, or past it if the file system supports that (default: "buffered").
+     * "buffered" writes the log through the page cache. "direct" bypasses it if the file system supports that (default:
+     * "buffered").
      */
     readonly logIo?: "buffered" | "direct";
-    /** One memtable (default: 64 MiB). */
+    /** The size of a memtable (default: 64 MiB). */
     readonly memtableBytes?: number;
-    /** Memtables of a shard (default: 3). */
+    /** The number of memtables of a shard (default: 3). */
     readonly memtableArenas?: number;
     /** The age at which a memtable is flushed; 0: no limit (default: 600,000). */
     readonly memtableAgeMs?: number;
-    /** One block of a table, before compression (default: 4 KiB). */
+    /** The size of a block of a table, before compression (default: 4 KiB). */
     readonly blockBytes?: number;
     /** Size of the bloom filters of tables; 0: none (default: 10). */
     readonly bloomBitsPerKey?: number;
@@ -88,15 +91,21 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly compression?: "none" | "zstd";
     /** Level of zstd (default: 1). */
     readonly compressionLevel?: number;
-    /** Cache for unpacked blocks, and for all blocks with `tableIo: "direct"`; 0: none (default: 64 MiB). */
+    /**
+     * The size of the cache for decompressed blocks, and for all blocks with `tableIo: "direct"`; 0: no cache (default:
+     * 64 MiB).
+     */
     readonly blockCacheBytes?: number;
     /** When the checksum of a block is verified (default: "first"). */
     readonly blockChecks?: "always" | "first" | "never";
-    /** How tables are read: mapped, or past the page cache if the file system supports that (default: "mmap"). */
+    /**
+     * "mmap" maps tables into memory. "direct" bypasses the page cache if the file system supports that (default:
+     * "mmap").
+     */
     readonly tableIo?: "mmap" | "direct";
-    /** "leveled": least space, fastest reads; "tiered": fewest bytes written (default: "leveled"). */
+    /** "leveled" needs the least space and reads fastest. "tiered" writes the fewest bytes (default: "leveled"). */
     readonly compaction?: "leveled" | "tiered";
-    /** Runs in level 0 that start a compaction (default: 4). */
+    /** The number of runs in level 0 that starts a compaction (default: 4). */
     readonly level0Tables?: number;
     /** Size of the uppermost level in use; each deeper one is ten times as large (default: 256 MiB). */
     readonly levelBytes?: number;
@@ -105,13 +114,13 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     /** Compaction backlog of a shard above which its writes are delayed (default: 1 GiB). */
     readonly debtBytes?: number;
     /**
-     * Values of at least this length stay in the log, and tables point to them; above `valueBytesMax`: none (default: 1
-     * GiB).
+     * Values of at least this length stay in the log, and tables point to them. A length above `valueBytesMax` turns this
+     * off (default: 1 GiB).
      */
     readonly separateValueBytes?: number;
-    /** A file of separated values is collected if a smaller part of it is live; 0: never (default: 50). */
+    /** A file of separated values is collected when less than this percentage of it is live; 0: never (default: 50). */
     readonly collectBelowPercent?: number;
-    /** Memory for the places of recently read separated values, per shard; 0: none (default: 0). */
+    /** Memory that caches the locations of recently read separated values, per shard; 0: none (default: 0). */
     readonly hotKeyBytes?: number;
     /** Limit of open snapshots of a shard (default: 1,024). */
     readonly snapshotsMax?: number;
@@ -124,9 +133,9 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     /** Size of each ring between the caller's thread and a worker (default: 4 MiB). */
     readonly ringBytes?: number;
 }
-/** Settings of a server's ports, with its defaults. */
+/** The settings of the ports. They have the same defaults as on a server. */
 interface ServeOptions {
-    /** `host:port` for clients of both protocols; port 0: a free one. */
+    /** The `host:port` for Redis clients and for `connect`. Port 0 chooses a free port. */
     readonly client: string;
     /** `host:port` for REST, gRPC and monitoring (default: none). */
     readonly http?: string;
@@ -150,30 +159,32 @@ interface ServeOptions {
     readonly loginChecks?: number;
     /** PEM file with the certificate and its intermediate certificates; read again when it changes. */
     readonly tlsCertificate?: string;
-    /** PEM file with the key of that certificate, not encrypted. */
+    /** PEM file with the unencrypted key of that certificate. */
     readonly tlsKey?: string;
     /** PEM file with the trusted authorities. */
     readonly tlsAuthority?: string;
-    /** TLS 1.3 for clients; "required": with a certificate of `tlsAuthority` (default: "off"). */
+    /**
+     * TLS 1.3 for clients. With "required", a client must show a certificate signed by `tlsAuthority` (default: "off").
+     */
     readonly tlsClient?: "off" | "on" | "required";
-    /** TLS 1.3 for HTTP; "required": with a certificate of `tlsAuthority` (default: "off"). */
+    /** TLS 1.3 for HTTP. With "required", a client must show a certificate signed by `tlsAuthority` (default: "off"). */
     readonly tlsHttp?: "off" | "on" | "required";
     /** Operations of clients that take this long enter the slow-operation log; 0: all, -1: none (default: 10,000). */
     readonly slowLogMicros?: number;
-    /** Slow operations that are kept (default: 128). */
+    /** The number of entries in the slow-operation log (default: 128). */
     readonly slowLogEntries?: number;
     /** URL of an OpenTelemetry collector for the spans of traced requests (default: none). */
     readonly otlpEndpoint?: string;
-    /** Client connections (default: 10,000). */
+    /** The limit of client connections (default: 10,000). */
     readonly connectionsMax?: number;
-    /** Unanswered requests of one connection (default: 1,024). */
+    /** The limit of unanswered requests of one connection (default: 1,024). */
     readonly requestsInflightMax?: number;
     /**
-     * Commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit (default:
-     * 0).
+     * The limit of commands per second for each user without a rate of its own. If there are no users, it applies to each
+     * bucket. 0 means no limit (default: 0).
      */
     readonly requestsPerSecond?: number;
-    /** Limit of the mean wait of commands above the rate; more are refused (default: 1,000). */
+    /** Commands above the rate wait. They are refused when their mean wait exceeds this time (default: 1,000). */
     readonly rateDelayMs?: number;
     /** Running time after which a script is stopped. */
     readonly scriptTimeMs?: number;
@@ -181,13 +192,13 @@ interface ServeOptions {
     readonly scriptStallMs?: number;
     /** Memory above which a script is stopped. */
     readonly scriptMemoryBytes?: number;
-    /** Requests and unread replies of all connections in total (default: 512 MiB). */
+    /** The limit of memory for the requests and unread replies of all connections (default: 512 MiB). */
     readonly clientMemoryBytes?: number;
-    /** Arguments of one command. */
+    /** The limit of arguments of one command. */
     readonly argumentsMax?: number;
-    /** A command typed as a line (default: 64 KiB). */
+    /** The longest command that is typed as a line (default: 64 KiB). */
     readonly lineBytesMax?: number;
-    /** Unread replies of one connection (default: 64 MiB). */
+    /** The limit of unread replies of one connection (default: 64 MiB). */
     readonly outputBytesMax?: number;
     /** How long unread replies may make no progress; 0: no limit (default: 60,000). */
     readonly outputIdleMs?: number;
@@ -195,28 +206,29 @@ interface ServeOptions {
     readonly frameIdleMs?: number;
     /** Size at which the audit log continues in a new file (default: 16 MiB). */
     readonly auditFileBytes?: number;
-    /** Older files of the audit log that are kept (default: 16). */
+    /** The number of older files of the audit log that are kept (default: 16). */
     readonly auditFilesKept?: number;
-    /** USE of an unknown bucket creates it (default: true). */
+    /** Whether USE of an unknown bucket creates it (default: true). */
     readonly bucketsCreateByUse?: boolean;
     /** The classes of keyspace notifications, as in Redis (default: none). */
     readonly notifyKeyspaceEvents?: string;
-    /** Keys that CLIENT TRACKING remembers (default: 1,000,000). */
+    /** The limit of keys that CLIENT TRACKING remembers (default: 1,000,000). */
     readonly trackedKeysMax?: number;
     /** Enables DEBUG (default: false). */
     readonly debugCommands?: boolean;
 }
 
-/** What a database inside the process offers beyond the client's interface (client/database.ts). Types only. */
+/** The interface of an embedded database, which extends that of the client (client/database.ts). Types only. */
 
 type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal">;
 /**
- * The synchronous reads see every acknowledged write, and throw what `get` and `scan` reject with. INVALID_ARGUMENT if the
- * database has `workers`, or if the bucket's schema validates asynchronously.
+ * A bucket with synchronous reads. They see every acknowledged write, and throw the errors with which `get` and `scan`
+ * reject. They throw INVALID_ARGUMENT if the database has `workers`, or if the bucket's schema validates
+ * asynchronously.
  */
 interface EmbeddedBucket<T> extends Bucket<T> {
     getSync(key: Key): T | undefined;
-    /** Reads a page at a time, like `scan`. An unfinished iterator holds nothing in the database. */
+    /** Reads a page at a time, like `scan`. An unfinished iterator holds no resources in the database. */
     scanSync(options: SyncScanOptions & {
         readonly keysOnly: true;
     }): IterableIterator<KeyEntry>;
@@ -232,15 +244,16 @@ interface ServedAddresses {
 interface EmbeddedDatabase extends Database {
     bucket<T = unknown>(name: string, options?: BucketOptions<T>): EmbeddedBucket<T>;
     /**
-     * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. Can be called once. CONFIG if
-     * an address is in use, or can be reached from other machines while there are no users.
+     * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. It can be called
+     * once. Rejects with CONFIG if an address is in use, or if other machines can reach it while there are no users.
      */
     serve(options: ServeOptions): Promise<ServedAddresses>;
 }
 
 /**
- * Opens the database of a directory, or creates it. DIRECTORY_IN_USE if this or another process has it open; FOREIGN_DIRECTORY if
- * it belongs to a node of a cluster; CORRUPTION, with file and offset; CONFIG.
+ * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
+ * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
+ * damaged, and with CONFIG for invalid settings.
  */
 declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
 
