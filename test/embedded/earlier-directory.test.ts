@@ -28,3 +28,17 @@ test("a directory from before commits over shards keeps its keys, and takes the 
   await using reopened = await serve({ path });
   expect(await contents(reopened.database, "0")).toEqual(["a=1", "b=2", "c=3", "d=4", ...WRITTEN]);
 }, 30_000);
+
+// Release 102c98d wrote it with `--cores 4` and without `shards`, so it has three shards. Its process was killed.
+test("a directory from before placements keeps its databases spread, and its buckets' settings", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-102c98d.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path });
+  const { database } = server;
+  expect(await server.ask("MGET", ..."abcdefgh")).toEqual([..."12345678"]);
+  expect(await contents(database, "kept")).toEqual(["k=1"]);
+  const kept = { name: "kept", quotaBytes: 2 ** 20, quotaKeys: 100, historyMs: 3_600_000, changesMs: 3_600_000 };
+  expect(await database.buckets.list()).toContainEqual(expect.objectContaining(kept));
+  expect(await server.ask("BUCKET", "CREATE", "one", "PLACEMENT", "single")).toBe("OK");
+}, 30_000);
