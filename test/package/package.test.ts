@@ -107,6 +107,7 @@ test("nothing is in it that is not for its users", () => {
     "README.md",
     "dist",
     "docs",
+    "examples",
     "lib",
     "package.json",
     "src",
