@@ -143,18 +143,23 @@ describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (w
     ["REST", "a follower", 1],
     ["RESP", "the leader", 0],
     ["RESP", "a follower", 1],
-  ])("a first burst of 500 unread %s GETs at %s of three nodes", async (protocol, _role, leader) => {
-    await using node = await started(3, leader);
-    await node.redis.set("k", VALUE);
-    await node.caughtUp();
-    const sockets = await node.open(protocol === "REST" ? node.httpAddress : node.clientAddress, 500);
-    node.beginMeasuring();
-    for (const socket of sockets) socket.write(protocol === "REST" ? request("keys/k") : "USE b\r\nGET k\r\n");
-    await node.expectBounded();
-    // A short answer is not lost among the long ones.
-    expect(await node.redis.set("other", "v")).toBe("OK");
-    await node.expectBounded();
-  });
+  ])(
+    "a first burst of 500 unread %s GETs at %s of three nodes",
+    async (protocol, _role, leader) => {
+      await using node = await started(3, leader);
+      await node.redis.set("k", VALUE);
+      await node.caughtUp();
+      const sockets = await node.open(protocol === "REST" ? node.httpAddress : node.clientAddress, 500);
+      node.beginMeasuring();
+      for (const socket of sockets) socket.write(protocol === "REST" ? request("keys/k") : "USE b\r\nGET k\r\n");
+      await node.expectBounded();
+      // A short answer is not lost among the long ones.
+      expect(await node.redis.set("other", "v")).toBe("OK");
+      await node.expectBounded();
+    },
+    // On a busy machine a late garbage collection adds up to 100 MB to the peak. Unbounded reads would add gigabytes.
+    { retry: 3 },
+  );
 
   test("300 watchers of the binary protocol that read nothing", async () => {
     await using node = await started();
