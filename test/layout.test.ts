@@ -40,15 +40,17 @@ const ARROWS: Record<string, readonly string[]> = {
   storage: ["record", "log", "bridge", "core", "env-interfaces"],
   raft: ["core"],
   lua: ["core"],
+  proofs: [],
   bridge: ["record", "core"],
   shard: ["keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
   wire: ["record", "core"],
-  cluster: ["keys", "raft", "bridge", "wire", "record", "core", "env-interfaces"],
+  cluster: ["proofs", "keys", "raft", "bridge", "wire", "record", "core", "env-interfaces"],
   // The coordinator's own signature speaks of commands and results; ports and timers come from the environment.
-  server: ["lua", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
-  client: ["wire", "core"],
+  server: ["proofs", "lua", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
+  client: ["proofs", "wire", "core"],
   "client.ts": ["client"],
   sim: [
+    "proofs",
     "core",
     "env",
     "record",
@@ -66,8 +68,8 @@ const ARROWS: Record<string, readonly string[]> = {
   // The tools that look at files know every format on disk, and nothing that runs.
   tools: ["core", "record", "log", "storage", "cluster", "env-interfaces"],
   overview: ["core"],
-  console: ["overview", "core"],
-  cli: ["overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
+  console: ["proofs", "overview", "core"],
+  cli: ["proofs", "overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
   // The composition of a node, and its settings.
   node: ["core", "env", "record", "log", "storage", "raft", "bridge", "shard", "wire", "cluster", "server"],
   embedded: ["core", "env", "wire", "server", "client", "node"],

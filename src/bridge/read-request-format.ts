@@ -15,11 +15,13 @@
  *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
  *            30 feed    the fields of FEED (Feature.changes)
  *            40 backup  backup-read-format.ts (Feature.backups)
+ *            50 hashes  u32 bucket, a query of integrity-read-format.ts (Feature.integrity)
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { decodeBackupRead, encodeBackupRead } from "./backup-read-format.ts";
+import { INTEGRITY_QUERY } from "./integrity-read-format.ts";
 import { PAST_QUERY } from "./past-read-format.ts";
 import { blob, flag, nullable, record, u32, u64 } from "../core/bytes/message-fields.ts";
 import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
@@ -33,6 +35,7 @@ const READ = {
   past: 20,
   feed: 30,
   backup: 40,
+  integrity: 50,
 } as const satisfies Record<ReadRequest["type"], number>;
 const READ_WATCHED = 6;
 const READ_QUERY = 7;
@@ -65,6 +68,10 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
     case "past":
       into.u32(read.bucket);
       PAST_QUERY.write(read.query, into);
+      break;
+    case "integrity":
+      into.u32(read.bucket);
+      INTEGRITY_QUERY.write(read.query, into);
       break;
     case "feed":
       FEED.write(read, into);
@@ -115,6 +122,8 @@ export function decodeRead(from: ByteReader): ReadRequest {
       };
     case READ.past:
       return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
+    case READ.integrity:
+      return { type: "integrity", bucket: from.u32(), query: INTEGRITY_QUERY.read(from) };
     case READ.feed:
       return { type: "feed", ...FEED.read(from) };
     case READ.sample:

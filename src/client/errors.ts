@@ -86,6 +86,8 @@ export class ConflictError extends withCode("CONFLICT") {
   }
 }
 
+/** The write would change, delete or expire a record of a ledger. Nothing was done. */
+export class AppendOnlyError extends withCode("APPEND_ONLY") {}
 export class DeadlockError extends withCode("DEADLOCK") {}
 export class AbortedError extends withCode("ABORTED") {}
 export class NotAFloatError extends withCode("NOT_A_FLOAT") {}
@@ -139,6 +141,7 @@ const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {
   QUOTA_EXCEEDED: QuotaExceededError,
   CROSS_SHARD: CrossShardError,
   CONFLICT: ConflictError,
+  APPEND_ONLY: AppendOnlyError,
   DEADLOCK: DeadlockError,
   ABORTED: AbortedError,
   NOT_A_FLOAT: NotAFloatError,

@@ -20,6 +20,7 @@ import type { NoticeListener } from "./changes/notice-streams.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts";
 import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
+import type { Integrity } from "./integrity/integrity.ts";
 import type { Interactive } from "./interactive/interactive.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
@@ -41,6 +42,8 @@ export interface Coordinator {
   readonly moments: Moments;
   readonly changes: Changes;
   readonly backups: BackupAdmin;
+  /** Signed heads, proofs and the records of ledgers. */
+  readonly integrity: Integrity;
   wallMs(): number;
 }
 

@@ -12,6 +12,7 @@ import type { Commits } from "./commit/commits.ts";
 import type { BucketWork, LockedWork } from "./commit/job.ts";
 import { collectLocks } from "./commit/lock-calls.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
+import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
 import { KeyUse } from "./key-use/key-use.ts";
 import { NodeMoments } from "./moments/node-moments.ts";
@@ -32,6 +33,7 @@ export class NodeCoordinator implements Coordinator {
   readonly moments: NodeMoments;
   readonly changes: NodeChanges;
   readonly backups: BackupAdmin;
+  readonly integrity: NodeIntegrity;
   readonly #node: NodeParts;
   readonly #router: Router;
 
@@ -47,6 +49,7 @@ export class NodeCoordinator implements Coordinator {
     this.status = statusOf(node, this.#router);
     this.clients = new NodeClients(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher);
+    this.integrity = new NodeIntegrity(dispatcher);
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.changes = new NodeChanges(node, dispatcher);

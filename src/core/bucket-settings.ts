@@ -56,6 +56,9 @@ export interface BucketSetting<Field extends string = keyof BucketSettings> {
 
 export const HISTORY_FEATURE = 11;
 export const PLACEMENT_FEATURE = 22;
+export const INTEGRITY_FEATURE = 24;
+/** The records in a block of a ledger that was created without `batch`. */
+export const DEFAULT_BATCH = 1000;
 
 const DAY_MS = 86_400_000;
 const RETENTION_MS_MAX = 36_500 * DAY_MS;
@@ -99,15 +102,23 @@ const DURABILITY: SettingType<number, string, "sync" | "os" | `interval:${number
   display: String,
 };
 
-const PLACEMENT: SettingType<"spread" | "single"> = {
-  form: "text",
-  unset: "spread",
-  unsetText: "spread",
-  syntax: "spread or single",
-  parse: (text) => (["spread", "single"] as const).find((word) => word === text.toLowerCase()) ?? null,
-  show: (value) => value,
-  display: String,
+const BATCH: SettingType<number> = {
+  ...limit(1_000_000, (count) => showCount(count, "record")),
+  syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`,
 };
+
+/** The first word is the default. */
+function choice<const Word extends string>(words: readonly [Word, ...Word[]]): SettingType<Word> {
+  return {
+    form: "text",
+    unset: words[0],
+    unsetText: words[0],
+    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
+    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
+    show: (value) => value,
+    display: String,
+  };
+}
 
 const TABLE = [
   {
@@ -188,11 +199,35 @@ const TABLE = [
     word: "placement",
     label: "Placement",
     description: "Whether the keys are spread over all shards, or lie in a single one.",
-    type: PLACEMENT,
+    type: choice(["spread", "single"]),
     right: "admin",
     feature: PLACEMENT_FEATURE,
     isChangeable: false,
     isCopiedToShards: false,
+  },
+  {
+    field: "integrity",
+    name: "integrity",
+    word: "integrity",
+    label: "Integrity",
+    description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
+    type: choice(["none", "ledger", "state"]),
+    right: "admin",
+    feature: INTEGRITY_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: true,
+  },
+  {
+    field: "batch",
+    name: "batch",
+    word: "batch",
+    label: "Batch",
+    description: "The number of records in each block of a ledger.",
+    type: BATCH,
+    right: "admin",
+    feature: INTEGRITY_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: true,
   },
 ] as const satisfies readonly BucketSetting<string>[];
 

@@ -152,6 +152,11 @@ export function stampedResult(found: Omit<FoundVersion, "origin" | "value">, val
   return { kind: "stamped", stampHigh, stampLow, valueBytes: valueEnd - valueStart, expiryMs, value };
 }
 
+/** For callbacks that get a value of their own type or an error. */
+export function isError(outcome: unknown): outcome is ErrorResult {
+  return (outcome as Result | null)?.kind === "error";
+}
+
 export function errorAmong(results: readonly Result[]): Result | undefined {
   return results.find(({ kind }) => kind === "error");
 }

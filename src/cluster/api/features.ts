@@ -7,7 +7,7 @@
  * sending the new frame to one peer. Do not ask when applying or receiving, because another node may have agreed
  * earlier.
  */
-import { BUCKET_SETTINGS, HISTORY_FEATURE, PLACEMENT_FEATURE } from "../../core/bucket-settings.ts";
+import { BUCKET_SETTINGS, HISTORY_FEATURE, INTEGRITY_FEATURE, PLACEMENT_FEATURE } from "../../core/bucket-settings.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
@@ -54,6 +54,8 @@ export const Feature = {
   placement: PLACEMENT_FEATURE,
   /** A forwarded read may carry a query, which the leader runs on a long value (keys/query.ts). */
   queries: 23,
+  /** Ledger and state buckets, and the keys that sign their heads. */
+  integrity: INTEGRITY_FEATURE,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

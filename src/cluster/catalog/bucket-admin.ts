@@ -67,7 +67,10 @@ export class BucketAdmin {
   }
 
   create(name: string, settings: Partial<BucketSettings>, done: Done): void {
-    const place = settings.placement === "single" ? { shard: this.#emptiestShard() } : null;
+    const place =
+      settings.placement === "single" || (settings.integrity ?? "none") !== "none"
+        ? { shard: this.#emptiestShard() }
+        : null;
     const profile = { consistency: "raft", ...settings, ...place };
     if (place !== null) this.#placing.add(place);
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {

@@ -6,12 +6,12 @@
  * Invariant: a group accepts operations only as a leader that has applied its own first entry and is not handing over.
  * So its clock is above every stamp in the log, and it knows every fence in the log. Main thread only.
  */
-import type { ShardBoot, ShardReply, ShardStats, SystemChange } from "../../bridge/shard-protocol.ts";
+import type { ReadRequest, ShardBoot, ShardReply, ShardStats, SystemChange } from "../../bridge/shard-protocol.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { RaftMessage } from "../../raft/messages.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
-import type { Done } from "../../record/result.ts";
+import { type Done, errorResult } from "../../record/result.ts";
 import { Admission } from "./admission.ts";
 import { beginAnswers, endAnswers } from "../api/answer-times.ts";
 import type { Waiter } from "../api/request.ts";
@@ -78,6 +78,14 @@ export class ShardGroup extends GroupState {
     if (this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", limitMs }, waiter, tag))
       this.#events.touched();
     else this.#events.wake();
+  }
+
+  /** As `getApplied`, for any read that owns its bytes. */
+  readApplied(read: ReadRequest, minIndex: number, waiter: Waiter): void {
+    if (this.core === null || this.hasFailed)
+      return waiter.resolve(0, errorResult("UNAVAILABLE", "the shard is closed"));
+    this.core.reader.read(read, { minIndex, asker: this.self, proof: "index" }, waiter, 0);
+    this.#events.wake();
   }
 
   ask(question: Question, done: (answer: Answer) => void): void {

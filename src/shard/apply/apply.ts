@@ -67,6 +67,7 @@ import { applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
+import { ShardIntegrity } from "../integrity/shard-integrity.ts";
 import { CompanionWrites } from "../companion-writes.ts";
 
 const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
@@ -77,7 +78,9 @@ export class Applier {
   readonly #context: CommandContext;
   readonly #companions: CompanionWrites;
   readonly changes: ShardChanges;
-  /** Term of the entry begun last. */
+  readonly integrity = new ShardIntegrity();
+  /** Index and term of the entry begun last. */
+  index = 0 as LogIndex;
   entryTerm = 0 as Term;
   /** Results since they were last taken, in order. */
   results: CommandResult[] = [];
@@ -95,7 +98,6 @@ export class Applier {
   #ordinal = 0;
   #commandCount = 0;
   #entryBytes = 0;
-  #index = 0 as LogIndex;
   /** Called when a command meets damage. True if the file is durably quarantined. */
   onDamage: (cause: EnvelopeError) => boolean = () => false;
   /** Called when a command of a session is refused for damage. True if that is recorded durably. */
@@ -114,6 +116,7 @@ export class Applier {
 
   /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
   continueBehind({ index, stampHigh, stampLow, configuration }: FlushedPosition): void {
+    this.index = index;
     this.#flushedInside = index + 1;
     this.#flushedStamp = { high: stampHigh, low: stampLow };
     this.stampHigh = stampHigh;
@@ -124,14 +127,14 @@ export class Applier {
   /** The entry that `run` works on from now. */
   begin(entry: Uint8Array, wantResults: boolean): void {
     const command = this.#context.command.over(entry);
-    this.#index = entryIndex(entry);
+    this.index = entryIndex(entry);
     this.entryTerm = entryTerm(entry);
-    this.#isSplit = this.#index === this.#flushedInside;
+    this.#isSplit = this.index === this.#flushedInside;
     this.#entryBytes = entry.length;
     this.#offset = ENTRY_HEADER_BYTES;
     this.#ordinal = 0;
     this.#context.wantsResults = wantResults;
-    this.#context.store.places?.beginEntry(this.#index);
+    this.#context.store.places?.beginEntry(this.index);
     const kind = entryKind(command.view);
     this.#commandCount = kind === EntryKind.commands ? entryCommandCount(command.view) : 0;
     if (kind === EntryKind.configuration) this.configuration = loggedConfiguration(entry) ?? this.configuration;
@@ -198,7 +201,7 @@ export class Applier {
     const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
     if (result === null) return false;
     if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
-      this.results.push({ index: this.#index, ordinal: this.#ordinal, result });
+      this.results.push({ index: this.index, ordinal: this.#ordinal, result });
     }
     return true;
   }

@@ -34,6 +34,7 @@ export function judgeRead(
     case "scan":
     case "past":
     case "backup":
+    case "integrity":
     case "feed":
     case "stamped":
       return `a ${read.type} was answered, and nobody here asks for one`;

@@ -160,7 +160,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
     changes: [
       {
         file: "src/shard/apply/apply.ts",
-        text: "this.#isSplit = this.#index === this.#flushedInside;",
+        text: "this.#isSplit = this.index === this.#flushedInside;",
         replacement: "this.#isSplit = false;",
       },
     ],
