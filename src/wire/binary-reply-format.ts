@@ -277,6 +277,24 @@ const change = struct({
   token: words,
 });
 
+const record = struct({ number: count, timeMs: count, key: bytes, value: bytes, valueHash: bytes });
+
+/** The block has `count` records from the number `first` on. `root` is that of the ledger up to its end. */
+const block = struct({ number: count, first: count, count, timeMs: count, previous: bytes, root: bytes, hash: bytes });
+
+const INTEGRITY_REPLIES = {
+  /** A trust file, a head or a proof as JSON in UTF-8. */
+  document: [161, { json: bytes }],
+  /** `origins` begins with the present one. */
+  ledger: [
+    162,
+    { records: count, blocks: count, batch: count, root: bytes, lastBlockHash: orNil(bytes), origins: listOf(words) },
+  ],
+  /** `size` is the number of records in the whole ledger. */
+  records: [163, { size: count, records: listOf(record) }],
+  blocks: [164, { size: count, blocks: listOf(block) }],
+} as const;
+
 const REPLIES = {
   /** `version` is the version of the protocol for this connection. */
   welcome: [
@@ -296,11 +314,14 @@ const REPLIES = {
   versions: [149, { isLast: bool, entries }],
   /** The first one is empty and tells that the watch has begun. Later empty ones bring a newer token. */
   changes: [153, { token: words, changes: listOf(change) }],
+  ...INTEGRITY_REPLIES,
   ...operationReplies(0),
 } as const;
 
 export type BinaryReply = MessageOf<typeof REPLIES>;
 export type ChangesReply = Extract<BinaryReply, { readonly type: "changes" }>;
+export type IntegrityReply = MessageOf<typeof INTEGRITY_REPLIES>;
+export type LedgerReplyBlock = Unpacked<typeof block>;
 export type BinaryLimits = Unpacked<typeof limits>;
 export type Topology = Unpacked<typeof topology>;
 export type WatchReplyChange = Unpacked<typeof change>;

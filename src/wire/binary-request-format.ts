@@ -226,6 +226,26 @@ export const BUCKET_REQUESTS = {
   setBucket: [42, { deadlineMs, bucket, creates: bool, settings: settingTexts }],
 } as const;
 
+/** A state's head contains `nonce`. A ledger's head proves that it extends the one of `since` records (0: none). */
+const CHALLENGE = { nonce: orNil(bytes), since: count };
+/** At most `limit` (0: the node decides) from the number `from` on. If there is none, the node waits up to `waitMs`. */
+const LEDGER_PAGE = { from: count, limit: count, waitMs: count };
+
+export const INTEGRITY_REQUESTS = {
+  /** `document`: the trust file. */
+  trust: [43, { deadlineMs }],
+  /** `document`: the signed head. */
+  root: [44, { deadlineMs, bucket, ...CHALLENGE }],
+  /** `document`: the proof. */
+  prove: [45, { deadlineMs, bucket, key: bytes, ...CHALLENGE }],
+  /** `ledger`. */
+  ledgerInfo: [46, { deadlineMs, bucket }],
+  /** `records`. */
+  ledgerRecords: [47, { deadlineMs, bucket, ...LEDGER_PAGE }],
+  /** `blocks`. */
+  ledgerBlocks: [48, { deadlineMs, bucket, ...LEDGER_PAGE }],
+} as const;
+
 const REQUESTS = {
   /** `welcome`. The first request of a connection. */
   hello: [
@@ -284,6 +304,7 @@ const REQUESTS = {
   ...TRANSACTION_REQUESTS,
   ...PAST_REQUESTS,
   ...BUCKET_REQUESTS,
+  ...INTEGRITY_REQUESTS,
 } as const;
 
 export type BinaryRequest = MessageOf<typeof REQUESTS>;
@@ -294,6 +315,7 @@ export type ScanRequest = RequestOf<"scan">;
 export type ScanAtRequest = RequestOf<"scanAt">;
 export type WatchRequest = RequestOf<"watch">;
 export type PastRequest = MessageOf<typeof PAST_REQUESTS>;
+export type IntegrityRequest = MessageOf<typeof INTEGRITY_REQUESTS>;
 export type ScanBound = Unpacked<typeof bound>;
 export type PastPoint = Unpacked<typeof point>;
 

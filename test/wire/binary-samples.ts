@@ -3,6 +3,7 @@ import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { KeyOperation } from "../../src/wire/binary-messages.ts";
 import type { BinaryReply, Topology } from "../../src/wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";
+import { INTEGRITY_REPLIES, INTEGRITY_REQUESTS } from "./integrity-samples.ts";
 import { PAST_REPLIES, PAST_REQUESTS } from "./past-samples.ts";
 
 const KEY = utf8("user:1");
@@ -147,6 +148,7 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   },
   { type: "createBucket", deadlineMs: 0, bucket: "orders", durability: "interval:100" },
   ...PAST_REQUESTS,
+  ...INTEGRITY_REQUESTS,
   {
     type: "setBucket",
     deadlineMs: 0,
@@ -288,6 +290,7 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
     ],
   },
   ...PAST_REPLIES,
+  ...INTEGRITY_REPLIES,
   { type: "session", session: 2 ** 53 - 1 },
   { type: "topology", topology: TOPOLOGY },
   { type: "entries", isCut: true, entries: [{ key: utf8("user:1"), expiryMs: 0, value: utf8("1") }] },

@@ -26,7 +26,7 @@ const FINAL: ReadonlySet<ErrorCode> = new Set(["CONFLICT", "DISKFULL", "QUOTA_EX
  */
 const OF_COMMAND: ReadonlySet<ErrorCode> = new Set([
   ...(["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"] as const),
-  ...(["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD"] as const),
+  ...(["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY"] as const),
 ]);
 /** With these errors the caller's own timeout has passed too. */
 const TOO_LATE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);

@@ -33,7 +33,8 @@ import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./guard.ts";
-import { bytesIn, failure } from "./replies.ts";
+import { bytesIn } from "../port/read-estimate.ts";
+import { failure } from "./replies.ts";
 
 const ARGUMENTS_PER_OPERATION = 4;
 /** In microseconds (connection-share.ts). */

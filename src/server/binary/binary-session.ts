@@ -21,6 +21,7 @@ import {
   type BinaryRequest,
   BUCKET_REQUESTS,
   type HelloRequest,
+  INTEGRITY_REQUESTS,
   PAST_REQUESTS,
   type RequestOf,
 } from "../../wire/binary-request-format.ts";
@@ -29,6 +30,7 @@ import { type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWatches } from "./client-watches.ts";
+import { IntegrityRequests } from "./integrity-requests.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { PastRequests } from "./past-requests.ts";
 import { type PendingRequest, PendingRequests, type ReplySink } from "./pending-requests.ts";
@@ -63,6 +65,7 @@ export class BinarySession {
   readonly #guard: Guard;
   readonly #pending: PendingRequests;
   readonly #past: PastRequests;
+  readonly #integrity: IntegrityRequests;
   readonly keys: KeyRequests;
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
@@ -80,6 +83,7 @@ export class BinarySession {
     this.transactions = new TransactionRequests(parts);
     this.watches = new ClientWatches(parts);
     this.#past = new PastRequests(parts);
+    this.#integrity = new IntegrityRequests(parts);
     this.keys = new KeyRequests(parts);
     this.scans = new ClientScans(parts);
   }
@@ -205,6 +209,7 @@ export class BinarySession {
       default:
         if (isIn(BUCKET_REQUESTS, request)) return this.#bucketRequest(id, request, deadlineMs);
         if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
+        if (isIn(INTEGRITY_REQUESTS, request)) return this.#integrity.handle(id, request, deadlineMs);
         return this.transactions.handle(id, request, deadlineMs);
     }
   }

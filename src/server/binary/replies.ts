@@ -191,10 +191,3 @@ export function detachedResult(reply: OperationReply): OperationReply {
   if (reply.type === "list") return { type: "list", items: reply.items.map(detachedResult) };
   return reply.type === "value" ? { ...reply, value: reply.value.slice() } : reply;
 }
-
-/** The length of all keys and values in a message. */
-export function bytesIn(part: unknown): number {
-  if (typeof part !== "object" || part === null) return 0;
-  if (part instanceof Uint8Array) return part.length;
-  return Object.values(part).reduce((total: number, inner) => total + bytesIn(inner), 0);
-}

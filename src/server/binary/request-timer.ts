@@ -20,6 +20,11 @@ const KINDS: Partial<Record<BinaryRequest["type"], OperationKind>> = {
   scanAt: "read",
   countAt: "read",
   versions: "read",
+  root: "read",
+  prove: "read",
+  ledgerInfo: "read",
+  ledgerRecords: "read",
+  ledgerBlocks: "read",
   step: "read",
   range: "read",
   commit: "write",
@@ -149,6 +154,7 @@ function kindOf(request: BinaryRequest): OperationKind {
 
 function keyOf(request: BinaryRequest): Uint8Array | undefined {
   if (request.type === "batch") return request.operations[0]?.key;
+  if (request.type === "prove") return request.key;
   return request.type === "scan" ? request.prefix : undefined;
 }
 

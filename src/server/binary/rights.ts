@@ -7,6 +7,7 @@ import type { KeyOperation } from "../../wire/binary-messages.ts";
 import { type BinaryRequest, BUCKET_REQUESTS } from "../../wire/binary-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
 import { bucketRights, keyRights } from "../access/operation-rights.ts";
+import { INTEGRITY_RIGHTS } from "../integrity/integrity-answers.ts";
 import { isWrite } from "./key-commands.ts";
 import { calledRow, operationName } from "./calls.ts";
 
@@ -41,6 +42,12 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "countAt":
     case "scan":
       return ask(bucketRights("scan"), request.bucket, request.prefix);
+    case "root":
+    case "prove":
+    case "ledgerInfo":
+    case "ledgerRecords":
+    case "ledgerBlocks":
+      return ask(INTEGRITY_RIGHTS, request.bucket, null);
     case "openSession":
     case "takeSnapshot":
     case "renewSnapshot":
@@ -58,6 +65,7 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "trace":
     case "topology":
     case "status":
+    case "trust":
       return true;
     default:
       // The functions of server/admin/buckets.ts check the rights of these.

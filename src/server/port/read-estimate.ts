@@ -16,6 +16,13 @@ export function valueBytesOf(result: Result): number {
   return result.kind === "bytes" ? result.bytes.length : 0;
 }
 
+/** The length of all keys and values in a message. */
+export function bytesIn(part: unknown): number {
+  if (typeof part !== "object" || part === null) return 0;
+  if (part instanceof Uint8Array) return part.length;
+  return Object.values(part).reduce((total: number, inner) => total + bytesIn(inner), 0);
+}
+
 export class ReadEstimate {
   /** The estimate for all open reads. */
   bytes = 0;
