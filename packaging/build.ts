@@ -1,8 +1,8 @@
 /**
  * Builds the files that users need in addition to the source.
  *
- *   lib       lib/            committed, because an installation from a git URL runs no scripts: the client as JavaScript, the
- *                             declarations of both entries, the web console, and libraries that only some commands need
+ *   lib       lib/            committed, because an installation from a git URL runs no scripts: the client and the verifier
+ *                             as JavaScript, the declarations, the web console, and libraries that only some commands need
  *   console   lib/console.*   the web console alone
  *   threads   dist/threads/   worker threads as one file each, for applications that are bundled; made when the package is packed
  *   program   dist/envelopedb the program with everything inside
@@ -69,7 +69,7 @@ await db.close();
 \`\`\`
 `;
 
-async function bundle(entry: string, target: "node" | "bun", out: string, minify: boolean): Promise<void> {
+async function bundle(entry: string, target: Bun.Target, out: string, minify: boolean): Promise<void> {
   const { outputs } = await Bun.build({
     entrypoints: [join(ROOT, entry)],
     target,
@@ -100,7 +100,8 @@ async function buildLib(out: string): Promise<void> {
   rmSync(out, { recursive: true, force: true });
   mkdirSync(join(out, "vendor"), { recursive: true });
   await bundle("src/client.ts", "node", join(out, "client.js"), false);
-  await declarations(out, { client: "src/client.ts", embedded: "src/embedded.ts" });
+  await bundle("src/verify.ts", "browser", join(out, "verify.js"), true);
+  await declarations(out, { client: "src/client.ts", embedded: "src/embedded.ts", verify: "src/verify.ts" });
   writeFileSync(join(out, "needs-bun.js"), NEEDS_BUN);
   await buildConsole(out);
   for (const [name, packages] of Object.entries(VENDOR)) {

@@ -48,6 +48,7 @@ const ARROWS: Record<string, readonly string[]> = {
   // The coordinator's own signature speaks of commands and results; ports and timers come from the environment.
   server: ["proofs", "lua", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
   client: ["proofs", "wire", "core"],
+  "verify.ts": ["proofs"],
   "client.ts": ["client"],
   sim: [
     "proofs",
@@ -85,7 +86,7 @@ const BUILT = /^(lib\/vendor|dist\/threads)\//;
 const WORLD: readonly { readonly words: RegExp; readonly except: readonly string[] }[] = [
   {
     words: /\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b|\bprocess\.hrtime\b/,
-    except: ["src/cli/", "src/client/"],
+    except: ["src/cli/", "src/client/", "src/proofs/verifier.ts"],
   },
   { words: /\bMath\.random\b/, except: [] },
   { words: /\b(setTimeout|setInterval|setImmediate)\b/, except: ["src/console/", "src/cli/", "src/client/"] },
@@ -97,7 +98,7 @@ const WORLD: readonly { readonly words: RegExp; readonly except: readonly string
 ];
 
 /** The package's entries: their exports are for the users. */
-const PUBLIC_FILES = ["src/embedded.ts", "src/client.ts"];
+const PUBLIC_FILES = ["src/embedded.ts", "src/client.ts", "src/verify.ts"];
 
 function filesUnder(folder: string): string[] {
   const found: string[] = [];

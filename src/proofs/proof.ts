@@ -79,17 +79,25 @@ export interface VerifiedProof {
   readonly key: Uint8Array;
   /** Null: the key is absent. */
   readonly value: Uint8Array | null;
+  /** The number and the time of a ledger's record. */
+  readonly number?: number;
+  readonly timeMs?: number;
+  /** The expiry of a key in a state; 0 means never. */
+  readonly expiryMs?: number;
 }
 
 /** What the caller has asked for. A proof of anything else is rejected. */
 export interface Expectations {
   readonly bucket?: string;
   readonly key?: string | Uint8Array;
-  /** The nonce that was sent with the request. Only a state contains it. */
+  /** The nonce that was sent with the request, in base64. Only a state contains it. */
   readonly nonce?: string;
   /** An earlier head of the bucket. The origin must be the same, and a ledger must extend it. */
   readonly after?: VerifiedHead;
+  /** The greatest age of a state. A ledger has no age, because its records never change. */
   readonly maxAgeMs?: number;
+  /** The time at which the age is taken. The default is now. */
+  readonly nowMs?: number;
 }
 
 /** A proof or head does not hold. The message gives the reason. */
