@@ -82,7 +82,10 @@ function bucketsOf({ catalog, features }: NodeParts, { buckets }: Dispatcher): B
       : errorResult("UNAVAILABLE", `${early.name} needs a newer build on every member`);
   };
   // Older builds would ignore the terms. Until all are upgraded, only the caller's check protects a bucket.
-  const agreed = (terms: Retirement = {}): Retirement => (features.isAgreed(Feature.tenantShares) ? terms : {});
+  const agreed = (terms: Retirement = {}): Retirement => {
+    if (features.isAgreed(Feature.integrity)) return terms;
+    return features.isAgreed(Feature.tenantShares) ? { ...terms, isForced: false } : {};
+  };
   return {
     ref: (name) => catalog.ref(name),
     list: () => catalog.list(),

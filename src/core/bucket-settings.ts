@@ -2,7 +2,7 @@
  * The settings of a bucket, one row each. The catalog, the shards' logs, every protocol, the client, the console and
  * restores derive their lists from this table. Any thread, and the portable client.
  */
-import { durabilityText, parseDurability } from "./durability.ts";
+import { durabilityText, parseDurability, SYNC } from "./durability.ts";
 import { parseByteSize, parseDuration } from "./text/units.ts";
 import { showBytes, showCount, showMs, showRate } from "./text/quantities.ts";
 
@@ -270,6 +270,14 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
     settings[row.field] = value;
   }
   return settings;
+}
+
+/** Why a bucket cannot be created with these settings together, or null. */
+export function contradictionIn(settings: Partial<BucketSettings>): string | null {
+  const { integrity = "none", batch = 0, placement, durability = SYNC } = settings;
+  if (integrity !== "ledger" && batch !== 0) return "only a ledger has a batch";
+  if (integrity === "ledger" && durability !== SYNC) return "the durability of a ledger is sync";
+  return integrity !== "none" && placement === "spread" ? "a bucket with integrity lies in a single shard" : null;
 }
 
 /** The settings that are present and whose row passes the test. */

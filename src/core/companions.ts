@@ -5,7 +5,8 @@
  *   0               the system bucket
  *   1 … 2³⁰ − 1     the buckets of users
  *   2³⁰ … 2³¹ − 1   change feeds
- *   2³¹ …           free for further kinds, up to EMPTY_BUCKET (ids.ts)
+ *   2³¹ … 9·2²⁸ − 1 the records, hashes and blocks of ledgers
+ *   9·2²⁸ …         free for further kinds, up to EMPTY_BUCKET (ids.ts)
  *
  * For every kind: the fence of the owner ends the space, a Raft snapshot carries it, and a command that meets damage
  * leaves it undecided until one repair has replaced it together with the owner's keys.
@@ -29,6 +30,8 @@ export interface CompanionKind {
 export const COMPANIONS = {
   /** record/feed-format.ts */
   feed: { name: "feed", firstId: 0x4000_0000, idCount: 0x4000_0000, isData: false, expiresInOrder: true },
+  /** record/ledger/ledger-format.ts */
+  ledger: { name: "ledger", firstId: 0x8000_0000, idCount: 0x1000_0000, isData: true, expiresInOrder: false },
 } as const satisfies Record<string, CompanionKind>;
 
 const KINDS: readonly CompanionKind[] = Object.values(COMPANIONS);

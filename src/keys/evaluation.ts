@@ -19,6 +19,7 @@ import {
 } from "../record/transaction-format.ts";
 import { TOO_LARGE } from "./key-context.ts";
 import { applyKeyCommand, writeRow } from "./command-table.ts";
+import { APPEND_ONLY } from "./strings/ledger.ts";
 import { type KeyState, TransactionContext } from "./transaction-context.ts";
 
 /** Limit of all results together, as a multiple of the longest value. */
@@ -32,14 +33,17 @@ export class Evaluation {
   /** Bytes of values in results so far. */
   #resultBytes = 0;
   readonly #resultBytesMax: number;
+  #addsTwice = false;
 
   constructor(context: KeyState) {
     this.changes = new TransactionContext(context);
     this.#resultBytesMax = RESULT_VALUES_MAX * context.valueBytesMax;
   }
 
-  get isTooLarge(): boolean {
-    return this.changes.isTooLarge || this.#resultBytes > this.#resultBytesMax;
+  /** The error that fails the whole transaction, or null. */
+  get failure(): Result | null {
+    if (this.#addsTwice) return APPEND_ONLY;
+    return this.changes.isTooLarge || this.#resultBytes > this.#resultBytesMax ? TOO_LARGE : null;
   }
 
   outer({ conditions, operations }: EncodedTransaction): Result {
@@ -47,7 +51,7 @@ export class Evaluation {
     const results: Result[] = [];
     for (const operation of operations) {
       results.push(this.execute(operation, false));
-      if (this.isTooLarge) return TOO_LARGE;
+      if (this.failure !== null) return this.failure;
     }
     return { kind: "results", results };
   }
@@ -60,7 +64,7 @@ export class Evaluation {
     const results: Result[] = [];
     for (const operation of transaction.operations) {
       results.push(this.execute(operation, true));
-      if (this.isTooLarge) break;
+      if (this.failure !== null) break;
     }
     return { kind: "results", results };
   }
@@ -90,6 +94,7 @@ export class Evaluation {
   #counted(result: Result): Result {
     if (result.kind === "version") this.#resultBytes += result.value.length;
     else if (result.kind === "bytes") this.#resultBytes += result.bytes.length;
+    else if (result === APPEND_ONLY) this.#addsTwice = true;
     return result;
   }
 }

@@ -64,12 +64,12 @@ export class Workspace {
     return evaluation.executeCommand(false);
   }
 
-  /** TOO_LARGE if the operations have written or read more than a transaction may, else null. */
+  /** The error that fails the whole transaction, such as TOO_LARGE, or null. */
   get excess(): Result | null {
     let byteCount = 0;
     for (const { evaluation } of this.#buckets.values()) {
       byteCount += evaluation.changes.byteCount;
-      if (evaluation.isTooLarge || byteCount > this.#valueBytesMax) return TOO_LARGE;
+      if (evaluation.failure !== null || byteCount > this.#valueBytesMax) return evaluation.failure ?? TOO_LARGE;
     }
     return null;
   }

@@ -192,7 +192,8 @@ export class Generation {
 
   /** A damaged file has been replaced. */
   noteRepaired(): void {
-    const { state, tree } = this.parts;
+    const { state, tree, applier } = this.parts;
+    applier.integrity.repaired();
     this.#publishDamage();
     if (tree.tableCount > 0) state.noteTables();
     this.#releaseLog();

@@ -36,6 +36,7 @@ import type { PreparedGeneration } from "./repair/installer.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
 import { loadPast } from "./apply/apply-pins.ts";
 import { PendingEntries } from "./apply/pending-entries.ts";
+import { LedgerGap } from "./integrity/ledger-reader.ts";
 import { Quarantine } from "./repair/quarantine.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ValuePlaces } from "./store/value-places.ts";
@@ -112,7 +113,7 @@ export function continueWith(
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
   const quarantine = Quarantine.open(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
   const applier = new Applier(context);
-  applier.onDamage = (cause) => quarantine.note(cause) && quarantine.isDurable;
+  applier.onDamage = (cause) => cause instanceof LedgerGap || (quarantine.note(cause) && quarantine.isDurable);
   context.onReadDamage = (cause) => quarantine.note(cause);
   applier.onSessionLost = () => quarantine.noteSessions();
   // A single member cannot diverge from others, so it only refuses the transaction.

@@ -8,7 +8,7 @@ import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve } from "./http/served.ts";
 
 /** A valid value of each setting that is a text. */
-const TEXTS = { durability: "interval:250", placement: "single" };
+const TEXTS = { durability: "interval:250", placement: "single", integrity: "state" };
 
 let served: Served;
 let resp: RespPeer;

@@ -23,6 +23,8 @@ export interface BucketRef extends BucketPlace {
   readonly revision: number;
   /** Whether a setting that is copied to the shards was ever set. */
   readonly hasShardSettings: boolean;
+  /** The origins that a restored ledger had before, the latest first. */
+  readonly earlierOrigins: readonly string[];
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */
   readonly selects: string | undefined;
 }

@@ -11,7 +11,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { gather, SharedRun } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { type Done, errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../../record/result.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
 import type { Catalog } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
@@ -38,6 +38,8 @@ const UNFINISHED: Result = errorResult(
 
 const UNREAD = errorResult("UNKNOWN_OUTCOME", "the bucket is created, but its settings could not be read in time");
 
+const HIDDEN: Profile = { isHidden: true };
+
 interface Fenced {
   readonly result: Result;
   /** Former ids of the name whose fence may not be everywhere; null if this node does not know them. */
@@ -52,6 +54,8 @@ export class BucketAdmin {
   readonly #fencing = new Map<number, ((fenced: Fenced) => void)[]>();
   /** The buckets that are being emptied, by name. */
   readonly #renewals = new Map<string, SharedRun<Result>>();
+  /** The new ledgers that are being revealed, by name. */
+  readonly #revealing = new Map<string, SharedRun<Result>>();
   /** The shards of the single buckets that this node is creating. */
   readonly #placing = new Set<{ readonly shard: number }>();
   #nextFollowMs = 0;
@@ -71,7 +75,7 @@ export class BucketAdmin {
       settings.placement === "single" || (settings.integrity ?? "none") !== "none"
         ? { shard: this.#emptiestShard() }
         : null;
-    const profile = { consistency: "raft", ...settings, ...place };
+    const profile = { consistency: "raft", ...settings, ...place, ...(settings.integrity === "ledger" && HIDDEN) };
     if (place !== null) this.#placing.add(place);
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {
       if (place !== null) this.#placing.delete(place);
@@ -80,13 +84,33 @@ export class BucketAdmin {
         // Read the entry again, because the bucket may have inherited the quota of an earlier one.
         return this.lookUp(name, (found) => {
           if (found.kind === "error" && found.code !== "NO_BUCKET") done(UNREAD);
+          else if (this.#catalog.hidden.has(name)) this.#reveal(name, (shown) => done(isError(shown) ? UNREAD : OK));
           else this.settings.ensure(this.#catalog.ref(name), done);
         });
       }
       // Another node may have created it, and this node may not know it yet.
       const isThere = result.kind === "error" && result.code === "BUCKET_EXISTS";
-      if (isThere) this.lookUp(name, () => done(result));
+      if (isThere) this.lookUp(name, () => this.#reveal(name, () => done(result)));
       else done(result);
+    });
+  }
+
+  /** Gives a new ledger's shard its settings, and then lets clients see the ledger. */
+  #reveal(name: string, done: Done): void {
+    const revealing =
+      this.#revealing.get(name) ??
+      new SharedRun<Result>((ended) => {
+        const ledger = this.#catalog.hidden.get(name);
+        if (ledger === undefined) return ended(OK);
+        this.settings.send(ledger, (sent) => {
+          if (isError(sent)) ended(sent);
+          else this.alter(name, { isHidden: false, ifId: ledger.id }, ended);
+        });
+      });
+    this.#revealing.set(name, revealing);
+    revealing.join((result) => {
+      if (revealing.isIdle) this.#revealing.delete(name);
+      done(result);
     });
   }
 
@@ -179,6 +203,7 @@ export class BucketAdmin {
   /** Called regularly on the leader of shard 0: completes fences and settings that another node has begun. */
   resume(): void {
     for (const bucket of this.#catalog.withShardSettings()) this.settings.ensure(bucket);
+    for (const name of this.#catalog.hidden.keys()) if (!this.#revealing.has(name)) this.#reveal(name, () => undefined);
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
   }
 

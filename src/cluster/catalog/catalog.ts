@@ -8,6 +8,7 @@
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { BUCKET_SETTINGS, type BucketSettings, settingsWhere, UNSET } from "../../core/bucket-settings.ts";
+import { SYNC } from "../../core/durability.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import {
   BUCKET_PREFIX,
@@ -20,6 +21,8 @@ import type { BucketPlace } from "../../core/token-table.ts";
 import type { BucketQuota, BucketRef } from "../api/request.ts";
 
 type MutableRef = { -readonly [Field in keyof BucketRef]: BucketRef[Field] };
+
+type HiddenLedger = Pick<BucketRef, "id" | "revision" | "settings">;
 
 export class Catalog {
   /** The refs of live buckets. */
@@ -35,6 +38,9 @@ export class Catalog {
   readonly #pending = new Map<number, string>();
   /** The same ids, by name. */
   readonly #pendingOf = new Map<string, Set<number>>();
+
+  /** New ledgers that clients must not write yet, by name. Their refs have the id 0. */
+  readonly #hidden = new Map<string, HiddenLedger>();
 
   readonly #defaults: BucketSettings;
   readonly #databaseShards: number | null;
@@ -67,6 +73,10 @@ export class Catalog {
 
   withShardSettings(): readonly BucketRef[] {
     return [...this.#live.values()].filter(({ hasShardSettings }) => hasShardSettings);
+  }
+
+  get hidden(): ReadonlyMap<string, HiddenLedger> {
+    return this.#hidden;
   }
 
   /** Ids with an unfinished fence. */
@@ -113,7 +123,11 @@ export class Catalog {
     const { id, revision } = entry;
     const known = this.#live.get(name);
     const isNewer = known === undefined || id > known.id || (id === known.id && revision > known.revision);
-    if (isNewer) this.#set(name, entry);
+    if (!isNewer) return;
+    this.#hidden.delete(name);
+    if (entry.profile.isHidden !== true) return this.#set(name, entry);
+    this.forget(name, known?.id ?? 0);
+    this.#hidden.set(name, { id, revision, settings: { ...UNSET, ...entry.profile } });
   }
 
   /** Returns the seed and shard of the bucket with this name and entry, which may be a past one. */
@@ -141,6 +155,8 @@ export class Catalog {
 
   /** Forgets the bucket with this name and id. The news may arrive late, so a newer bucket is not affected. */
   forget(name: string, id: number): void {
+    // A hidden ledger that still exists is learned again by the next look-up.
+    this.#hidden.delete(name);
     const ref = this.#live.get(name);
     if (ref === undefined || NUMBERED_BUCKETS.includes(name) || ref.id > id) return;
     this.#live.delete(name);
@@ -159,6 +175,7 @@ export class Catalog {
 
   #set(name: string, entry: BucketEntry): void {
     const { id, profile, revision } = entry;
+    const { selects, earlierOrigins = [] } = profile;
     const { seed, shard } = this.placeOf(name, entry);
     const ref = this.#ref(name);
     this.#live.set(name, ref);
@@ -166,8 +183,10 @@ export class Catalog {
     this.#quotas.delete(ref.id);
     const placement = shard === null ? "spread" : "single";
     const settings = { ...this.#defaults, ...settingsWhere(profile, () => true), placement };
+    // A node signs the records that it has applied, so it must never lose one.
+    if (settings.integrity === "ledger") settings.durability = SYNC;
     const hasShardSettings = BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in profile);
-    Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects: profile.selects });
+    Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects, earlierOrigins });
     const { quotaBytes: bytes, quotaKeys: keys } = settings;
     if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys, isInOneShard: shard !== null });
     if (isNew) this.onNewId(ref);
@@ -185,6 +204,7 @@ export class Catalog {
       revision: 0,
       hasShardSettings: false,
       selects: undefined,
+      earlierOrigins: [],
     };
     this.#refs.set(name, new WeakRef(ref));
     this.#unheld.register(ref, name);

@@ -47,7 +47,7 @@ export class SettingsSpread {
     const waiting = done === undefined ? [] : [done];
     const spreading: Spreading = { id, revision, waiting };
     this.#latest.set(bucket, spreading);
-    this.#send(bucket, (result) => {
+    this.send(bucket, (result) => {
       spreading.waiting = null;
       if (result.kind === "error" && this.#latest.get(bucket) === spreading) this.#latest.delete(bucket);
       for (const caller of waiting) caller(result);
@@ -58,10 +58,10 @@ export class SettingsSpread {
   advance(buckets: readonly BucketRef[], done: () => void): void {
     const bucket = buckets.find(({ settings }) => settings.historyMs > 0);
     if (bucket === undefined) done();
-    else this.#send(bucket, done);
+    else this.send(bucket, done);
   }
 
-  #send({ id, revision, settings }: BucketRef, done: Done): void {
+  send({ id, revision, settings }: Pick<BucketRef, "id" | "revision" | "settings">, done: Done): void {
     const value = encodeSetBucket(id, revision, settings);
     gather<Result>(
       this.#shards.shardCount,

@@ -44,6 +44,7 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps
     const refusal = yield* attempt.lock(parts);
     if (refusal !== null || attempt.isAbandoned) return refusal ?? done(ABANDONED);
     const outcome = yield* evaluateJob(attempt, plan, job);
+    if (outcome.kind === "error") return done(outcome);
     assert(outcome.kind === "results", "independent operations have no condition and no limit");
     for (const [i, place] of places.entries()) {
       results[place] = outcome.results[i]!;

@@ -5,6 +5,7 @@ import { assert } from "../../core/assert.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
+import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
@@ -88,12 +89,13 @@ export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan
   for (const { bucket, key, value, expiryMs, cause } of step.value.kind === "error" ? [] : workspace.writes()) {
     const planned = plan.find(bucket, key);
     assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
-    plan.parts[planned.part]!.writes.push({
-      position: planned.position,
-      cause,
-      expiryMs: expiryBy(expiryMs, aheadMs),
-      value,
-    });
+    const { ref, part, position } = planned;
+    const { found, writes } = plan.parts[part]!;
+    if (ref.settings.integrity === "ledger" && !isAddition(found[position]!.kind !== "nil", value === null, expiryMs)) {
+      for (const other of plan.parts) other.writes.length = 0;
+      return APPEND_ONLY;
+    }
+    writes.push({ position, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
   return step.value;

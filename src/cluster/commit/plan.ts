@@ -4,7 +4,13 @@
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { type LockedKey, type LockedRange, WaitPolicy, type PartWrite } from "../../record/system/commit-format.ts";
+import {
+  type LockedKey,
+  type LockedRange,
+  WaitPolicy,
+  Wanted,
+  type PartWrite,
+} from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
@@ -69,7 +75,8 @@ export class Plan {
       this.#keys.push(planned);
     }
     planned.isExclusive ||= isExclusive;
-    planned.wanted |= wanted;
+    // The coordinator has to know whether a key that it adds to a ledger exists.
+    planned.wanted |= ref.settings.integrity === "ledger" ? wanted | Wanted.metadata : wanted;
     planned.addedBytes = Math.min(U32_MAX, planned.addedBytes + addedBytes);
     planned.mark ??= mark;
   }

@@ -12,6 +12,7 @@ import { type DiskCondition, DiskLatency } from "../link/disk-latency.ts";
 import { NO_LATENCIES } from "../../core/reports/histogram.ts";
 import type { Latencies } from "../../core/reports/node-figures.ts";
 import { FenceSet } from "../catalog/fence-set.ts";
+import { LedgerGate } from "../writes/ledger-gate.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext } from "./group-events.ts";
 import type { ShardPort } from "../link/shard-port.ts";
@@ -26,6 +27,7 @@ export abstract class GroupState {
   readonly self: NodeId;
   abstract readonly port: ShardPort;
   readonly fences = new FenceSet();
+  readonly ledgers = new LedgerGate();
   readonly locks = new LockGate(this);
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;

@@ -22,6 +22,12 @@ export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_
 export interface Profile extends Partial<BucketSettings> {
   /** The shard of a named bucket with the placement `single`, chosen by the node that created it. */
   readonly shard?: number;
+  /** A new ledger is hidden from clients until its shard has its settings. */
+  readonly isHidden?: boolean;
+  /** Only in a change, and not stored: the result is CONFLICT unless the bucket has this id. */
+  readonly ifId?: number;
+  /** The origins that a restored ledger had before, the latest first. */
+  readonly earlierOrigins?: readonly string[];
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */
   readonly selects?: string;
 }

@@ -4,6 +4,7 @@
 import type { BucketRef } from "../../cluster/api/request.ts";
 import {
   BUCKET_SETTINGS,
+  contradictionIn,
   type GivenSettings,
   isLimit,
   parseSettings,
@@ -12,6 +13,7 @@ import {
 } from "../../core/bucket-settings.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
+import type { Retirement } from "../../record/system/retirement-format.ts";
 import { bucketDetails } from "../access/act-details.ts";
 import { type BucketOperationName, bucketRights } from "../access/operation-rights.ts";
 import { type Actor, type Done, failureOf, isOperator, perform, type Task, waiterFor } from "./actor.ts";
@@ -36,6 +38,8 @@ export function createBucket(actor: Actor, name: string, given: GivenSettings, d
   onBucket(actor, name, act("bucket|create", "createBucket", name, given), done, (done) => {
     const settings = parseSettings(given);
     if (typeof settings === "string") return done(invalidArgument(settings));
+    const contradiction = contradictionIn(settings);
+    if (contradiction !== null) return done(invalidArgument(contradiction));
     const created: Done = (error) => {
       const limits = settingsWhere(settings, (row, wanted) => {
         const present = Number(buckets.ref(name).settings[row.field]);
@@ -70,9 +74,9 @@ export function alterBucket(actor: Actor, name: string, given: GivenSettings, do
 }
 
 /** With `ifId` the outcome is CONFLICT unless the bucket has this id. */
-export function dropBucket(actor: Actor, name: string, done: Done, ifId?: number): void {
+export function dropBucket(actor: Actor, name: string, done: Done, terms: Omit<Retirement, "keepsQuota"> = {}): void {
   onBucket(actor, name, act("bucket|drop", "dropBucket", name), done, (done) =>
-    actor.coordinator.buckets.drop(name, waiterFor(done), 0, { keepsQuota: !isOperator(actor.principal), ifId }),
+    actor.coordinator.buckets.drop(name, waiterFor(done), 0, { keepsQuota: !isOperator(actor.principal), ...terms }),
   );
 }
 

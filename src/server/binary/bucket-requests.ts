@@ -75,7 +75,7 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
     case "setBucket":
       return set(request.creates, request.bucket, Object.fromEntries(request.settings));
     case "dropBucket":
-      return dropBucket(actor, request.bucket, done, request.ifId);
+      return dropBucket(actor, request.bucket, done, { ifId: request.ifId });
     case "emptyBucket":
       return emptyBucket(actor, request.bucket, done, request.ifId);
     case "listBuckets":

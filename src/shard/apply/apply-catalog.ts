@@ -10,6 +10,7 @@ import { EMPTY_BYTES, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampOf } from "../../core/stamp.ts";
+import { APPEND_ONLY } from "../../keys/strings/ledger.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import {
@@ -34,6 +35,7 @@ const WRITES_MAX = 3;
 /** An entry of a bucket that is altered again and again stays small. */
 const PROFILE_BYTES_MAX = 4 * 1024;
 const OTHER_ID = errorResult("CONFLICT", "the bucket has been emptied or created anew; nothing was done");
+const NEEDS_FORCE = errorResult("APPEND_ONLY", "a ledger keeps its records: it is dropped only with FORCE");
 
 export function applyFence(context: CommandContext): Result | null {
   const id = commandId(context);
@@ -79,8 +81,9 @@ export function applyDropBucket(context: CommandContext): Result | null {
     return errorResult("INVALID_ARGUMENT", `the numbered bucket ${name} cannot be dropped`);
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
-  const { keepsQuota, ifId = known.id } = decodeRetirement(context.command.value());
+  const { keepsQuota, isForced, ifId = known.id } = decodeRetirement(context.command.value());
   if (ifId !== known.id) return OTHER_ID;
+  if (isLedger(known) && !isForced) return NEEDS_FORCE;
   if (!hasRoomFor(context)) return null;
   const limits = Object.entries(isMap(known.profile) ? known.profile : {}).filter(
     ([field, limit]) => QUOTA_FIELDS.includes(field) && limit !== 0,
@@ -98,6 +101,7 @@ export function applyRenewBucket(context: CommandContext): Result | null {
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
   if ((decodeRetirement(context.command.value()).ifId ?? known.id) !== known.id) return OTHER_ID;
+  if (isLedger(known)) return APPEND_ONLY;
   if (!context.hasRoom(FIXED_BYTES + known.entryBytes + 2 * name.length * 3, WRITES_MAX)) return null;
   giveId(context, name, known.seed, known.profile, known.revision);
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
@@ -113,12 +117,18 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   const changes = decodeProfile(context.command.value());
   if (changes === null || !isMap(changes.value)) return errorResult("INVALID_ARGUMENT", "the changes are no map");
   const { id, seed, revision } = known;
-  const profile = { ...(isMap(known.profile) ? known.profile : {}), ...changes.value };
+  const { ifId = id, ...changed } = changes.value;
+  if (ifId !== id) return OTHER_ID;
+  const profile = { ...(isMap(known.profile) ? known.profile : {}), ...changed };
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   if (entry.length > PROFILE_BYTES_MAX) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
   if (!context.hasRoom(FIXED_BYTES + entry.length + 3 * name.length, WRITES_MAX)) return null;
   context.setSystem(bucketKey(name), entry);
   return integerResult(id);
+}
+
+function isLedger({ profile }: BucketEntry): boolean {
+  return isMap(profile) && profile["integrity"] === "ledger";
 }
 
 function isMap(value: unknown): value is Readonly<Record<string, unknown>> {

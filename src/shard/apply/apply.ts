@@ -78,7 +78,7 @@ export class Applier {
   readonly #context: CommandContext;
   readonly #companions: CompanionWrites;
   readonly changes: ShardChanges;
-  readonly integrity = new ShardIntegrity();
+  readonly integrity: ShardIntegrity;
   /** Index and term of the entry begun last. */
   index = 0 as LogIndex;
   entryTerm = 0 as Term;
@@ -112,6 +112,7 @@ export class Applier {
     this.#context = context;
     this.#companions = new CompanionWrites(context, this);
     this.changes = new ShardChanges(context, this.#companions, this);
+    this.integrity = new ShardIntegrity(context, this.#companions, this);
   }
 
   /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
@@ -234,14 +235,19 @@ export class Applier {
 
   /** `mayForget` records further consequences of a refusal, and returns whether they are durable. */
   #withoutDamage(bucket: number, mayForget: () => boolean, decide: () => Result | null): Result | null {
+    const { ledgers } = this.integrity;
+    const isLedger = ledgers.buckets.size > 0 && ledgers.buckets.has(bucket);
     try {
-      return decide();
+      const result = decide();
+      return isLedger && result !== null ? ledgers.judge(result) : result;
     } catch (cause) {
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
       if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget()) throw cause;
       const { command } = this.#context;
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
+      // The damage may lie in the ledger's records, so no damaged file covers the key that other replicas have added.
+      if (isLedger && !this.onUndecided(bucket, [command.key()])) throw cause;
       this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
     }

@@ -32,10 +32,10 @@ export class ShardChanges {
       if (settings.changesMs > 0 && !context.fences.has(bucket)) this.#feeds.set(bucket, settings);
       else this.#endFeed(bucket);
     });
-    context.fences.onAdded = (bucket) => {
+    context.fences.onAdded((bucket) => {
       this.#endFeed(bucket);
       this.tap.emptied(bucket);
-    };
+    });
   }
 
   /** One bounded step: reports expired keys to listeners, and returns some of one feed. */

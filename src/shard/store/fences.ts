@@ -11,7 +11,7 @@ export class Fences {
   readonly #buckets = new Set<number>();
   #inTables = 0;
   #takenCount = 0;
-  onAdded: (bucket: number) => void = () => undefined;
+  readonly #listeners: ((bucket: number) => void)[] = [];
 
   get size(): number {
     return this.#buckets.size;
@@ -23,7 +23,11 @@ export class Fences {
 
   add(bucket: number): void {
     this.#buckets.add(bucket);
-    this.onAdded(bucket);
+    for (const listener of this.#listeners) listener(bucket);
+  }
+
+  onAdded(listener: (bucket: number) => void): void {
+    this.#listeners.push(listener);
   }
 
   /** The number of fences, from the first on, that are in tables. */

@@ -175,6 +175,15 @@ export class VersionStore implements FoundValue {
     }
   }
 
+  /** Removes the versions that are staged so far, so that they can be judged. */
+  takeStaged(): readonly ShardVersion[] {
+    return this.#staged?.splice(0) ?? [];
+  }
+
+  stageAgain(versions: readonly ShardVersion[]): void {
+    for (const version of versions) this.#staged?.push(version);
+  }
+
   /**
    * Writes a version. False if the active arena is full; then nothing was written. For a value in pages the caller has
    * checked `hasRoom`. The result of the last `find` is invalid afterwards.

@@ -75,7 +75,8 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
       { rights: onNamedBucket("createBucket"), audit: auditWith(BUCKET_SETTINGS) }),
     subcommand(`alter <name> ${usageOf(ALTERABLE)}`, -5, "Change settings of the bucket.",
       withOptions(ALTERABLE, alterBucket), { rights: onNamedBucket("configureBucket"), audit: auditWith(ALTERABLE) }),
-    subcommand("drop <name>", 3, "Remove a bucket with all its keys.", onNamed(dropBucket), { audit: ON_BUCKET }),
+    subcommand("drop <name> [FORCE]", -3, "Remove a bucket with all its keys. A ledger needs FORCE.", drop,
+      { audit: ON_BUCKET }),
     // Limits are set by other users than those whom they affect.
     subcommand(`quota <name> [<bytes>] [${usageOf(LIMITS)}]`, -4, "Limit bytes, keys or commands a second.",
       withOptions(LIMITS, alterBucket), { rights: CLUSTER, audit: auditWith(LIMITS) }),
@@ -85,7 +86,7 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
   command("flushdb [ASYNC|SYNC]", -1, "Removes all keys of the bucket", flushdb,
     { rights: onBucket("emptyBucket"), audit: AUDITED, flags: "write @keyspace @dangerous", exclusive: true,
       timedAs: "write", docs: "server 1.0.0 O(N)", tips: "request_policy:all_shards response_policy:all_succeeded" }),
-  command("flushall [ASYNC|SYNC]", -1, "Removes all keys of all buckets", flushall,
+  command("flushall [ASYNC|SYNC]", -1, "Removes all keys of all buckets except ledgers", flushall,
     { rights: { kind: "everywhere", rights: bucketRights("emptyBucket") }, audit: AUDITED,
       flags: "write @keyspace @dangerous", exclusive: true, docs: "server 1.0.0 O(N)",
       tips: "request_policy:all_shards response_policy:all_succeeded" }),
@@ -248,6 +249,12 @@ function reportText(report: KeyUseReport): string {
   return visibleJson(JSON.stringify(report));
 }
 
+function drop(client: ConnectedClient, request: RequestArguments): void {
+  const isForced = request.count > 3;
+  if (isForced && (request.count > 4 || request.word(3) !== "force")) client.replyError(SYNTAX);
+  else onNamed((actor, name, done: Done) => dropBucket(actor, name, done, { isForced }))(client, request);
+}
+
 function flushdb(client: ConnectedClient, request: RequestArguments): void {
   if (!isFlushOption(request)) client.replyError(SYNTAX);
   else emptyBucket(actorOf(client), client.session.bucket.name, replyOutcome(client));
@@ -258,7 +265,8 @@ function flushall(client: ConnectedClient, request: RequestArguments): void {
   const { coordinator } = client;
   const done = replyOutcome(client);
   const empty: Done = (error) => {
-    const names = new Set([...coordinator.buckets.list().map(({ name }) => name), ...NUMBERED_BUCKETS]);
+    const emptied = coordinator.buckets.list().filter(({ settings }) => settings.integrity !== "ledger");
+    const names = new Set([...emptied.map(({ name }) => name), ...NUMBERED_BUCKETS]);
     if (error === null) inSequence([...names], (name, next) => emptyIfFilled(coordinator, name, next), done);
     else done(error);
   };

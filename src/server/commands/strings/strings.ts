@@ -48,6 +48,8 @@ export const STRING_COMMANDS: readonly KeyCommand[] = [
   keyCommand("psetex <key> <ms> <value>", 4, "Sets a key with an expiry in milliseconds",
     (client, request) => setWithExpiry(client, request, "px", "psetex"),
     { rights: onKeys("put"), flags: "write denyoom @string", docs: "string 2.6.0 O(1)", keySpecs: "OW update" }),
+  rowCommand("add", "Adds a record to a ledger, and returns its number",
+    { flags: "write denyoom fast @string", keySpecs: "RW insert" }),
   rowCommand("append", "Appends to a value",
     { flags: "write denyoom fast @string", docs: "string 2.0.0 O(1)", keySpecs: "RW insert" }),
   keyCommand("strlen <key>", 2, "The length of a value",

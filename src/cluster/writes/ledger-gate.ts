@@ -1,0 +1,44 @@
+/**
+ * Keeps writes that would break the rule of a ledger out of the log, as far as the leader can tell without the shard.
+ * The shard judges all others when it applies them (shard/integrity/ledgers.ts).
+ *
+ * The gate knows every ledger that a write can name: the catalog hides a new ledger until its shard has applied its
+ * settings, and a leader accepts writes only after it has applied all earlier entries. Main thread only.
+ */
+import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { APPEND_ONLY, NO_LEDGER } from "../../keys/strings/ledger.ts";
+import { CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import { settingsIn } from "../../record/system/bucket-settings-format.ts";
+import type { Write } from "../api/write.ts";
+
+export class LedgerGate {
+  readonly #ledgers = new Set<number>();
+
+  learn({ key, value }: SystemChange): void {
+    const settings = settingsIn(key, value);
+    if (settings?.more.integrity === "ledger") this.#ledgers.add(settings.bucket);
+  }
+
+  /**
+   * Returns the error that refuses a write, or null. A plain put would be answered before it is applied, so on a ledger
+   * it is changed into a conditional put without a condition.
+   */
+  admit(write: Write, memtables: MemtableSet): Result | null {
+    const { type, bucket } = write;
+    const isOwn = type === CommandType.addRecord || type === CommandType.restoreRecord;
+    if (this.#ledgers.size === 0 || !this.#ledgers.has(bucket)) return isOwn ? NO_LEDGER : null;
+    if (type === CommandType.transaction || type === CommandType.restoreRecord) return null;
+    const isPlain = type === CommandType.put || type === CommandType.addRecord;
+    if ((!isPlain && type !== CommandType.conditionalPut) || write.expiryMs !== 0) return APPEND_ONLY;
+    // The retry of a session finds its own key, and must get its first result from the shard.
+    if (isPlain && write.once === undefined) {
+      const { bytes, start, end } = write.key;
+      if (memtables.find(bucket, bytes, start, end, murmur3(bytes, start, end, bucket)) !== null) return APPEND_ONLY;
+    }
+    if (type === CommandType.put) write.type = CommandType.conditionalPut;
+    return null;
+  }
+}

@@ -1,0 +1,107 @@
+/**
+ * Reads one ledger of a shard (record/ledger/ledger-format.ts). Results own their bytes. Everything throws CORRUPTION
+ * at damage, and also if an entry is missing. Shard thread.
+ */
+import type { IntegrityAnswers, LedgerBlock, LedgerRecord } from "../../bridge/integrity-read-format.ts";
+import { DEFAULT_BATCH } from "../../core/bucket-settings.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { COMPANIONS, companionId } from "../../core/companions.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { compareStamps, type Stamp } from "../../core/stamp.ts";
+import {
+  blockHash,
+  blockKey,
+  decodeBlock,
+  decodeRecord,
+  LEDGER_BOUNDS,
+  LedgerPart,
+  lastNumberIn,
+  numberKey,
+  recordKey,
+} from "../../record/ledger/ledger-format.ts";
+import { LedgerTree } from "../../record/ledger/ledger-tree.ts";
+import { VersionKind } from "../../record/version.ts";
+import type { VersionStore } from "../store/version-store.ts";
+
+/** A page of records or blocks takes a few milliseconds at most. */
+const PAGE_COUNT_MAX = 1000;
+const PAGE_BYTES_MAX = 256 * 1024;
+
+/** Damage that no checksum shows, so there is no file to quarantine. */
+export class LedgerGap extends EnvelopeError {}
+
+export class LedgerReader {
+  readonly bucket: number;
+  readonly space: number;
+  readonly batch: number;
+  readonly tree = new LedgerTree((key) => this.stored(key));
+  readonly #store: VersionStore;
+
+  constructor(store: VersionStore, bucket: number) {
+    this.#store = store;
+    this.bucket = bucket;
+    this.space = companionId(COMPANIONS.ledger, bucket);
+    this.batch = store.settings.of(bucket)?.more.batch ?? DEFAULT_BATCH;
+  }
+
+  /** The number of records that commands up to this stamp have added. */
+  sizeAt({ high, low }: Stamp): number {
+    this.#store.undecided.checkBucket(this.space);
+    using cursor = this.#store.cursor();
+    for (cursor.seekBefore(this.space, LEDGER_BOUNDS[1]); cursor.valid; cursor.previous()) {
+      if (cursor.bucket !== this.space || cursor.key[0] !== LedgerPart.record) break;
+      if (compareStamps(cursor.stampHigh, cursor.stampLow, high, low) <= 0) return lastNumberIn(cursor.key) + 1;
+    }
+    return 0;
+  }
+
+  /** A copy of the newest value of a key, or null. The store then describes its version. */
+  find(bucket: number, key: Uint8Array): Uint8Array | null {
+    const store = this.#store;
+    const isFound = store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
+    if (!isFound || store.kind === VersionKind.tombstone) return null;
+    return store.valueBytes.slice(store.valueStart, store.valueEnd);
+  }
+
+  /** A value of the companion space. */
+  stored(key: Uint8Array): Uint8Array {
+    return this.find(this.space, key) ?? this.#lacks("one of its hashes");
+  }
+
+  /** The number of a key's record, or null. */
+  numberOf(key: Uint8Array): number | null {
+    const found = this.find(this.space, numberKey(key));
+    return found === null ? null : lastNumberIn(found);
+  }
+
+  record(number: number, withValue: boolean): LedgerRecord {
+    const fields = decodeRecord(this.stored(recordKey(number)));
+    if (!withValue) return { number, ...fields, value: null };
+    return { number, ...fields, value: this.find(this.bucket, fields.key) ?? this.#lacks(`record ${number}`) };
+  }
+
+  records(size: number, from: number, count: number, withValues: boolean): IntegrityAnswers["ledgerRecords"] {
+    const end = Math.min(size, from + Math.min(count, PAGE_COUNT_MAX));
+    const records: LedgerRecord[] = [];
+    for (let number = from, byteCount = 0; number < end && byteCount < PAGE_BYTES_MAX; number++) {
+      const record = this.record(number, withValues);
+      records.push(record);
+      byteCount += record.key.length + (record.value?.length ?? 0);
+    }
+    return { size, records };
+  }
+
+  blocks(size: number, from: number, count: number): IntegrityAnswers["ledgerBlocks"] {
+    const end = Math.min(Math.floor(size / this.batch), from + Math.min(count, PAGE_COUNT_MAX));
+    const blocks: LedgerBlock[] = [];
+    for (let number = from; number < end; number++) {
+      const block = this.stored(blockKey(number));
+      blocks.push({ number, ...decodeBlock(block), hash: blockHash(number, block) });
+    }
+    return { size, blocks };
+  }
+
+  #lacks(what: string): never {
+    throw new LedgerGap("CORRUPTION", `the ledger with the id ${this.bucket} lacks ${what}`);
+  }
+}
