@@ -4,8 +4,10 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { blob, flag, nullable, u32, u64, type ValueOf, variants } from "../core/bytes/message-fields.ts";
+import { stampField } from "../core/stamp.ts";
 import { decodePack } from "../record/decode-pack.ts";
 import { type ErrorResult, errorResult, type Result } from "../record/result.ts";
+import type { StateTop } from "../record/system/prove-format.ts";
 
 /** The numbers are on the wire: never reuse one. */
 export const INTEGRITY_QUERY = variants(
@@ -20,6 +22,10 @@ export const INTEGRITY_QUERY = variants(
     ledgerRecords: [3, { from: u64, count: u32, withValues: flag }],
     /** At most `count` complete blocks. */
     ledgerBlocks: [4, { from: u64, count: u32 }],
+    /** The head that this replica had at the `prove` with this stamp, if it remembers one. */
+    stateHead: [10, { stamp: stampField }],
+    /** The state bucket of the read, or all that the shard has settings of if the read's bucket is 0. */
+    stateStatus: [11, {}],
   },
 );
 
@@ -56,7 +62,20 @@ export interface LedgerBlock {
   readonly hash: Uint8Array;
 }
 
+export interface StateStatus {
+  readonly bucket: number;
+  readonly condition: "ready" | "rebuilding" | "damaged";
+  /** Whether the bucket was written or rebuilt here since the last of `comparedHeads`. */
+  readonly isChanged: boolean;
+  /** Exact when ready, except that it includes some expired keys. */
+  readonly keyCount: number;
+  /** The heads of the last `prove` commands for the comparison, oldest first. A rebuild forgets them. */
+  readonly comparedHeads: readonly StateTop[];
+}
+
 export interface IntegrityAnswers {
+  readonly stateHead: { readonly head: StateTop | null };
+  readonly stateStatus: { readonly buckets: readonly StateStatus[] };
   readonly ledgerHead: LedgerTop;
   readonly ledgerProof: LedgerTop & {
     readonly consistency: readonly Uint8Array[];

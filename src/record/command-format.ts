@@ -116,6 +116,8 @@ export const SystemCommand = {
    * database.
    */
   reportBackup: 59,
+  /** In the system bucket of a state bucket's shard: fixes a head and proves keys (prove-format.ts). Result: bytes. */
+  prove: 60,
 } as const;
 
 /** The commands of the session bucket. */

@@ -10,6 +10,7 @@ import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { entryIndex } from "../record/entry-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import { dataDirectory } from "../storage/shard-directories.ts";
+import type { KeyRange } from "../storage/table/key-ranges.ts";
 import type { FileClearing } from "./maintenance/file-clearing.ts";
 import { GroupCommit } from "./group-commit.ts";
 import type { Segment } from "../log/segments/segment.ts";
@@ -76,6 +77,7 @@ export class Generation {
     this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
     this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
     this.#publishDamage();
+    parts.applier.integrity.states.start(quarantine);
     quarantine.onDamage((segment) => this.#onDamage(segment));
     this.maintenance.noteWritten(0, 0, log.endPosition);
     if (quarantine.records.length > 0) this.#releaseLog();
@@ -190,10 +192,10 @@ export class Generation {
     reply({ type: "logWhole" });
   }
 
-  /** A damaged file has been replaced. */
-  noteRepaired(): void {
+  /** The content of these ranges has been replaced, and with it a damaged file. */
+  noteRepaired(ranges: readonly KeyRange[]): void {
     const { state, tree, applier } = this.parts;
-    applier.integrity.repaired();
+    applier.integrity.repaired(ranges);
     this.#publishDamage();
     if (tree.tableCount > 0) state.noteTables();
     this.#releaseLog();

@@ -170,7 +170,8 @@ export class Shard {
     const isClearing = this.#host.clearing.step();
     const isExchanging = this.#exchange.step();
     const isReading = this.#host.reads.step();
-    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading;
+    const isHashing = this.#data.parts.applier.integrity.states.step(this.#data.stepBytes);
+    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing;
     this.#owesSteps = isBehind || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
     this.#data.publishRoom();
     this.#data.figures.update();

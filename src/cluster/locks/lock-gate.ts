@@ -4,7 +4,7 @@
  *
  *   operation           waits for
  *   read of a key       exclusive locks on it, until their end is applied
- *   other reads         the exclusive locks that its bucket has when it arrives
+ *   other reads, prove  the exclusive locks that its bucket has when it arrives
  *   write, lock, hold   conflicting locks, until their end is proposed; conflicting operations that were parked earlier
  *   write               before that, and for a bounded time, the locks of interactive transactions
  *
@@ -16,8 +16,9 @@
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
-import type { ByteRange } from "../../record/command-format.ts";
+import { type ByteRange, CommandType } from "../../record/command-format.ts";
 import { isCommitKey, WaitPolicy } from "../../record/system/commit-format.ts";
+import { provedBucket } from "../../record/system/prove-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { Write } from "../api/write.ts";
 import { ABANDONED, bucketOf, type Work, workBytes } from "../api/operation.ts";
@@ -227,6 +228,7 @@ export class LockGate {
   }
 
   #awaitedBy(work: Work): readonly HeldLock[] {
+    if (work.kind === "write" && work.type === CommandType.prove) return this.writersOf(provedBucket(work.value));
     return work.kind === "read" ? this.writersOf(bucketOf(work)) : [];
   }
 

@@ -26,13 +26,14 @@ import type { WritePace } from "./write-pace.ts";
 
 /** An entry ends at this size, so that its frame never delays a heartbeat for long. */
 const ENTRY_BYTES_MAX = 256 * 1024;
+const UNCHANGING: ReadonlySet<number> = new Set([CommandType.pinMoment, CommandType.renewPins, CommandType.prove]);
 const NOT_PROPOSED = errorResult(
   "UNAVAILABLE",
   "the leader changed before the write was proposed; it was not executed",
 );
 
 export class Proposer {
-  /** The number of proposed commands, without those about pins. */
+  /** The number of proposed commands, without those about pins and proofs. */
   changeCount = 0;
   /** The clock is above every stamp in the log before the first write is accepted. */
   readonly clock = new HybridClock();
@@ -122,7 +123,7 @@ export class Proposer {
       this.extensions.add(write, value, this.#raft.lastIndex + 1, stampMilliseconds(this.clock.high, this.clock.low));
     }
     this.entryIsFull = this.#batch.byteCount >= ENTRY_BYTES_MAX;
-    if (write.type !== CommandType.pinMoment && write.type !== CommandType.renewPins) this.changeCount += 1;
+    if (write.type === CommandType.put || !UNCHANGING.has(write.type)) this.changeCount += 1;
     const told = write.isVersioned ? new VersionWaiter(waiter, this.clock) : waiter;
     const entry = this.#entry;
     // Only the result of a plain put is known before it is applied.

@@ -230,6 +230,7 @@ export class Applier {
   #decide(bucket: number): Result | null {
     const context = this.#context;
     if (bucket !== SYSTEM_BUCKET && context.fences.has(bucket)) return FENCED;
+    if (context.command.type === CommandType.prove) return this.integrity.states.prove();
     return this.#withoutDamage(bucket, YES, () => applyCommand(context));
   }
 
@@ -256,8 +257,10 @@ export class Applier {
 
 type Apply = (context: CommandContext) => Result | null;
 
+type Rowless = Exclude<keyof typeof SystemCommand, "prove"> | keyof typeof SessionCommand | "transaction";
+
 /** The commands that have no row in keys/. A new type does not compile until it is listed here. */
-const FUNCTIONS: Record<keyof typeof SystemCommand | keyof typeof SessionCommand | "transaction", Apply> = {
+const FUNCTIONS: Record<Rowless, Apply> = {
   fence: applyFence,
   createBucket: applyCreateBucket,
   dropBucket: applyDropBucket,

@@ -1,24 +1,31 @@
 /** Joins the parts of a shard that hash its data, and answers the reads of them. Shard thread. */
-import type { IntegrityRead } from "../../bridge/integrity-read-format.ts";
+import { encodeAnswer, type IntegrityRead } from "../../bridge/integrity-read-format.ts";
 import type { Result } from "../../record/result.ts";
+import type { KeyRange } from "../../storage/table/key-ranges.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { CompanionWrites } from "../companion-writes.ts";
 import { type Applied, Ledgers } from "./ledgers.ts";
+import { ShardStates } from "./shard-states.ts";
 
 export class ShardIntegrity {
   readonly ledgers: Ledgers;
+  readonly states: ShardStates;
 
   constructor(context: CommandContext, companions: CompanionWrites, applied: Applied) {
     this.ledgers = new Ledgers(context, companions, applied);
+    this.states = new ShardStates(context, applied);
   }
 
   /** `index` is the entry that the shard has begun to apply last. Throws CORRUPTION. */
   answer({ bucket, query }: IntegrityRead, _index: number): Result {
+    if (query.kind === "stateHead") return encodeAnswer({ head: this.states.headAt(bucket, query.stamp) });
+    if (query.kind === "stateStatus") return encodeAnswer(this.states.statuses(bucket));
     return this.ledgers.answer(bucket, query);
   }
 
   /** A repair has replaced ranges of keys, so what was computed from them is outdated. */
-  repaired(): void {
+  repaired(ranges: readonly KeyRange[]): void {
+    this.states.repaired(ranges);
     this.ledgers.forgetAll();
   }
 }

@@ -66,7 +66,7 @@ export class MemberExchange {
     this.#repair = new RangeRepair(stepBytes, log, {
       reply,
       position: () => this.#present.securePosition(),
-      repaired: () => this.#present.noteRepaired(),
+      repaired: (ranges) => this.#present.noteRepaired(ranges),
     });
     this.#sources = new RangeSources(clock);
   }

@@ -44,7 +44,7 @@ export interface RangeRepairPorts {
   /** The last applied entry, and the position that tables would record if everything were flushed. */
   position(): FlushedPosition;
   /** The ranges have been repaired. */
-  repaired(): void;
+  repaired(ranges: readonly KeyRange[]): void;
 }
 
 interface Repair {
@@ -216,7 +216,7 @@ export class RangeRepair {
     quarantine.keysRepaired(ranges);
     quarantine.sweep();
     this.#log.info("damage was repaired from another member", { index, quarantined: quarantine.records.length });
-    this.#ports.repaired();
+    this.#ports.repaired(ranges);
     if (endRequest !== null) this.#ports.reply({ type: "done", requestId: endRequest, result: OK });
   }
 

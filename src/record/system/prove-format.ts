@@ -1,0 +1,47 @@
+/**
+ * The command `prove`, which fixes a head of a state bucket at its place in the log. It is a command of the system
+ * bucket, and has no key.
+ *
+ *   value    u32 bucket id, u8 is compared, list of keys, the nonces (16 bytes each)
+ *   result   bytes: the head, and a list with the entry of each key
+ *
+ * The entries end early when their values are long, but there is at least one. Any thread.
+ */
+import { viewOf } from "../../core/bytes/bytes.ts";
+import { blob, flag, list, nullable, record, rest, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
+import { stampField } from "../../core/stamp.ts";
+import { type ByteRange, bytesIn } from "../command-format.ts";
+import { errorResult } from "../result.ts";
+
+export const NONCE_BYTES = 16;
+
+/** `isCompared`: the replicas keep this head for their comparison, however many other heads follow it. */
+export const PROVE = record({ bucket: u32, isCompared: flag, keys: list(blob, 4), nonces: rest });
+
+/** `index` is that of the entry with the command, and `noncesHash` is the SHA-256 of all its nonces. */
+const HEAD = record({ index: u64, stamp: stampField, root: blob, noncesHash: blob });
+
+const ENTRY = record({
+  /** Null: the key is absent. */
+  value: nullable(blob),
+  /** 0: never, or absent. */
+  expiryMs: u64,
+  /** The siblings from the leaf up. Null stands for an empty subtree. */
+  path: list(nullable(blob), 1),
+  /** The leaf of another key at which the path of an absent key ends. `valueHash` includes its expiry. */
+  neighbour: nullable(record({ keyHash: blob, valueHash: blob })),
+});
+
+export const PROVED = record({ head: HEAD, entries: list(ENTRY, 14) });
+
+export type Prove = ValueOf<typeof PROVE>;
+export type StateTop = ValueOf<typeof HEAD>;
+export type StateEntry = ValueOf<typeof ENTRY>;
+
+/** The answer of a replica that is rebuilding its trie, or that does not have the bucket's settings yet. */
+export const NOT_BUILT = errorResult("UNAVAILABLE", "the hashes of the bucket are being rebuilt; it is safe to retry");
+
+/** The id of the bucket in the value of a `prove`; 0 if the value is too short. */
+export function provedBucket(value: ByteRange): number {
+  return value.end - value.start < 4 ? 0 : viewOf(bytesIn(value)).getUint32(0, true);
+}

@@ -1,0 +1,142 @@
+/**
+ * The hashes of one state bucket in a shard: its trie, the scan that rebuilds it, and its last heads.
+ *
+ * The trie is never saved. The scan reads the newest version of each key in steps, and writes reach the trie directly
+ * from the first step on. Both put the present state of a key, so their order does not matter.
+ *
+ * The trie may hold keys that have expired, and replicas differ in which. A `prove` removes all that have expired by
+ * its stamp. Keys that have expired by the last applied stamp may go earlier, because every later `prove` has a later
+ * stamp. Shard thread.
+ */
+import type { NewVersion } from "../../bridge/memtable/new-version.ts";
+import { copyBytes, EMPTY_BYTES, equalBytes, viewOf } from "../../core/bytes/bytes.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import type { StateTop } from "../../record/system/prove-format.ts";
+import { isVisible, VersionKind } from "../../record/version.ts";
+import { successorOf } from "../store/key-range.ts";
+import type { VersionStore } from "../store/version-store.ts";
+import { SLOT_BYTES, StateTrie } from "./state-trie.ts";
+
+/** A `prove` hashes at most about this many branches, which takes some 10 ms. More would delay the writes behind it. */
+const STALE_MAX = 16_384;
+/** The expired keys that one step or `prove` removes. */
+const EXPIRED_MAX = 1024;
+/** A key counts as this many bytes of a step besides its own, for its hashes and its way through the trie. */
+const KEY_STEP_BYTES = 64;
+/** A trie whose keys need less than a quarter of its memory is rebuilt, unless it is smaller than this. */
+const SHRINK_BYTES_MIN = 4 * 1024 * 1024;
+const HEADS_MAX = 256;
+const COMPARED_HEADS_MAX = 8;
+const EXPIRY_BYTES = 8;
+
+/** Room for an expiry and a short value, with a view of each length. */
+const STORED = new Uint8Array(1024);
+const STORED_VIEWS = Array.from({ length: STORED.length + 1 }, (_, length) => STORED.subarray(0, length));
+const STORED_NUMBERS = viewOf(STORED);
+
+export class StateBucket {
+  readonly id: number;
+  /** Null until the first step of the scan, and while the bucket is damaged. */
+  trie: StateTrie | null = null;
+  /** Whether the bucket was written or rebuilt since the last head for the comparison of replicas. */
+  isChanged = true;
+  /** The last heads, oldest first: those for clients, and those for the comparison. */
+  heads: StateTop[] = [];
+  comparedHeads: StateTop[] = [];
+  /** The key at which the scan continues; null after its end. */
+  #next: Uint8Array | null = EMPTY_BYTES;
+
+  constructor(id: number) {
+    this.id = id;
+  }
+
+  get isScanned(): boolean {
+    return this.#next === null;
+  }
+
+  /** Forgets all hashes. The next step begins the scan. */
+  reset(): void {
+    this.trie = null;
+    this.#next = EMPTY_BYTES;
+    this.isChanged = true;
+    this.heads = [];
+    this.comparedHeads = [];
+  }
+
+  /** `nowMs` is the time of the last applied stamp. */
+  written(version: NewVersion, nowMs: number): void {
+    const { trie } = this;
+    if (trie === null) return;
+    this.isChanged = true;
+    // A new key takes the room of an expired one, so the trie is never larger than the bucket has been.
+    trie.removeExpired(nowMs, 1);
+    if (version.kind === VersionKind.tombstone) trie.delete(version.key());
+    else {
+      const stored = storedFor(version.expiryMs, version.valueEnd - version.valueStart);
+      version.copyValueTo(stored, EXPIRY_BYTES);
+      trie.put(version.key(), stored, version.expiryMs);
+    }
+    if (trie.staleCount > STALE_MAX && this.#next === null) trie.hashSome();
+  }
+
+  /** Does a bounded part of the work before a root. True if the root at this time is cheap now. Throws CORRUPTION. */
+  step(store: VersionStore, nowMs: number, stepBytes: number): boolean {
+    if (this.trie !== null && this.isScanned && isMostlyFree(this.trie)) this.reset();
+    this.trie ??= new StateTrie();
+    const { trie } = this;
+    if (this.#next !== null) this.#next = this.#scan(store, this.#next, nowMs, stepBytes);
+    if (this.#next !== null || !trie.removeExpired(nowMs, EXPIRED_MAX)) return false;
+    // Writes keep the count near the limit, so only twice the limit is a backlog.
+    const goal = Math.max(2 * STALE_MAX, trie.staleCount - stepBytes / KEY_STEP_BYTES);
+    while (trie.staleCount > goal) trie.hashSome();
+    return trie.staleCount <= 2 * STALE_MAX;
+  }
+
+  remember(head: StateTop, isCompared: boolean): void {
+    const heads = isCompared ? this.comparedHeads : this.heads;
+    if (heads.push(head) > (isCompared ? COMPARED_HEADS_MAX : HEADS_MAX)) heads.shift();
+    if (isCompared) this.isChanged = false;
+  }
+
+  /** Returns the key at which the next step continues, or null at the end. */
+  #scan(store: VersionStore, from: Uint8Array, nowMs: number, stepBytes: number): Uint8Array | null {
+    using cursor = store.cursor();
+    let bytesLeft = stepBytes;
+    let last: Uint8Array | null = null;
+    for (cursor.seek(this.id, from); cursor.valid && cursor.bucket === this.id; cursor.next()) {
+      const { key, kind, expiryMs } = cursor;
+      const isOlder = last !== null && equalBytes(last, key);
+      if (bytesLeft <= 0) return isOlder ? successorOf(key) : key.slice();
+      bytesLeft -= KEY_STEP_BYTES + key.length;
+      if (isOlder) continue;
+      last = key.slice();
+      if (!isVisible(kind, expiryMs, nowMs)) continue;
+      const value = kind === VersionKind.pointer ? this.#separateValue(store, last) : cursor.value;
+      const stored = storedFor(expiryMs, value.length);
+      copyBytes(value, 0, value.length, stored, EXPIRY_BYTES);
+      this.trie!.put(last, stored, expiryMs);
+      bytesLeft -= value.length;
+    }
+    return null;
+  }
+
+  #separateValue(store: VersionStore, key: Uint8Array): Uint8Array {
+    store.find(this.id, key, 0, key.length, murmur3(key, 0, key.length, this.id));
+    return store.valueBytes.subarray(store.valueStart, store.valueEnd);
+  }
+}
+
+function isMostlyFree({ byteCount, count }: StateTrie): boolean {
+  return byteCount >= SHRINK_BYTES_MIN && 4 * count * SLOT_BYTES < byteCount;
+}
+
+/** The input of a value's hash, which the caller completes behind the expiry. It is valid until the next call. */
+function storedFor(expiryMs: number, valueBytes: number): Uint8Array {
+  STORED_NUMBERS.setUint32(0, Math.floor(expiryMs / 2 ** 32));
+  STORED_NUMBERS.setUint32(4, expiryMs >>> 0);
+  const short = STORED_VIEWS[EXPIRY_BYTES + valueBytes];
+  if (short !== undefined) return short;
+  const long = new Uint8Array(EXPIRY_BYTES + valueBytes);
+  copyBytes(STORED, 0, EXPIRY_BYTES, long, 0);
+  return long;
+}
