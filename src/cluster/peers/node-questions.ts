@@ -26,7 +26,8 @@ type Message = readonly [id: number, unknown, unknown];
 const MESSAGE: Field<Message> = {
   write: (message, into) => into.raw(encode(message)),
   read(from) {
-    const fields = decodePack(from.raw(from.remaining), "a question or answer");
+    // Decoded byte strings are views, and an answer may outlive the buffer of its connection.
+    const fields = decodePack(new Uint8Array(from.raw(from.remaining)), "a question or answer");
     if (Array.isArray(fields) && fields.length >= 3 && typeof fields[0] === "number")
       return [fields[0], fields[1], fields[2]];
     throw from.invalid("fewer than three fields");
@@ -50,11 +51,12 @@ interface QuestionHost {
   readonly peerCalls: PeerCalls;
 }
 
+type Handler = (argument: unknown, answer: (value: unknown) => void) => void;
 type Outcome = Omit<MemberReport<unknown>, "name" | "rack" | "state">;
 
 export class NodeQuestions {
   readonly #node: QuestionHost;
-  readonly #topics = new Map<string, (argument: unknown) => unknown>();
+  readonly #topics = new Map<string, Handler>();
   #lastId: number;
 
   /** `session` identifies this process, so that an answer to an earlier process matches no question. */
@@ -62,13 +64,18 @@ export class NodeQuestions {
     this.#node = node;
     this.#lastId = session;
     node.peerCalls.serve(TOPIC_CALL, ([id, topic, argument], _, answer) =>
-      answer([id, node.environment.clock.wallMs(), typeof topic === "string" ? this.#answerTo(topic, argument) : null]),
+      this.#answerTo(topic, argument, (value) => answer([id, node.environment.clock.wallMs(), value])),
     );
   }
 
   /** `answer` must check its argument, and return a plain value other than null. */
   serve(topic: string, answer: (argument: unknown) => unknown): void {
-    this.#topics.set(topic, answer);
+    this.serveLater(topic, (argument, done) => done(answer(argument)));
+  }
+
+  /** As `serve`, for an answer that may come after the call. */
+  serveLater(topic: string, handler: Handler): void {
+    this.#topics.set(topic, handler);
   }
 
   /** Calls `done` once, within a second. Answers are trusted to have the topic's type. */
@@ -77,16 +84,17 @@ export class NodeQuestions {
     const asked = members.list();
     const head = { cluster: settings.clusterName, node: identity.nodeName, timeMs: environment.clock.wallMs() };
     // This node's own work comes first, or it would count in the round trips.
-    const own = outcomeOf(this.#answerTo(topic, argument), 0, 0);
-    gather<MemberReport<Report>>(
-      asked.length,
-      (place, answer) => {
-        const { id, name, rack, state } = asked[place]!;
-        const note = (outcome: Outcome): void => answer({ name, rack, state, ...outcome } as MemberReport<Report>);
-        if (id === identity.nodeId) note(own);
-        else this.ask(id, topic, argument, note);
-      },
-      (nodes) => done({ ...head, nodes }),
+    this.#answerTo(topic, argument, (own) =>
+      gather<MemberReport<Report>>(
+        asked.length,
+        (place, answer) => {
+          const { id, name, rack, state } = asked[place]!;
+          const note = (outcome: Outcome): void => answer({ name, rack, state, ...outcome } as MemberReport<Report>);
+          if (id === identity.nodeId) note(outcomeOf(own, 0, 0));
+          else this.ask(id, topic, argument, note);
+        },
+        (nodes) => done({ ...head, nodes }),
+      ),
     );
   }
 
@@ -107,8 +115,10 @@ export class NodeQuestions {
     transport.flush();
   }
 
-  #answerTo(topic: string, argument: unknown): unknown {
-    return this.#topics.get(topic)?.(argument) ?? null;
+  #answerTo(topic: unknown, argument: unknown, done: (value: unknown) => void): void {
+    const handler = typeof topic === "string" ? this.#topics.get(topic) : undefined;
+    if (handler === undefined) done(null);
+    else handler(argument, (value) => done(value ?? null));
   }
 }
 
