@@ -15,6 +15,7 @@ import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { AccessAdmin } from "./catalog/access-admin.ts";
 import { AccessCatalog } from "./catalog/access-catalog.ts";
 import { Catalog } from "./catalog/catalog.ts";
+import { KeyCatalog } from "./catalog/key-catalog.ts";
 import { ClusterTime } from "./peers/cluster-time.ts";
 import { type ClusterSettings, type RaftTimes, raftTimes } from "./api/cluster-settings.ts";
 import { serveLockCalls } from "./commit/lock-calls.ts";
@@ -71,6 +72,7 @@ export class ClusterNode implements NodeParts {
   readonly membership: Membership;
   readonly questions: NodeQuestions;
   readonly settingsCatalog = new SettingsCatalog(() => this.coordinator.dispatcher);
+  readonly keyCatalog = new KeyCatalog();
   readonly peerCalls: PeerCalls = new PeerCalls(this);
   readonly founding: Founding;
   readonly features: FeatureAgreement;
@@ -121,7 +123,7 @@ export class ClusterNode implements NodeParts {
     this.health.onLoginFrom = (version) => this.#accessCatalog.expect(version);
     this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
-    this.#ticks = new Ticks(this, system);
+    this.#ticks = new Ticks(this, system, this.coordinator.integrity.keyLists);
     this.turns.start(this.lanes);
   }
 
@@ -300,6 +302,7 @@ export class ClusterNode implements NodeParts {
         for (const change of changes) this.catalog.learn(change);
         this.members.learn(changes, isWhole);
         this.settingsCatalog.learn(changes);
+        this.keyCatalog.learn(changes);
         this.#accessCatalog.learn(changes, isWhole);
       },
       leadershipChanged: () => {

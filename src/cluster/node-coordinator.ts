@@ -49,7 +49,7 @@ export class NodeCoordinator implements Coordinator {
     this.status = statusOf(node, this.#router);
     this.clients = new NodeClients(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher);
-    this.integrity = new NodeIntegrity(dispatcher);
+    this.integrity = new NodeIntegrity(node, dispatcher);
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.changes = new NodeChanges(node, dispatcher);

@@ -2,6 +2,7 @@
 import type { NodeId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import type { ClusterSettings, RaftTimes } from "./api/cluster-settings.ts";
+import type { KeyCatalog } from "./catalog/key-catalog.ts";
 import type { RoutingParts } from "./routing/dispatcher.ts";
 import type { FeatureAgreement } from "./members/feature-agreement.ts";
 import type { ForwardServers } from "./routing/forward-servers.ts";
@@ -33,6 +34,7 @@ export interface NodeParts extends RoutingParts {
   readonly members: Members;
   readonly membership: Membership;
   readonly questions: NodeQuestions;
+  readonly keyCatalog: KeyCatalog;
   readonly peerCalls: PeerCalls;
   readonly founding: Founding;
   readonly features: FeatureAgreement;

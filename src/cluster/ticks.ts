@@ -7,6 +7,7 @@ import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import { recoverCommits } from "./commit/recovery.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { GOSSIP_MS } from "./health/gossip.ts";
+import type { KeyLists } from "./integrity/key-lists.ts";
 import { GroupAims } from "./members/placement.ts";
 import type { Neighbours } from "./group/group-members.ts";
 import { BALANCE_MS } from "./members/leader-balance.ts";
@@ -19,14 +20,16 @@ const RESUME_TICKS = 20;
 export class Ticks {
   readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
+  readonly #keyLists: KeyLists;
   readonly #aims: GroupAims;
   readonly #neighbours: Neighbours;
   readonly #isWell = (node: NodeId): boolean => this.#node.health.isWell(node);
   #ticks = 0;
 
-  constructor(node: NodeParts, dispatcher: Dispatcher) {
+  constructor(node: NodeParts, dispatcher: Dispatcher, keyLists: KeyLists) {
     this.#node = node;
     this.#dispatcher = dispatcher;
+    this.#keyLists = keyLists;
     this.#aims = new GroupAims(node.members, node.settings.replicationFactor, node.lanes.length);
     this.#neighbours = {
       get members() {
@@ -95,7 +98,9 @@ export class Ticks {
     features.tend();
     const leadsCatalog = lanes[0]?.group.accepting === true;
     if (leadsCatalog) this.#dispatcher.buckets.resume();
-    membership.admin.tend(leadsCatalog, leadsCatalog ? health.departed : []);
+    if (leadsCatalog) this.#keyLists.tend();
+    const departed = leadsCatalog ? health.departed.filter((member) => !this.#keyLists.awaits(member)) : [];
+    membership.admin.tend(leadsCatalog, departed);
     for (const { group } of lanes) {
       if (group.accepting) limits.tend(group.shard, features, this.#dispatcher, environment.log);
     }

@@ -25,6 +25,8 @@ export interface Environment {
   readonly raftLog?: Logger;
   /** Absent in simulations, which leave collections to the runtime. */
   readonly garbage?: YoungGarbage;
-  /** Seed of all randomness: from the system in a real node, from the run's seed in a simulation. */
+  /** Seed of all other randomness: from the system in a real node, from the run's seed in a simulation. */
   readonly seed: number;
+  /** Random bytes for keys. The 32 bits of `seed` could be guessed. */
+  readonly secret: (byteCount: number) => Uint8Array;
 }

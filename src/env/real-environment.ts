@@ -8,5 +8,6 @@ import { THREAD_GARBAGE } from "./threads/thread-garbage.ts";
 export function realEnvironment(log: Logger): Environment {
   const clock = new RealClock();
   const seed = crypto.getRandomValues(new Uint32Array(1))[0] ?? 0;
-  return { disk: new RealDisk(), network: new RealNetwork(clock), clock, log, seed, garbage: THREAD_GARBAGE };
+  const secret = (byteCount: number): Uint8Array => crypto.getRandomValues(new Uint8Array(byteCount));
+  return { disk: new RealDisk(), network: new RealNetwork(clock), clock, log, seed, secret, garbage: THREAD_GARBAGE };
 }

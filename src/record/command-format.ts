@@ -118,6 +118,8 @@ export const SystemCommand = {
   reportBackup: 59,
   /** In the system bucket of a state bucket's shard: fixes a head and proves keys (prove-format.ts). Result: bytes. */
   prove: 60,
+  /** Catalog (shard 0): stores the next list of signing keys (key-list-format.ts). Result: ok, or CONFLICT. */
+  changeKeyList: 62,
 } as const;
 
 /** The commands of the session bucket. */

@@ -13,6 +13,7 @@ import type { ShardPort } from "../cluster/link/shard-port.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
+import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { SYNC } from "../core/durability.ts";
@@ -192,7 +193,10 @@ export class SimNode {
     const clock = new SimClock(this.#world.scheduler, process, this.#clockRate, this.#wallOffsetMs);
     const network = this.#world.wire.attach(this.name, process);
     const seed = this.#world.scheduler.random.u32();
-    const env: Environment = { disk: this.disk, network, clock, log: this.#world.trace.logger(this.name), seed };
+    const secrets = new Random(seed);
+    const secret = (length: number): Uint8Array => Uint8Array.from({ length }, () => secrets.below(256));
+    const log = this.#world.trace.logger(this.name);
+    const env: Environment = { disk: this.disk, network, clock, log, seed, secret };
     this.disk.makeDirectory(DIRECTORY);
     this.disk.lock(DIRECTORY);
     const identity = Identity.claim(this.disk, {

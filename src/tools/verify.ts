@@ -33,7 +33,7 @@ const SHARD_FILE =
 /** An incomplete file of a process that has ended, or a spare file. */
 const UNFINISHED = /\.(next|new)$/;
 const NODE_FILE =
-  /^(node\.meta|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
+  /^(node\.meta|signing\.key|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {

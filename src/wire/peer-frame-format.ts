@@ -39,6 +39,9 @@ const CALL_FRAMES = {
   /** The leader of shard 0 asks the other leaders to pause and pin a moment (Feature.moments). */
   momentAsk: 28,
   momentGiven: 29,
+  /** A node asks a member for its signing key, or to sign a head or a list of keys (Feature.integrity). */
+  signAsk: 32,
+  signGiven: 33,
 } as const;
 export type CallFrameType = (typeof CALL_FRAMES)[keyof typeof CALL_FRAMES];
 

@@ -1,38 +1,197 @@
-/** Heads and proofs of a node. Main thread only. */
+/**
+ * Heads and proofs of a node. The node that a client asks reads the hashes at the shard's leader, and collects the
+ * signatures of the voters. Requests that have read the same head share its signatures. If too few voters sign, for
+ * example while they rebuild a state, the request starts again until its time is over. Main thread only.
+ */
 import type { IntegrityAnswer, IntegrityQuery } from "../../bridge/integrity-read-format.ts";
+import { nodeId } from "../../core/ids.ts";
+import { stampNumber } from "../../core/stamp.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { checkpointText, originOf, stateText } from "../../proofs/note-format.ts";
 import type { Head, Proof, Trust } from "../../proofs/proof.ts";
-import { errorResult } from "../../record/result.ts";
+import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
+import type { KeyList } from "../../record/system/key-list-format.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
-import { readAtLeader } from "./integrity-reads.ts";
+import { readAtLeader, shardWithIntegrity } from "./integrity-reads.ts";
 import type { Challenge, Integrity, Outcome } from "./integrity.ts";
+import { KeyLists, trustOf } from "./key-lists.ts";
+import { type HeadAsk, ownHeadText } from "./own-heads.ts";
+import { type Judge, Signatures, type SigningParts } from "./signatures.ts";
+import { StateProofs, type UnsignedProof } from "./state-proofs.ts";
 
-const NO_KEYS = errorResult("UNAVAILABLE", "the cluster has no signing keys yet");
+const REQUESTS_MAX = 16_384;
+/** The limits of what waits for signatures: different heads, and the values of their proofs. */
+const SIGNINGS_MAX = 512;
+const VALUE_BYTES_MAX = 64 * 1024 * 1024;
+const KEPT_NOTES_MAX = 64;
+const RETRY_MS = 50;
+
+const TOO_MANY = errorResult("OVERLOADED", "too many requests wait for signatures; it is safe to retry");
+const REPLACED = errorResult("UNAVAILABLE", "the bucket was emptied or created anew meanwhile; it is safe to retry");
+const NO_LIST = errorResult("UNAVAILABLE", "it cannot read the list of keys");
+
+/** A head or proof that lacks its signatures. `fields` are those of its kind. */
+interface Unsigned {
+  readonly ask: HeadAsk;
+  text(origin: string): string;
+  readonly valueBytes: number;
+  fields(): object;
+}
+
+const base64 = (bytes: Uint8Array): string => bytes.toBase64();
 
 export class NodeIntegrity implements Integrity {
+  readonly keyLists: KeyLists;
+  readonly #node: SigningParts;
   readonly #dispatcher: Dispatcher;
+  readonly #signatures: Signatures;
+  readonly #states: StateProofs;
+  /** By the number of the list of keys and the text: the requests that wait for a note, and the latest notes. */
+  readonly #signings = new Map<string, Outcome<string>[]>();
+  readonly #notes = new Map<string, string>();
+  #requestCount = 0;
+  #valueBytes = 0;
 
-  constructor(dispatcher: Dispatcher) {
+  constructor(node: SigningParts, dispatcher: Dispatcher) {
+    this.#node = node;
     this.#dispatcher = dispatcher;
+    this.#signatures = new Signatures(node, (ask) => this.#judge(ask));
+    this.keyLists = new KeyLists(node, dispatcher, this.#signatures);
+    this.#states = new StateProofs(dispatcher, node.environment.clock, node.settings);
   }
 
   trust(done: Outcome<Trust>): void {
-    done(NO_KEYS);
+    this.keyLists.renewed((list) => done(isError(list) ? list : trustOf(list)));
   }
 
-  origins(_bucket: BucketRef, done: Outcome<readonly string[]>): void {
-    done(NO_KEYS);
+  origins(bucket: BucketRef, done: Outcome<readonly string[]>): void {
+    run(this.#origins(bucket, done));
   }
 
-  head(_bucket: BucketRef, _challenge: Challenge, done: Outcome<Head>): void {
-    done(NO_KEYS);
+  head(bucket: BucketRef, challenge: Challenge, done: Outcome<Head>): void {
+    run(this.#request(bucket, null, challenge, done));
   }
 
-  prove(_bucket: BucketRef, _key: Uint8Array, _challenge: Challenge, done: Outcome<Proof>): void {
-    done(NO_KEYS);
+  prove(bucket: BucketRef, key: Uint8Array, challenge: Challenge, done: Outcome<Proof>): void {
+    run(this.#request(bucket, key, challenge, done));
   }
 
   read<Query extends IntegrityQuery>(bucket: BucketRef, query: Query, done: Outcome<IntegrityAnswer<Query>>): void {
     readAtLeader(this.#dispatcher, bucket, query, done);
+  }
+
+  *#judge(ask: Parameters<Judge>[0]): ReturnType<Judge> {
+    if (ask.kind === "keyList") return yield* this.keyLists.judge(ask);
+    const cluster = yield* this.keyLists.cluster();
+    return cluster === null ? NO_LIST : yield* ownHeadText(this.#node, this.#dispatcher, cluster, ask);
+  }
+
+  /** Makes sure that the bucket has integrity, and gives the list of keys. */
+  *#listFor(bucket: BucketRef, isInDoubt: boolean): Waiting<KeyList | ErrorResult> {
+    const shard = yield* awaited((done) => shardWithIntegrity(this.#dispatcher, bucket, done));
+    return isError(shard) ? shard : yield* this.keyLists.forHead(isInDoubt);
+  }
+
+  *#origins(bucket: BucketRef, done: Outcome<readonly string[]>): Waiting {
+    const list = yield* this.#listFor(bucket, false);
+    if (isError(list)) return done(list);
+    const own = [list.cluster, ...list.earlierClusters].map((cluster) => originOf(cluster, bucket.name, bucket.seed));
+    done([...own, ...bucket.earlierOrigins]);
+  }
+
+  *#request<Document>(
+    bucket: BucketRef,
+    key: Uint8Array | null,
+    challenge: Challenge,
+    done: Outcome<Document>,
+  ): Waiting {
+    if (this.#requestCount >= REQUESTS_MAX) return done(TOO_MANY);
+    this.#requestCount += 1;
+    const document = yield* this.#document(bucket, key, challenge);
+    this.#requestCount -= 1;
+    done(document as Document | ErrorResult);
+  }
+
+  *#document(bucket: BucketRef, key: Uint8Array | null, challenge: Challenge): Waiting<object | ErrorResult> {
+    const { clock } = this.#node.environment;
+    const deadlineMs = clock.monotonicMs() + this.#node.settings.requestTimeoutMs;
+    for (let isRetry = false; ; isRetry = true) {
+      const list = yield* this.#listFor(bucket, isRetry);
+      if (isError(list)) return list;
+      const { id } = bucket;
+      const isLedger = bucket.settings.integrity === "ledger";
+      const unsigned = yield* isLedger ? this.#ledger(bucket, key, challenge) : this.#state(bucket, key, challenge);
+      if (isError(unsigned) && bucket.id === id) return unsigned;
+      const note = isError(unsigned) || bucket.id !== id ? REPLACED : yield* this.#note(bucket, unsigned, list);
+      if (isError(note)) {
+        if (note === TOO_MANY || clock.monotonicMs() >= deadlineMs) return note;
+        yield (resume) => void clock.after(RETRY_MS, resume);
+      } else if (!isError(unsigned)) {
+        const head = { version: 1, integrity: unsigned.ask.kind, bucket: bucket.name, note };
+        return { ...head, keyLists: list.signedLists, ...unsigned.fields() };
+      }
+    }
+  }
+
+  *#ledger(bucket: BucketRef, key: Uint8Array | null, { since }: Challenge): Waiting<Unsigned | ErrorResult> {
+    const query = { kind: "ledgerProof", key, since } as const;
+    const found = yield* awaited<IntegrityAnswer<typeof query> | ErrorResult>((done) => this.read(bucket, query, done));
+    // The ledger may be shorter than the client has seen it. The signed head lets the client find that out for itself.
+    if (isError(found) && found.code === "INVALID_ARGUMENT" && since > 0)
+      return yield* this.#ledger(bucket, key, { nonce: null, since: 0 });
+    if (isError(found)) return found;
+    const { size, root, index, record, path, consistency } = found;
+    return {
+      ask: { kind: "ledger", bucket: bucket.name, bucketId: bucket.id, index, size },
+      text: (origin) => checkpointText(origin, size, root),
+      valueBytes: record?.value?.length ?? 0,
+      fields: () => ({
+        ...(since > 0 && { consistency: { from: since, path: consistency.map(base64) } }),
+        ...(record && { key: base64(record.key), value: base64(record.value!) }),
+        ...(record && { number: record.number, timeMs: record.timeMs, path: path.map(base64) }),
+      }),
+    };
+  }
+
+  *#state(bucket: BucketRef, key: Uint8Array | null, { nonce }: Challenge): Waiting<Unsigned | ErrorResult> {
+    const found = yield* awaited<UnsignedProof | ErrorResult>((done) => this.#states.ask(bucket, key, nonce, done));
+    if (isError(found)) return found;
+    const { bucketId, index, stamp, root, noncesHash, nonces } = found.head;
+    const { value = null, expiryMs, path = [], neighbour } = found.entry ?? {};
+    return {
+      ask: { kind: "state", bucket: bucket.name, bucketId, index, stamp },
+      text: (origin) => stateText(origin, stampNumber(stamp), root, noncesHash),
+      valueBytes: value?.length ?? 0,
+      fields: () => ({
+        nonces: nonces.map(base64),
+        ...(key && { key: base64(key), value: value && base64(value), expiryMs }),
+        ...(key && { path: path.map((sibling) => sibling && base64(sibling)) }),
+        ...(neighbour && { neighbour: { keyHash: base64(neighbour.keyHash), valueHash: base64(neighbour.valueHash) } }),
+      }),
+    };
+  }
+
+  *#note(bucket: BucketRef, unsigned: Unsigned, list: KeyList): Waiting<string | ErrorResult> {
+    const text = unsigned.text(originOf(list.cluster, bucket.name, bucket.seed));
+    const name = `${list.number} ${text}`;
+    const kept = this.#notes.get(name);
+    if (kept !== undefined) return kept;
+    if (this.#valueBytes > VALUE_BYTES_MAX || this.#signings.size >= SIGNINGS_MAX) return TOO_MANY;
+    this.#valueBytes += unsigned.valueBytes;
+    const note = yield* awaited<string | ErrorResult>((done) => {
+      const waiting = this.#signings.getOrInsert(name, []);
+      if (waiting.push(done) > 1) return;
+      const { voters } = this.#node.health.configurationOf(bucket.shard!);
+      const signers = list.signers.filter(({ id }) => voters.includes(nodeId(id)));
+      this.#signatures.collect({ ask: unsigned.ask, text, signers, needed: list.threshold }, (signed) => {
+        this.#signings.delete(name);
+        if (!isError(signed)) this.#notes.set(name, signed);
+        if (this.#notes.size > KEPT_NOTES_MAX) this.#notes.delete(this.#notes.keys().next().value!);
+        for (const resume of waiting) resume(signed);
+      });
+    });
+    this.#valueBytes -= unsigned.valueBytes;
+    return note;
   }
 }

@@ -18,7 +18,7 @@
  * builds refuse the file.
  */
 import { decode, encode } from "@msgpack/msgpack";
-import { viewOf } from "../../core/bytes/bytes.ts";
+import { equalBytes, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import {
@@ -121,6 +121,31 @@ export function decodeIdentity(file: Uint8Array, path: string): NodeIdentity {
   const identity = ignoringNil(IDENTITY)(version === 1 ? asVersion2(fields) : fields);
   if (identity === undefined) throw corruption(path, HEADER_BYTES, "a node identity without its fields");
   return identity;
+}
+
+// `signing.key` has the private key with which the node signs heads:
+//
+//   offset  bytes
+//        0      4  magic "EVPK"
+//        4      4  format version, u32: 1
+//        8      4  CRC-32 of the key
+//       12     32  the private key of Ed25519 (RFC 8032)
+
+export const SIGNING_KEY_FILE = "signing.key";
+export const SIGNING_SECRET_BYTES = 32;
+const KEY_START = Uint8Array.of(0x45, 0x56, 0x50, 0x4b, 1, 0, 0, 0);
+const KEY_HEADER_BYTES = 12;
+
+export function encodeSigningSecret(secret: Uint8Array): Uint8Array {
+  const file = Uint8Array.of(...KEY_START, 0, 0, 0, 0, ...secret);
+  viewOf(file).setUint32(KEY_START.length, crc32(secret), true);
+  return file;
+}
+
+export function decodeSigningSecret(file: Uint8Array, path: string): Uint8Array {
+  const secret = file.subarray(KEY_HEADER_BYTES);
+  if (secret.length === SIGNING_SECRET_BYTES && equalBytes(file, encodeSigningSecret(secret))) return secret;
+  throw corruption(path, 0, "a damaged signing key");
 }
 
 interface MemberOfVersion1 {

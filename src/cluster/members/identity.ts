@@ -15,12 +15,15 @@ import { POINTS_PER_SHARD } from "../../core/token-table.ts";
 import { Feature, featureNames, unknownFeatures } from "../api/features.ts";
 import {
   decodeIdentity,
+  decodeSigningSecret,
   encodeIdentity,
+  encodeSigningSecret,
   type FormerAddress,
   IDENTITY_FILE,
   NO_FEATURES,
   type NodeIdentity,
   type SavedFeatures,
+  SIGNING_KEY_FILE,
 } from "./identity-format.ts";
 
 /** Digits of a cluster id, and of a branch. */
@@ -192,6 +195,9 @@ export class Identity {
 
   /** Moves this directory to a separate cluster. Directories of one cluster that get the same label stay together. */
   branchOff(label: string): void {
+    // The new cluster must not be able to sign for the old one. Saving the identity makes the removal durable.
+    for (const name of this.#disk.list(this.#directory))
+      if (name.startsWith(SIGNING_KEY_FILE)) this.#disk.remove(`${this.#directory}/${name}`);
     this.#save({ ...this.#current, branch: hashHex(`${this.sharedId}\n${label}`) });
   }
 
@@ -216,18 +222,35 @@ export class Identity {
     this.#save({ ...this.#current, features });
   }
 
+  /** The private key for signed heads; null if there is none yet. Throws CORRUPTION. */
+  readSigningSecret(): Uint8Array | null {
+    const path = `${this.#directory}/${SIGNING_KEY_FILE}`;
+    return this.#disk.exists(path) ? decodeSigningSecret(this.#disk.readWhole(path), path) : null;
+  }
+
+  saveSigningSecret(secret: Uint8Array): void {
+    this.#replace(SIGNING_KEY_FILE, encodeSigningSecret(secret));
+  }
+
   /** Writes to disk first, because a binding that a restart forgets would be useless. */
   #save(identity: NodeIdentity): void {
-    const path = `${this.#directory}/${IDENTITY_FILE}`;
+    this.#replace(IDENTITY_FILE, encodeIdentity(identity));
+    this.#current = identity;
+  }
+
+  #replace(name: string, bytes: Uint8Array): void {
+    const path = `${this.#directory}/${name}`;
     const draft = `${path}.new`;
     if (this.#disk.exists(draft)) this.#disk.remove(draft);
     const file = this.#disk.open(draft, "create");
-    file.write(encodeIdentity(identity), 0);
-    file.sync();
-    file.close();
+    try {
+      file.write(bytes, 0);
+      file.sync();
+    } finally {
+      file.close();
+    }
     this.#disk.rename(draft, path);
     this.#disk.syncDirectory(this.#directory);
-    this.#current = identity;
   }
 }
 

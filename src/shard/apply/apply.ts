@@ -32,6 +32,7 @@ import {
 } from "../../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../../record/logged-configuration.ts";
 import { errorResult, type Result } from "../../record/result.ts";
+import { applyChangeKeyList } from "./apply-key-list.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
 import type { FlushedPosition } from "../../storage/manifest-format.ts";
 import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
@@ -277,6 +278,7 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   forgetMember: applyForgetMember,
   reportBackup: applyReportBackup,
   changeSettings: applyChangeSettings,
+  changeKeyList: applyChangeKeyList,
   setReplication: applySetReplication,
   changeAccess: applyChangeAccess,
   removeAccess: applyRemoveAccess,
