@@ -3,11 +3,13 @@
  * prints each finding and a summary. Both print text or lines of JSON.
  */
 import { basename, dirname, resolve } from "node:path";
-import { EnvelopeError } from "../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import type { FilePart, Finding } from "../core/reports/file-report.ts";
 import { visibleJson, visibleLines } from "../core/text/visible-text.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { inspectFile } from "../tools/inspect.ts";
+import { type CheckpointFlags, checkpointOf } from "./ledger/checkpoint-file.ts";
+import { ProgressLine } from "./progress.ts";
 import { typedCommand } from "./own-command.ts";
 import { lockForReading } from "../env/disk/directory-lock.ts";
 import { isShardDirectory, verifyDirectory, type VerifySummary } from "../tools/verify.ts";
@@ -59,12 +61,17 @@ function asText({ kind, depth, offset, fields }: FilePart): string {
   return visibleLines(`${"  ".repeat(depth)}${kind} ${said.join(" ")}`);
 }
 
-export interface VerifyFlags {
+export interface VerifyFlags extends CheckpointFlags {
   readonly json: boolean;
   readonly shallow: boolean;
 }
 
-export function runVerify(path: string, { json, shallow }: VerifyFlags): number {
+export async function runVerify(path: string, { json, shallow, ...files }: VerifyFlags): Promise<number> {
+  if (shallow && files.against !== undefined) throw invalidArgument("--against needs all records, so not --shallow");
+  const checkpoint = await checkpointOf(files);
+  const progress = new ProgressLine("ledger", "records", process.stderr);
+  const onRecord = (count: number, size: number): void =>
+    count < size ? progress.update(count, count / size) : progress.endLine();
   const directory = resolve(path);
   const disk = new RealDisk();
   return runCheck((print) => {
@@ -72,7 +79,7 @@ export function runVerify(path: string, { json, shallow }: VerifyFlags): number 
     const lock = lockForReading(isShardDirectory(disk, directory) ? dirname(directory) : directory);
     try {
       const report = (finding: Finding): void => print(json ? JSON.stringify(finding) : findingText(finding));
-      const summary = verifyDirectory(disk, directory, shallow, report);
+      const summary = verifyDirectory(disk, directory, shallow, report, { checkpoint, onRecord });
       print(json ? JSON.stringify({ severity: "summary", ...summary }) : summaryText(summary));
       return summary.damageCount === 0;
     } finally {
@@ -87,7 +94,7 @@ function summaryText({ shardCount, fileCount, byteCount, damageCount, noteCount 
 }
 
 function findingText({ severity, file, offset, what }: Finding): string {
-  return `${severity} ${file}${offset === null ? "" : ` at offset ${offset}`}: ${what}`;
+  return visibleLines(`${severity} ${file}${offset === null ? "" : ` at offset ${offset}`}: ${what}`);
 }
 
 const STANDARD_OUTPUT = 1;

@@ -13,6 +13,7 @@ import { addConfig } from "./config-command.ts";
 import { addCompletion } from "./completion.ts";
 import { addClusterChanges } from "./cluster/cluster-commands.ts";
 import type { LocalMember } from "./cluster/cluster-layout.ts";
+import { addCheckpointOptions, addLedger } from "./ledger/command.ts";
 import { addImport } from "./import/command.ts";
 import { ENGINE_PROFILES } from "../sim/engine/engine-profiles.ts";
 import { WEATHERS } from "../sim/weathers.ts";
@@ -54,7 +55,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .exitOverride()
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
-  addTerminalViews(program, finish);
+  for (const add of [addTerminalViews, addLedger]) add(program, finish);
   for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   try {
@@ -230,15 +231,14 @@ function addInspect(parent: Command): void {
 }
 
 function addVerify(parent: Command): void {
-  parent
-    .command("verify")
+  addCheckpointOptions(parent.command("verify"))
     .description("check every byte of a data directory, or one shard's, that no process uses; changes nothing")
     .argument("<directory>", "of a node, or of one shard in it")
     .option("--json", "print JSON lines instead of text, one per finding and one for the summary", false)
     .option("--shallow", "headers, footers and manifests only", false)
     .action(async (directory: string, flags: VerifyFlags) => {
       const { runVerify } = await import("./check-files.ts");
-      exitCode = runVerify(directory, flags);
+      exitCode = await runVerify(directory, flags);
     });
 }
 

@@ -4,7 +4,10 @@
  * peers send them to the next leader.
  *
  * The node may stop when nothing has arrived for a heartbeat interval, because by then every peer has heard from the
- * next leader. It also stops when the time is up. Main thread only.
+ * next leader. It also stops when the time is up.
+ *
+ * Last, shards with ledgers are flushed. The log has no hashes, so only records in tables are protected while the node
+ * is stopped. Main thread only.
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Clock } from "../env/clock.ts";
@@ -14,12 +17,13 @@ import type { ShardGroup } from "./group/shard-group.ts";
 /** The time for the transfer, a second attempt and the answers is limited in election timeouts and in milliseconds. */
 const ELECTIONS_MAX = 5;
 const DEPARTURE_MS_MAX = 2_000;
+const FLUSH_MS_MAX = 3_000;
 
 /** The part of a lane that a departure uses. */
 interface LeavingLane {
   /** Whether operations of this node's clients are under way to others. */
   readonly isWaiting: boolean;
-  readonly group: Pick<ShardGroup, "accepting" | "isHandingOver" | "pendingCount" | "leave">;
+  readonly group: Pick<ShardGroup, "accepting" | "isHandingOver" | "pendingCount" | "leave" | "ledgers" | "maintain">;
 }
 
 export class Departure {
@@ -31,6 +35,8 @@ export class Departure {
   readonly #deadlineMs: number;
   #frameCount: number;
   #quietSinceMs: number;
+  /** Null until the flushes have begun. */
+  #flushes: { count: number; readonly deadlineMs: number } | null = null;
 
   /** Begins the departure. */
   constructor(
@@ -54,6 +60,19 @@ export class Departure {
   /** Whether the node may stop. Called at every tick and after every turn. `hasPeers`: a peer is connected. */
   isOver(hasPeers: boolean): boolean {
     const nowMs = this.#clock.monotonicMs();
+    if (this.#flushes === null && !this.#hasHandedOver(hasPeers, nowMs)) return false;
+    this.#flushes ??= this.#flushLedgers(nowMs);
+    return this.#flushes.count === 0 || nowMs >= this.#flushes.deadlineMs;
+  }
+
+  #flushLedgers(nowMs: number): { count: number; readonly deadlineMs: number } {
+    const lanes = this.#lanes.filter(({ group }) => group.ledgers.any);
+    const flushes = { count: lanes.length, deadlineMs: nowMs + FLUSH_MS_MAX };
+    for (const { group } of lanes) group.maintain("flush", () => flushes.count--);
+    return flushes;
+  }
+
+  #hasHandedOver(hasPeers: boolean, nowMs: number): boolean {
     if (nowMs >= this.#deadlineMs) return true;
     const { frameCount } = this.#servers;
     if (this.#owes() || frameCount !== this.#frameCount) this.#quietSinceMs = nowMs;

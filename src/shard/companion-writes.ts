@@ -103,6 +103,13 @@ export class CompanionWrites {
     }
   }
 
+  /** A check has found that a space, or a key of its bucket, is wrong although no file is damaged. */
+  distrust(companion: Companion, bucket: number, key: Uint8Array | null): void {
+    companion.forget(bucket);
+    this.#damage.onUndecided(companionId(companion.kind, bucket), companion.bounds);
+    if (key !== null) this.#damage.onUndecided(bucket, [key]);
+  }
+
   *#write(staged: readonly ShardVersion[]): CompanionSteps {
     const { store, command } = this.#context;
     const byBucket = Map.groupBy(staged, (version) => version.bucket);

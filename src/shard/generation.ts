@@ -53,6 +53,7 @@ export class Generation {
   readonly #scrubber: Scrubber;
   readonly #host: GenerationHost;
   #releaseIndex = 0 as LogIndex;
+  #faultyCount = 0;
   /** Bytes of log that are kept for members that are behind. */
   retainedBytes = Number.POSITIVE_INFINITY;
 
@@ -68,7 +69,7 @@ export class Generation {
       arenaFlushed: (arena) => this.#arenaFlushed(arena),
       damaged: (cause) => quarantine.note(cause),
     });
-    this.#scrubber = new Scrubber(env.disk, tree, log, quarantine, env.clock, env.log, {
+    this.#scrubber = new Scrubber({ tree, log, quarantine, ledgers: parts.applier.integrity.ledgers }, env, {
       bytesPerSecond: options.scrubBytesPerSecond,
       intervalMs: options.scrubIntervalMs,
       stepBytes: options.stepBytes,
@@ -160,7 +161,10 @@ export class Generation {
       this.parts.tree.endDeferral();
       return true;
     }
-    return this.commit.busyMs === 0 && (this.maintenance.stepOrder() || this.#scrubber.step());
+    const { faulty } = this.parts.applier.integrity.ledgers;
+    const isMore = this.commit.busyMs === 0 && (this.maintenance.stepOrder() || this.#scrubber.step());
+    if (faulty.size !== this.#faultyCount) this.#publishDamage();
+    return isMore;
   }
 
   /**
@@ -210,7 +214,9 @@ export class Generation {
   }
 
   #publishDamage(): void {
-    this.parts.state.setQuarantined(damageCount(this.parts));
+    // A node without peers keeps no record of a faulty ledger, because nothing could repair it.
+    this.#faultyCount = this.parts.applier.integrity.ledgers.faulty.size;
+    this.parts.state.setQuarantined(Math.max(damageCount(this.parts), this.#faultyCount));
   }
 
   /** A file has been quarantined. */

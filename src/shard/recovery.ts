@@ -29,7 +29,7 @@ import { currentGeneration, dataDirectory } from "../storage/shard-directories.t
 import { Tree, type UnstartedTree } from "../storage/tree.ts";
 import type { TreeOptions } from "../storage/tree-options.ts";
 import { Applier } from "./apply/apply.ts";
-import { FENCE_PREFIX } from "./apply/apply-catalog.ts";
+import { FENCE_PREFIX } from "../record/system/catalog-format.ts";
 import { CommandContext } from "./command-context.ts";
 import { Fences } from "./store/fences.ts";
 import type { PreparedGeneration } from "./repair/installer.ts";

@@ -58,6 +58,8 @@ export interface UnstartedTree {
   /** The answers for the log when it wants to release a segment. */
   readonly claims: SegmentClaims;
   start(): Tree;
+  /** A tree that must only be read. Nothing on disk changes. */
+  read(): Tree;
   /** Closes the tables without having started. */
   close(): void;
 }
@@ -138,20 +140,16 @@ export class Tree {
       }
     });
     const takeFileNumber = () => manifest.takeFileNumber();
+    const read = (): Tree =>
+      new Tree({ disk, directory, options, identity, takeFileNumber }, manifest, files, tables, reading, garbage);
     return {
       flushed: manifest.flushed,
       claims: files,
+      read,
       start: () => {
         manifest.start();
         files.removeUnlisted();
-        return new Tree(
-          { disk, directory, options, identity, takeFileNumber },
-          manifest,
-          files,
-          tables,
-          reading,
-          garbage,
-        );
+        return read();
       },
       close: () => {
         for (const table of tables.values()) {

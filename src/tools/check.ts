@@ -3,7 +3,17 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { Finding, FindingVisitor } from "../core/reports/file-report.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
 
+/** What `verify` does with ledgers besides recomputing them. */
+export interface LedgerChecks {
+  /** The ledger of this name must contain these records. */
+  readonly checkpoint: { readonly bucket: string; readonly size: number; readonly root: Uint8Array } | null;
+  onRecord(count: number, size: number): void;
+}
+
 export class Check {
+  ledgers: LedgerChecks = { checkpoint: null, onRecord: () => undefined };
+  /** Whether the ledger of the checkpoint was found. */
+  hasMetCheckpoint = false;
   readonly disk: Disk;
   /** Only headers, footers and manifests are read. */
   readonly isShallow: boolean;

@@ -17,7 +17,8 @@ import { verifyLog } from "./verify-log.ts";
 import { currentGeneration, dataDirectory, isDirectoryName, rootDataFiles } from "../storage/shard-directories.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
 import { verifyTables } from "./verify-tables.ts";
-import { Check, decoded, withFile } from "./check.ts";
+import { verifyLedgers } from "./verify-ledgers.ts";
+import { Check, decoded, type LedgerChecks, withFile } from "./check.ts";
 
 export interface VerifySummary {
   readonly shardCount: number;
@@ -49,12 +50,17 @@ export function verifyDirectory(
   directory: string,
   isShallow: boolean,
   report: FindingVisitor,
+  ledgers?: LedgerChecks,
 ): VerifySummary {
   const check = new Check(disk, isShallow, report);
+  check.ledgers = ledgers ?? check.ledgers;
   const isShard = isShardDirectory(disk, directory);
   const { shardCount, files } = isShard
     ? { shardCount: 1, files: verifyShard(check, directory, null) }
     : verifyNode(check, directory);
+  const { checkpoint } = check.ledgers;
+  if (checkpoint !== null && !check.hasMetCheckpoint)
+    check.damage(directory, `ledger ${checkpoint.bucket}: the tables here do not have it, or cannot be read`);
   const byteCount = files.reduce((sum, path) => sum + withFile(disk, path, (file) => file.size()), 0);
   return {
     shardCount,
@@ -138,9 +144,12 @@ function noteUnused(check: Check, directory: string, names: readonly string[], g
 
 function verifyData(check: Check, directory: string, identity: LogIdentity): void {
   for (const name of check.disk.list(directory)) noteQuarantine(check, directory, name, identity);
+  const damageBefore = check.counts.damage;
   const flushed = verifyTables(check, directory, identity);
+  const areTablesSound = check.counts.damage === damageBefore && !check.isShallow;
   const entries = verifyLog(check, directory, identity);
   if (flushed === null) return;
+  if (areTablesSound) verifyLedgers(check, directory, identity, entries?.lastIndex === flushed.index);
   if (sortLogFiles(check.disk.list(directory)).segments.length === 0) {
     check.damage(directory, "there is a manifest, and the log is gone");
   }

@@ -14,7 +14,8 @@ import { z } from "zod";
 import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 
-const FORMAT = 1;
+/** Only a backup with a ledger has format 2, because an older build would take its records for keys. */
+const FORMAT = 2;
 export const Folder = { backups: "backups", files: "files", log: "log", locks: "locks" } as const;
 export const BACKUP_NAME = /^backups\/(\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4})\.json$/;
 /** This also matches the file that an interrupted write has left. */
@@ -47,7 +48,9 @@ export const BACKUP = z.object({
   isExtra: z.literal(true).optional(),
   /** Settings of buckets, users and roles. */
   catalog: z.array(PART),
-  buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART) })),
+  buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART),
+/** Only in a ledger: the origins of its checkpoints. */
+origins: z.array(z.string()).optional() })),
 });
 
 export const SEGMENT = z.object({
@@ -117,7 +120,8 @@ export function sha256Of(bytes: Uint8Array | string): string {
 
 export function encodeManifest(content: unknown): Uint8Array {
   const json = JSON.stringify(content);
-  return utf8(`{"format":${FORMAT},"sha256":"${sha256Of(json)}","content":${json}}\n`);
+  const format = json.includes('"origins":[') ? FORMAT : 1;
+  return utf8(`{"format":${format},"sha256":"${sha256Of(json)}","content":${json}}\n`);
 }
 
 /** Throws CORRUPTION or NEWER_FORMAT, which name `path`. */

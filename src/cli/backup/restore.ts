@@ -10,11 +10,13 @@ import { shownKey } from "../export/key-entry.ts";
 import { KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
+import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
 import { joinRows } from "./parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../resp/retries.ts";
+import { loadLedger } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
-import { applySettings, bucketOfRow, bucketsIn, hasKeys, makeEmpty, type SavedBucket } from "./saved-catalog.ts";
+import { applySettings, bucketOfRow, bucketsIn, hasKeys, isLedger, makeEmpty, type SavedBucket } from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 
@@ -24,6 +26,8 @@ export interface RestoreRequest extends RestoreMoment {
   /** Another name for the one chosen bucket. */
   readonly as?: string;
   readonly replace: boolean;
+  /** With `replace`: a ledger that has records is replaced too. */
+  readonly force?: boolean;
   readonly users: boolean;
 }
 
@@ -45,7 +49,7 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const saved = bucketsIn(catalog, names, `the state of ${new Date(point.timeMs).toISOString()}`);
   const buckets = saved.map((bucket) => ({ ...bucket, name: request.as ?? bucket.name }));
   await checkFiles(run, point, buckets);
-  if (!request.replace) await refuseFilled(run, buckets);
+  await refuseFilled(run, buckets, request);
   await explained(loadAll(run, point, buckets, isWhole), "The restore is incomplete: run it again with --replace");
   run.task.progress.finish(run.keys);
   // The first user ends the rights of a connection without a login.
@@ -64,12 +68,14 @@ async function checkFiles(run: Run, point: RestorePoint, buckets: readonly Saved
   let readCount = 0;
   let rowCount = 0;
   using _line = { [Symbol.dispose]: () => progress.endLine() };
-  for (const { id } of buckets) {
+  for (const { id, profile } of buckets) {
+    // The number and time of a record lie in the key of its row, and are sent with its value.
+    const movedBytes = profile.integrity === "ledger" ? SAVED_HEAD_BYTES : 0;
     for await (const rows of point.writes(id)) {
       checkInterrupt(run.task.signal);
       for (const { key, value } of rows) {
-        longest.keyBytesMax = Math.max(longest.keyBytesMax, key.length);
-        longest.valueBytesMax = Math.max(longest.valueBytesMax, value?.length ?? 0);
+        longest.keyBytesMax = Math.max(longest.keyBytesMax, key.length - movedBytes);
+        longest.valueBytesMax = Math.max(longest.valueBytesMax, (value?.length ?? 0) + movedBytes);
       }
       rowCount += rows.length;
       progress.update(rowCount, ++readCount / fileCount);
@@ -84,11 +90,15 @@ async function checkFiles(run: Run, point: RestorePoint, buckets: readonly Saved
   }
 }
 
-async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[]): Promise<void> {
+async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], request: RestoreRequest): Promise<void> {
+  if (request.replace && request.force === true) return;
   const present = new Set(textsOf(await link.command("BUCKET", "LIST")));
   for (const { name } of buckets) {
     if (!present.has(name) || !(await hasKeys(link, name))) continue;
-    const advice = "--replace deletes them first; --bucket NAME --as OTHER restores beside them";
+    const isKept = await isLedger(link, name);
+    if (request.replace && !isKept) continue;
+    const replacing = isKept ? "it is a ledger, which only --replace --force deletes" : "--replace deletes them first";
+    const advice = `${replacing}; --bucket NAME --as OTHER restores beside them`;
     throw new EnvelopeError("BUCKET_EXISTS", `bucket ${name} has keys, so nothing was restored: ${advice}`);
   }
 }
@@ -102,7 +112,8 @@ async function loadAll(
   for (const bucket of buckets) {
     checkInterrupt(run.task.signal);
     await makeEmpty(run.link, bucket);
-    await load(run, bucket.name, point.writes(bucket.id));
+    if (bucket.profile.integrity === "ledger") await loadLedger(run, point, bucket);
+    else await load(run, bucket.name, point.writes(bucket.id));
     await applySettings(run.link, bucket);
   }
   for (const { name, profile } of isWhole ? buckets : []) {

@@ -18,6 +18,7 @@ import {
   NUMBERED_BUCKETS,
 } from "../../record/system/catalog-format.ts";
 import type { ClusterLink } from "../resp/cluster-link.ts";
+import { outcomeOf } from "../resp/retries.ts";
 import { textsOf } from "../resp/reply.ts";
 
 export interface SavedBucket extends BucketEntry {
@@ -51,6 +52,13 @@ export async function hasKeys(link: ClusterLink, name: string): Promise<boolean>
   return (await link.commandIn(name, "RANDOMKEY")).kind !== "null";
 }
 
+/** The bucket must exist. An older server, which has no ledgers, refuses the command too. */
+export async function isLedger(link: ClusterLink, name: string): Promise<boolean> {
+  const info = await outcomeOf(link.commandIn(name, "LEDGER", "BLOCK", "0"));
+  if (info instanceof EnvelopeError && info.code !== "IO") throw info;
+  return !(info instanceof EnvelopeError);
+}
+
 /**
  * A named bucket is created again with its fixed settings. Changeable settings, such as a quota, could hinder the load,
  * so they are applied after it.
@@ -58,7 +66,10 @@ export async function hasKeys(link: ClusterLink, name: string): Promise<boolean>
 export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
   if (NUMBERED_BUCKETS.includes(name)) return resetNumbered(link, name);
   const exists = async (): Promise<boolean> => textsOf(await link.command("BUCKET", "LIST")).includes(name);
-  if (await exists()) await link.change(null, ["BUCKET", "DROP", name], async () => !(await exists()));
+  if (await exists()) {
+    const force = (await isLedger(link, name)) ? ["FORCE"] : [];
+    await link.change(null, ["BUCKET", "DROP", name, ...force], async () => !(await exists()));
+  }
   const fixed = settingsWhere(profile, (row, value) => !row.isChangeable && isSet(row, value));
   await link.change(null, ["BUCKET", "CREATE", name, ...optionWords(fixed)], exists);
 }

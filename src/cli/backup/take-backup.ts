@@ -8,6 +8,7 @@ import { PartWriter } from "./part-writer.ts";
 import { splitIntoParts } from "./parts.ts";
 import type { Pin } from "./pin.ts";
 import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
+import { originsOf } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, type SavedBucket } from "./saved-catalog.ts";
 import type { Schedule } from "./schedule.ts";
@@ -92,7 +93,8 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupReque
   for (const bucket of chosen) {
     const { keys, bytes } = run;
     const parts = await writer.write(partsOf(bucket.id), earlier.get(bucket.name) ?? []);
-    buckets.push({ name: bucket.name, id: bucket.id, keys: run.keys - keys, bytes: run.bytes - bytes, parts });
+    const ledger = bucket.profile.integrity === "ledger" && { origins: await originsOf(link, bucket) };
+    buckets.push({ name: bucket.name, id: bucket.id, keys: run.keys - keys, bytes: run.bytes - bytes, parts, ...ledger });
     run.storedBytes = writer.storedBytes;
   }
   return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets };

@@ -67,6 +67,16 @@ export class ClusterLink implements Disposable {
     return withRetries(this.#retries, () => this.once(["USE", bucket], args));
   }
 
+  /** Sends commands that may be repeated in one write. Throws the first error reply. */
+  pipelineIn(bucket: string, commands: readonly Request[]): Promise<void> {
+    return withRetries(this.#retries, async () => {
+      const connection = await this.#client.connection();
+      await sendAll(connection, [["USE", bucket]]);
+      const replies = await connection.pipeline(commands);
+      for (const [at, reply] of replies.entries()) checked(reply, commands[at]!.slice(0, 1));
+    });
+  }
+
   /**
    * Sends a command that must not be executed late, in a bucket or (null) in none. It is repeated only after a refusal.
    * After an unknown outcome the work continues only if `hasArrived` shows the effect; otherwise UNKNOWN_OUTCOME.

@@ -22,7 +22,8 @@ import type { BucketQuota, BucketRef } from "../api/request.ts";
 
 type MutableRef = { -readonly [Field in keyof BucketRef]: BucketRef[Field] };
 
-type HiddenLedger = Pick<BucketRef, "id" | "revision" | "settings">;
+/** What the shards are told of a bucket. */
+export type BucketTerms = Pick<BucketRef, "id" | "revision" | "settings" | "name" | "shard">;
 
 export class Catalog {
   /** The refs of live buckets. */
@@ -40,7 +41,7 @@ export class Catalog {
   readonly #pendingOf = new Map<string, Set<number>>();
 
   /** New ledgers that clients must not write yet, by name. Their refs have the id 0. */
-  readonly #hidden = new Map<string, HiddenLedger>();
+  readonly #hidden = new Map<string, BucketTerms>();
 
   readonly #defaults: BucketSettings;
   readonly #databaseShards: number | null;
@@ -75,7 +76,7 @@ export class Catalog {
     return [...this.#live.values()].filter(({ hasShardSettings }) => hasShardSettings);
   }
 
-  get hidden(): ReadonlyMap<string, HiddenLedger> {
+  get hidden(): ReadonlyMap<string, BucketTerms> {
     return this.#hidden;
   }
 
@@ -127,7 +128,7 @@ export class Catalog {
     this.#hidden.delete(name);
     if (entry.profile.isHidden !== true) return this.#set(name, entry);
     this.forget(name, known?.id ?? 0);
-    this.#hidden.set(name, { id, revision, settings: { ...UNSET, ...entry.profile } });
+    this.#hidden.set(name, { id, revision, name, shard: this.placeOf(name, entry).shard, settings: { ...UNSET, ...entry.profile } });
   }
 
   /** Returns the seed and shard of the bucket with this name and entry, which may be a past one. */

@@ -13,8 +13,8 @@ import { text } from "../../core/bytes/bytes.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { errorResult } from "../../record/result.ts";
+import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 
-export const FENCE_PREFIX = "fence/";
 export const FENCED = errorResult("FENCED", "the bucket was dropped or emptied under this id");
 
 export class FenceSet {

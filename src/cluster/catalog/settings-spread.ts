@@ -8,6 +8,7 @@ import { encodeSetBucket, settingsKey } from "../../record/system/bucket-setting
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
+import type { BucketTerms } from "./catalog.ts";
 
 interface ShardCommands {
   readonly shardCount: number;
@@ -61,8 +62,8 @@ export class SettingsSpread {
     else this.send(bucket, done);
   }
 
-  send({ id, revision, settings }: Pick<BucketRef, "id" | "revision" | "settings">, done: Done): void {
-    const value = encodeSetBucket(id, revision, settings);
+  send({ id, revision, settings, name, shard }: BucketTerms, done: Done): void {
+    const value = encodeSetBucket(id, revision, settings, { name, shard });
     gather<Result>(
       this.#shards.shardCount,
       (shard, answer) => this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, answer),

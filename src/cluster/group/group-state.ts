@@ -27,7 +27,7 @@ export abstract class GroupState {
   readonly self: NodeId;
   abstract readonly port: ShardPort;
   readonly fences = new FenceSet();
-  readonly ledgers = new LedgerGate();
+  readonly ledgers: LedgerGate;
   readonly locks = new LockGate(this);
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
@@ -46,6 +46,7 @@ export abstract class GroupState {
   constructor({ options, clock, log }: GroupContext) {
     this.shard = options.shard;
     this.self = options.id;
+    this.ledgers = new LedgerGate(options.shard);
     this.latency = new DiskLatency(clock, log, options.shard, options.leaseMs);
   }
 

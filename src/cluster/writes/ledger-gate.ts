@@ -16,10 +16,19 @@ import type { Write } from "../api/write.ts";
 
 export class LedgerGate {
   readonly #ledgers = new Set<number>();
+  readonly #shard: number;
+
+  /** Whether a ledger of this shard was ever created. */
+  any = false;
+
+  constructor(shard: number) {
+    this.#shard = shard;
+  }
 
   learn({ key, value }: SystemChange): void {
     const settings = settingsIn(key, value);
     if (settings?.more.integrity === "ledger") this.#ledgers.add(settings.bucket);
+    this.any ||= settings?.more.ledger?.shard === this.#shard;
   }
 
   /**

@@ -23,7 +23,7 @@ export const LEDGER_WRITES: readonly WriteRow[] = [
     reads: "metadata", growth: "sets", copied: "given", expiry: "given", event: "set", answersValue: NEVER,
     provesWrite: ALWAYS, apply: applyAdd, call: { syntax: "add <key> <value>", arity: 3, parse: (words) => words.view(2) } },
   // The value begins with the record's number and time. Result: ok, also if it is repeated; CONFLICT if it is not next.
-  { number: CommandType.restoreRecord, place: "keys", feature: INTEGRITY_FEATURE, keys: "own", rights: Right.admin,
+  { number: CommandType.restoreRecord, place: "keys", feature: INTEGRITY_FEATURE, keys: "own", rights: Right.cluster,
     reads: "metadata", growth: "maySet", copied: "given", expiry: "given", event: "set", answersValue: NEVER,
     provesWrite: NEVER, apply: applyRestore, call: null },
 ];

@@ -4,7 +4,7 @@
  *
  *   key                          value
  *   "b", u64 number              block:  hash of the previous block, root up to the block's end, u64 time
- *   "k", key                     u64 number of the key's record
+ *   "k", key                     the first 8 bytes of the hash of the key's record, u64 its number
  *   "n", u8 level, u64 index     the hash of the 2^level records from index * 2^level on; only for upper levels
  *   "r", u64 number              record: u64 time, SHA-256 of the value, key
  *
@@ -59,8 +59,17 @@ export function nodeKey(level: number, index: number): Uint8Array {
   return prefixed(LedgerPart.node, numbered(level, index));
 }
 
-export function encodeNumber(number: number): Uint8Array {
-  return setNumber(slabBytes(NUMBER_BYTES), 0, number);
+/** The records below the node of this key: from `from` up to, and without, `to`. */
+export function subtreeOf(key: Uint8Array): { readonly from: number; readonly to: number } {
+  const count = 2 ** key[1]!;
+  return { from: lastNumberIn(key) * count, to: (lastNumberIn(key) + 1) * count };
+}
+
+/** With the part of the hash, a check can name a changed record before any node or block covers it. */
+export function encodeNumber(number: number, hash: Uint8Array): Uint8Array {
+  const entry = setNumber(slabBytes(2 * NUMBER_BYTES), NUMBER_BYTES, number);
+  copyBytes(hash, 0, NUMBER_BYTES, entry, 0);
+  return entry;
 }
 
 /** The u64 at the end of a key or value. */

@@ -110,12 +110,12 @@ export class LedgerChain {
   /** Returns the entries of the companion space that the record adds. The record itself is the first. */
   add(fields: RecordFields): LedgerEntry[] {
     const record = encodeRecord(fields);
+    let hash = recordHash(record);
     const entries = [
       { key: recordKey(this.size), value: record },
-      { key: numberKey(fields.key), value: encodeNumber(this.size) },
+      { key: numberKey(fields.key), value: encodeNumber(this.size, hash) },
     ];
     this.size += 1;
-    let hash = recordHash(record);
     for (let level = 1, count = this.size / 2; Number.isInteger(count); level++, count /= 2) {
       hash = nodeHash(this.#peaks.pop()!, hash);
       if (level >= STORED_LEVEL_MIN) entries.push({ key: nodeKey(level, count - 1), value: hash });

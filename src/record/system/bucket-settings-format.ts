@@ -26,10 +26,16 @@ import { hasPrefix } from "../../core/prefix-index.ts";
 import { stampField } from "../../core/stamp.ts";
 import { decodePack } from "../decode-pack.ts";
 
-const PREFIX = "settings/";
-const PREFIX_BYTES = utf8(PREFIX);
+/** Lets a check of one shard's files find and name its ledgers without the catalog. */
+interface LedgerPlace {
+  readonly name: string;
+  readonly shard: number | null;
+}
+
+export const SETTINGS_PREFIX = "settings/";
+const PREFIX_BYTES = utf8(SETTINGS_PREFIX);
 const FIXED = { bucket: u32, revision: u32, historyMs: u64, changesMs: u64 };
-const more: Field<Partial<BucketSettings>> = {
+const more: Field<Partial<BucketSettings> & { readonly ledger?: LedgerPlace }> = {
   write: (settings, into) => (Object.keys(settings).length === 0 ? undefined : rest.write(encode(settings), into)),
   read: (from) => (from.remaining === 0 ? {} : { ...(decodePack(rest.read(from), "a bucket's settings") as object) }),
 };
@@ -39,16 +45,17 @@ export const SET_BUCKET = record({ ...FIXED, more });
 
 export type ShardSettings = ValueOf<typeof STORED>;
 
-export function encodeSetBucket(bucket: number, revision: number, settings: BucketSettings): Uint8Array {
+export function encodeSetBucket(bucket: number, revision: number, settings: BucketSettings, place?: LedgerPlace): Uint8Array {
   const others = settingsWhere(
     settings,
     (row, value) => row.isCopiedToShards && !(row.field in FIXED) && isSet(row, value),
   );
-  return encodeWhole(SET_BUCKET, { ...settings, bucket, revision, more: others });
+  const isLedger = place !== undefined && settings.integrity === "ledger";
+  return encodeWhole(SET_BUCKET, { ...settings, bucket, revision, more: isLedger ? { ...others, ledger: place } : others });
 }
 
 export function settingsKey(bucket: number): Uint8Array {
-  return utf8(`${PREFIX}${bucket}`);
+  return utf8(`${SETTINGS_PREFIX}${bucket}`);
 }
 
 export function encodeSettings(settings: ShardSettings): Uint8Array {

@@ -15,6 +15,8 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 
 export const BUCKET_PREFIX = "bucket/";
 export const PENDING_PREFIX = "pending/";
+/** In the system bucket of every shard: the empty key `fence/<id>` says that the bucket with this id is gone. */
+export const FENCE_PREFIX = "fence/";
 /** Redis's databases. They can be emptied, but not dropped. */
 export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_, number) => String(number));
 

@@ -5,7 +5,7 @@
  * Main thread only.
  */
 import { bucketKey, decodeBucketEntry, PENDING_PREFIX } from "../../record/system/catalog-format.ts";
-import { FENCE_PREFIX } from "../../cluster/catalog/fence-set.ts";
+import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { Moments, PastGuard, PinnedRead } from "../../cluster/moments/moments.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";

@@ -17,13 +17,13 @@ import {
   type BucketEntry,
   bucketKey,
   decodeBucketEntry,
+  FENCE_PREFIX,
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
 } from "../../record/system/catalog-format.ts";
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
 
-export const FENCE_PREFIX = "fence/";
 const QUOTA_PREFIX = "quota/";
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
 const NEXT_BUCKET = utf8("next-bucket");

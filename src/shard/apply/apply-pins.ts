@@ -22,7 +22,7 @@ import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
-import { FENCE_PREFIX } from "./apply-catalog.ts";
+import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 const PIN_BYTES_MAX = 80;

@@ -4,23 +4,27 @@
  */
 import type { IntegrityAnswers, LedgerBlock, LedgerRecord } from "../../bridge/integrity-read-format.ts";
 import { DEFAULT_BATCH } from "../../core/bucket-settings.ts";
+import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { compareStamps, type Stamp } from "../../core/stamp.ts";
+import type { Stamp } from "../../core/stamp.ts";
 import {
   blockHash,
   blockKey,
   decodeBlock,
   decodeRecord,
-  LEDGER_BOUNDS,
-  LedgerPart,
+  encodeNumber,
+  encodeRecord,
   lastNumberIn,
+  LedgerPart,
   numberKey,
+  recordHash,
   recordKey,
 } from "../../record/ledger/ledger-format.ts";
+import { type LedgerSource, ledgerSize, valueIn } from "../../record/ledger/ledger-audit.ts";
 import { LedgerTree } from "../../record/ledger/ledger-tree.ts";
-import { VersionKind } from "../../record/version.ts";
+import type { TwoWayCursor } from "../../record/version.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 /** A page of records or blocks takes a few milliseconds at most. */
@@ -30,7 +34,7 @@ const PAGE_BYTES_MAX = 256 * 1024;
 /** Damage that no checksum shows, so there is no file to quarantine. */
 export class LedgerGap extends EnvelopeError {}
 
-export class LedgerReader {
+export class LedgerReader implements LedgerSource {
   readonly bucket: number;
   readonly space: number;
   readonly batch: number;
@@ -44,40 +48,35 @@ export class LedgerReader {
     this.batch = store.settings.of(bucket)?.more.batch ?? DEFAULT_BATCH;
   }
 
-  /** The number of records that commands up to this stamp have added. */
-  sizeAt({ high, low }: Stamp): number {
+  /** The number of records that the commands up to this stamp have added. */
+  sizeAt(stamp: Stamp): number {
     this.#store.undecided.checkBucket(this.space);
-    using cursor = this.#store.cursor();
-    for (cursor.seekBefore(this.space, LEDGER_BOUNDS[1]); cursor.valid; cursor.previous()) {
-      if (cursor.bucket !== this.space || cursor.key[0] !== LedgerPart.record) break;
-      if (compareStamps(cursor.stampHigh, cursor.stampLow, high, low) <= 0) return lastNumberIn(cursor.key) + 1;
-    }
-    return 0;
+    return ledgerSize(this, this.bucket, stamp);
   }
 
-  /** A copy of the newest value of a key, or null. The store then describes its version. */
-  find(bucket: number, key: Uint8Array): Uint8Array | null {
-    const store = this.#store;
-    const isFound = store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
-    if (!isFound || store.kind === VersionKind.tombstone) return null;
-    return store.valueBytes.slice(store.valueStart, store.valueEnd);
+  newest(bucket: number, key: Uint8Array): VersionStore | null {
+    return this.#store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket)) ? this.#store : null;
+  }
+
+  cursor(): TwoWayCursor & Disposable {
+    return this.#store.cursor();
   }
 
   /** A value of the companion space. */
   stored(key: Uint8Array): Uint8Array {
-    return this.find(this.space, key) ?? this.#lacks("one of its hashes");
+    return valueIn(this, this.space, key) ?? this.#lacks(nameOf(key));
   }
 
   /** The number of a key's record, or null. */
   numberOf(key: Uint8Array): number | null {
-    const found = this.find(this.space, numberKey(key));
+    const found = valueIn(this, this.space, numberKey(key));
     return found === null ? null : lastNumberIn(found);
   }
 
   record(number: number, withValue: boolean): LedgerRecord {
     const fields = decodeRecord(this.stored(recordKey(number)));
     if (!withValue) return { number, ...fields, value: null };
-    return { number, ...fields, value: this.find(this.bucket, fields.key) ?? this.#lacks(`record ${number}`) };
+    return { number, ...fields, value: valueIn(this, this.bucket, fields.key) ?? this.#lacks(`the value of record ${number}`) };
   }
 
   records(size: number, from: number, count: number, withValues: boolean): IntegrityAnswers["ledgerRecords"] {
@@ -85,6 +84,9 @@ export class LedgerReader {
     const records: LedgerRecord[] = [];
     for (let number = from, byteCount = 0; number < end && byteCount < PAGE_BYTES_MAX; number++) {
       const record = this.record(number, withValues);
+      const indexed = valueIn(this, this.space, numberKey(record.key)) ?? EMPTY_BYTES;
+      if (!equalBytes(indexed, encodeNumber(number, recordHash(encodeRecord(record)))))
+        throw new LedgerGap("CORRUPTION", `record ${number} of the ledger was changed, or is out of order`);
       records.push(record);
       byteCount += record.key.length + (record.value?.length ?? 0);
     }
@@ -102,6 +104,11 @@ export class LedgerReader {
   }
 
   #lacks(what: string): never {
-    throw new LedgerGap("CORRUPTION", `the ledger with the id ${this.bucket} lacks ${what}`);
+    throw new LedgerGap("CORRUPTION", `${what} of the ledger is missing`);
   }
+}
+
+function nameOf(key: Uint8Array): string {
+  if (key[0] === LedgerPart.node) return "a hash";
+  return `${key[0] === LedgerPart.block ? "block" : "record"} ${lastNumberIn(key)}`;
 }

@@ -11,9 +11,11 @@ import { encodeAnswer, type IntegrityQuery } from "../../bridge/integrity-read-f
 import { HASH_BYTES, sha256 } from "../../core/bytes/sha256.ts";
 import { COMPANIONS } from "../../core/companions.ts";
 import { compareStamps, stampMilliseconds, stampOf } from "../../core/stamp.ts";
+import type { Logger } from "../../env/environment.ts";
 import { APPEND_ONLY, isAddition, NO_LEDGER } from "../../keys/strings/ledger.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { decodeSaved, LEDGER_BOUNDS } from "../../record/ledger/ledger-format.ts";
+import { LedgerAudit } from "../../record/ledger/ledger-audit.ts";
 import { LedgerChain } from "../../record/ledger/ledger-tree.ts";
 import { errorResult, integerResult, type Result } from "../../record/result.ts";
 import { VersionKind } from "../../record/version.ts";
@@ -47,6 +49,8 @@ export class Ledgers implements Companion {
   readonly kind = COMPANIONS.ledger;
   readonly bounds = LEDGER_BOUNDS;
   readonly buckets = new Set<number>();
+  /** The ledgers in which the scrubber has found a fault, until a repair. */
+  readonly faulty = new Set<number>();
   readonly #context: CommandContext;
   readonly #writes: CompanionWrites;
   readonly #applied: Applied;
@@ -62,6 +66,7 @@ export class Ledgers implements Companion {
     });
     context.fences.onAdded((bucket) => {
       this.buckets.delete(bucket);
+      this.faulty.delete(bucket);
       this.forget(bucket);
     });
   }
@@ -105,6 +110,7 @@ export class Ledgers implements Companion {
   /** A repair has replaced data of the shard. */
   forgetAll(): void {
     this.#open.clear();
+    this.faulty.clear();
   }
 
   /** The number of records of all commands that are completely applied. Throws CORRUPTION. */
@@ -112,6 +118,21 @@ export class Ledgers implements Companion {
     const { chain, sizeBefore, stampHigh, stampLow } = this.#opened(bucket);
     const isApplied = compareStamps(stampHigh, stampLow, this.#applied.stampHigh, this.#applied.stampLow) <= 0;
     return isApplied ? chain.size : sizeBefore;
+  }
+
+  /**
+   * Recomputes a ledger in steps, and yields the bytes of each. A fault is logged. It makes the ledger undecided, so
+   * that another member repairs it.
+   */
+  *scrub(bucket: number, log: Logger): Generator<number, void> {
+    const reader = new LedgerReader(this.#context.store, bucket);
+    const size = reader.sizeAt(stampOf(this.#applied));
+    const fault = yield* new LedgerAudit(reader, bucket, reader.batch).run(size);
+    if (fault === null) return void this.faulty.delete(bucket);
+    this.faulty.add(bucket);
+    const { name } = this.#context.store.settings.of(bucket)?.more.ledger ?? {};
+    log.error("a ledger does not match its hashes", { bucket: name, why: fault.what });
+    this.#writes.distrust(this, bucket, fault.key);
   }
 
   /** Throws CORRUPTION. */

@@ -21,6 +21,8 @@ import {
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import { isVisible, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
+import { LedgerReader } from "../integrity/ledger-reader.ts";
+import { ledgerPage } from "./ledger-backup.ts";
 import { successorOf } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
@@ -45,6 +47,8 @@ export function answerBackupRead(store: VersionStore, read: BackupRead, nowMs: n
     cursor.seek(bucket, EMPTY_BYTES);
     return cursor.valid && cursor.bucket === bucket ? OK : NIL;
   }
+  if (store.settings.of(bucket)?.more.integrity === "ledger")
+    return { kind: "bytes", bytes: ledgerPage(new LedgerReader(store, bucket), read) };
   const page = beginPage();
   const next = new PageWalk(cursor, read, page).run();
   return { kind: "bytes", bytes: endPage(page, next) };

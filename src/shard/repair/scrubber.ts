@@ -1,7 +1,7 @@
 /**
  * Reads files that are rarely read, to find damage while other copies exist: in each pass all tables, with the values
- * to which they point, and all sealed segments. It verifies every checksum. A pass begins at a start, and then at most
- * once per `intervalMs`. The bytes read are limited to `bytesPerSecond`. Steps are bounded and taken only while the
+ * to which they point, and all sealed segments. It verifies every checksum, and then recomputes all ledgers. A pass
+ * begins at a start, and then at most once per `intervalMs`. The bytes read are limited to `bytesPerSecond`. Steps are bounded and taken only while the
  * shard has nothing better to do.
  *
  * Files are read with ordinary reads and never through a mapping, so that an unreadable sector is an error and not a
@@ -18,6 +18,7 @@ import { scrubSegment } from "../../log/segments/segment-walk.ts";
 import type { Table } from "../../storage/table/table.ts";
 import { scrubTable } from "../../storage/table/table-scrub.ts";
 import type { Tree } from "../../storage/tree.ts";
+import type { Ledgers } from "../integrity/ledgers.ts";
 import type { Quarantine } from "./quarantine.ts";
 
 export interface ScrubOptions {
@@ -29,7 +30,7 @@ export interface ScrubOptions {
   readonly stepBytes: number;
 }
 
-/** A file of the pass. The generator yields the number of bytes read, and throws damage. */
+/** A file of the pass, or a ledger, which has no path. The generator yields the number of bytes read, and throws damage. */
 interface Item {
   readonly path: string;
   readonly isLive: () => boolean;
@@ -41,6 +42,7 @@ export class Scrubber {
   readonly #tree: Tree;
   readonly #log: Log;
   readonly #quarantine: Quarantine;
+  readonly #ledgers: Ledgers;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: ScrubOptions;
@@ -56,14 +58,11 @@ export class Scrubber {
   #dueMs: number;
 
   constructor(
-    disk: Disk,
-    tree: Tree,
-    log: Log,
-    quarantine: Quarantine,
-    clock: Clock,
-    logger: Logger,
+    { tree, log, quarantine, ledgers }: { tree: Tree; log: Log; quarantine: Quarantine; ledgers: Ledgers },
+    { disk, clock, log: logger }: { disk: Disk; clock: Clock; log: Logger },
     options: ScrubOptions,
   ) {
+    this.#ledgers = ledgers;
     this.#disk = disk;
     this.#tree = tree;
     this.#log = log;
@@ -105,7 +104,19 @@ export class Scrubber {
     this.#passBytes = 0;
     const segments = this.#log.sealedSegments.filter(({ isDamaged }) => !isDamaged);
     const tables = this.#tree.liveTables.filter(({ damage }) => damage === null);
-    return [...segments.map((one) => this.#segmentItem(one)), ...tables.map((one) => this.#tableItem(one))];
+    return [
+      ...[...this.#ledgers.buckets].map((bucket) => this.#ledgerItem(bucket)),
+      ...segments.map((one) => this.#segmentItem(one)),
+      ...tables.map((one) => this.#tableItem(one)),
+    ];
+  }
+
+  #ledgerItem(bucket: number): Item {
+    return {
+      path: "",
+      isLive: () => this.#ledgers.buckets.has(bucket),
+      walk: () => this.#ledgers.scrub(bucket, this.#logger),
+    };
   }
 
   #segmentItem(segment: Segment): Item {

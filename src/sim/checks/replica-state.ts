@@ -4,7 +4,7 @@ import { crc32 } from "../../core/bytes/crc32.ts";
 import { companionKindOf } from "../../core/companions.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import { FENCE_PREFIX } from "../../shard/apply/apply-catalog.ts";
+import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { ShardReader } from "../../shard/reads/shard-reader.ts";
 import type { ReadPoint } from "../../shard/store/read-points.ts";
 

@@ -4,18 +4,20 @@
  * holder.
  */
 import { Feature } from "../../../cluster/api/features.ts";
+import { waiterOf } from "../../../cluster/api/request.ts";
 import type { Moment } from "../../../cluster/moments/moments.ts";
 import type { Stamp } from "../../../core/stamp.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { stampDigits } from "../../../record/system/backup-runs-format.ts";
 import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
+import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
 import { listBackups, parseRun, pinBackup } from "../../admin/backups.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
+import { type CommandEntry, type CommandHandler, containerCommand, keyCommand, subcommand } from "../../command/command-table.ts";
 import { errorOf, SYNTAX } from "../../command/texts.ts";
 import { replyLater, status } from "../../command/replies.ts";
 import { administer } from "../../admin/login-actor.ts";
@@ -23,6 +25,8 @@ import { administer } from "../../admin/login-actor.ts";
 const PAGE_BYTES_MAX = 256 * 1024;
 /** The limit for the number of buckets times the number of shards in one request. */
 const PROBES_MAX = 1024;
+/** A ledger that is restored again and again forgets its oldest origins. */
+const ORIGINS_MAX = 16;
 const REPORT_BYTES_MAX = 8 * 1024;
 /** Higher ids belong to hidden buckets. */
 const BUCKET_ID_MAX = 0x3fff_ffff;
@@ -44,7 +48,12 @@ export const BACKUP_COMMANDS: readonly CommandEntry[] = [
       { rights: { kind: "everywhere", rights: Right.cluster | Right.read } }),
     subcommand("users KEEP|REPLACE <rows>", 4, "Enter the users and roles of a backup.", agreed(users),
       { audit: AUDITED }),
+    subcommand("origins <ledger> <origin> ...", -4, "List the earlier origins of a restored ledger.", origins,
+      { audit: AUDITED }),
   ]),
+  keyCommand("restorerecord <key> <record>", 3, "Adds a record of a backup to a ledger, with its number and time",
+    (client, request) => client.writeValue(CommandType.restoreRecord, request, 1, rangeOf(request.view(2))),
+    { rights: { kind: "everywhere", rights: Right.cluster | Right.write }, flags: "write admin noscript no_multi" }),
 ];
 
 function agreed(handler: CommandHandler): CommandHandler {
@@ -123,6 +132,12 @@ function users(client: ConnectedClient, request: RequestArguments): void {
   const mode = request.word(2);
   if (mode !== "keep" && mode !== "replace") return client.replyError(SYNTAX);
   administer(client, restoreUsers, [request.copy(3), mode === "replace"], (written) => written);
+}
+
+function origins(client: ConnectedClient, request: RequestArguments): void {
+  const count = Math.min(ORIGINS_MAX, request.count - 3);
+  const earlierOrigins = Array.from({ length: count }, (_, at) => request.text(3 + at));
+  client.coordinator.buckets.alter(request.text(2), { earlierOrigins }, waiterOf(answerer(client)), 0);
 }
 
 function answerer(client: ConnectedClient): (result: Result) => void {
