@@ -135,6 +135,10 @@ export const STATS = record({
   hotKeyCount: u64,
   hotKeyBytes: u64,
   hotKeyHits: u64,
+  /** The memory and the keys of the tries of state buckets, and the buckets that have no root at present. */
+  stateBytes: u64,
+  stateKeys: u64,
+  statesRebuilding: u64,
   /** Tables of each level, level 0 first. */
   tablesPerLevel: list(u32, 4),
 });

@@ -21,9 +21,10 @@
  *       14  changes of word 9
  *       15  number of the newest arena that has been nearly full
  *    16–31  the buffer of arena n, at n modulo 16
+ *       32  keys that the tries of the state buckets still have room for
  *
- * Words 0 to 15 are stored and loaded by Atomics, which have one total order in JavaScript's memory model. The shard
- * publishes in this order, on which all of main's reads rely:
+ * Words 0 to 15 and 32 are stored and loaded by Atomics, which have one total order in JavaScript's memory model. The
+ * shard publishes in this order, on which all of main's reads rely:
  *
  *     versions into the arena · newest arena · tables · fence count · THEN the applied index
  *
@@ -52,7 +53,8 @@ const BUFFERS = 16;
 export const ARENA_COUNT_MAX = 16;
 const HIDDEN_UNDECIDED = 1;
 const HIDDEN_HALF_WRITTEN = 2;
-const STATE_WORDS = BUFFERS + ARENA_COUNT_MAX;
+const STATE_ROOM = BUFFERS + ARENA_COUNT_MAX;
+const STATE_WORDS = STATE_ROOM + 1;
 const MIB = 1024 * 1024;
 
 export const STATE_BYTES = STATE_WORDS * 4;
@@ -95,6 +97,14 @@ export class SharedState {
    */
   get missIsFinal(): boolean {
     return Atomics.load(this.#words, HAD_TABLES) === 0;
+  }
+
+  get stateRoom(): number {
+    return Atomics.load(this.#words, STATE_ROOM);
+  }
+
+  setStateRoom(keyCount: number): void {
+    Atomics.store(this.#words, STATE_ROOM, keyCount);
   }
 
   /** False if the disk is full: then writes are refused before they reach the shard. */

@@ -71,7 +71,7 @@ export class NodeCoordinator implements Coordinator {
 
 const resolving = (waiter: Waiter, tag: number) => (result: Result) => waiter.resolve(tag, result);
 
-function bucketsOf({ catalog, features }: NodeParts, { buckets }: Dispatcher): Buckets {
+function bucketsOf({ catalog, features, settings: { defaultIntegrity } }: NodeParts, { buckets }: Dispatcher): Buckets {
   const refusalOf = (settings: Partial<BucketSettings>): Result | null => {
     const early = BUCKET_SETTINGS.find(
       ({ field, feature }) => settings[field] !== undefined && feature !== null && !features.isAgreed(feature),
@@ -91,8 +91,13 @@ function bucketsOf({ catalog, features }: NodeParts, { buckets }: Dispatcher): B
     list: () => catalog.list(),
     lookUp: (name, waiter, tag) => buckets.lookUp(name, resolving(waiter, tag)),
     refresh: (waiter, tag) => buckets.refresh(resolving(waiter, tag)),
-    create(name, settings, waiter, tag) {
-      const refusal = refusalOf(settingsWhere(settings, (row, value) => row.isChangeable || isSet(row, value)));
+    create(name, given, waiter, tag) {
+      const isState =
+        defaultIntegrity === "state" && given.placement !== "spread" && features.isAgreed(Feature.integrity);
+      const chosen = isState ? { integrity: defaultIntegrity, ...given } : given;
+      // A fixed setting with its default value is not stored, because older members may not know it.
+      const settings = settingsWhere(chosen, (row, value) => row.isChangeable || isSet(row, value));
+      const refusal = refusalOf(settings);
       if (refusal === null) buckets.create(name, settings, resolving(waiter, tag));
       else waiter.resolve(tag, refusal);
     },

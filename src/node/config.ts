@@ -36,6 +36,7 @@ const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = [
   "blockCacheBytes",
   "rowCacheBytes",
   "logTailBytes",
+  "stateBytes",
 ];
 
 const TLS_FILES = ["tlsCertificate", "tlsKey", "tlsAuthority"] as const;

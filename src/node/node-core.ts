@@ -302,6 +302,7 @@ function clusterSettings(settings: NodeSettings) {
     electionMs: settings.electionMs,
     requestTimeoutMs: settings.requestTimeoutMs,
     durability: parseDurability(settings.durability) ?? SYNC,
+    defaultIntegrity: settings.defaultIntegrity,
     valueBytesMax: settings.valueBytesMax,
     uncommittedBytesMax: uncommittedBytesMax(settings),
     logRetainBytes: settings.logRetainBytes,

@@ -49,6 +49,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
       blockCache: sum(threads, ({ blockCacheBytes }) => blockCacheBytes),
       tableIndexes: sum(shards, ({ storage }) => storage.tableIndexBytes),
       hotKeys: sum(shards, ({ storage }) => storage.hotKeyBytes),
+      states: sum(shards, ({ storage }) => storage.stateBytes),
       rings: sum(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
       clients: port.memory.bytes,
     },

@@ -11,6 +11,8 @@ const MEMTABLES_SHARE = 1 / 8;
 const LOG_TAILS_SHARE = 1 / 64;
 const ROWS_SHARE = 1 / 32;
 const UNPACKED_BLOCKS_SHARE = 1 / 16;
+/** Only state buckets use this share. Without them it belongs to the page cache. */
+const STATES_SHARE = 1 / 4;
 /** Direct reads bypass the page cache, so blocks need their own memory. */
 const DIRECT_BLOCKS_SHARE = 1 / 4;
 /** One main thread cannot keep more workers busy, and each shard has memtables and a log of its own. */
@@ -23,6 +25,7 @@ const MEMTABLE_BYTES_MAX = 2 * GIB;
 const BLOCK_CACHE_BYTES_MAX = 64 * GIB;
 const ROW_CACHE_BYTES_MAX = GIB;
 const LOG_TAIL_BYTES_MAX = GIB;
+const STATE_BYTES_MAX = 64 * GIB;
 /** A planned memtable may have this size even with a low replayBytes, because it must hold the longest value. */
 const MEMTABLE_BYTES_USUAL = 64 * 1024 * 1024;
 
@@ -31,6 +34,7 @@ export interface MemoryPlan {
   readonly blockCacheBytes: number;
   readonly rowCacheBytes: number;
   readonly logTailBytes: number;
+  readonly stateBytes: number;
 }
 
 /** The planned memory, and the settings that depend on it. */
@@ -88,6 +92,7 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
     blockCacheBytes: Math.min(BLOCK_CACHE_BYTES_MAX, part(blocksShare, hosts)),
     rowCacheBytes: Math.min(ROW_CACHE_BYTES_MAX, part(ROWS_SHARE, 1)),
     logTailBytes: Math.min(LOG_TAIL_BYTES_MAX, part(LOG_TAILS_SHARE, shards)),
+    stateBytes: Math.min(STATE_BYTES_MAX, part(STATES_SHARE, shards)),
   };
   return Object.fromEntries(follows.map((key) => [key, Math.min(plan[key], ceiling[key] ?? plan[key])]));
 }

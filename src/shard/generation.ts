@@ -78,7 +78,7 @@ export class Generation {
     this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
     this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
     this.#publishDamage();
-    parts.applier.integrity.states.start(quarantine);
+    parts.applier.integrity.states.start(parts, options.stateBytesMax);
     quarantine.onDamage((segment) => this.#onDamage(segment));
     this.maintenance.noteWritten(0, 0, log.endPosition);
     if (quarantine.records.length > 0) this.#releaseLog();

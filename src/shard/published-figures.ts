@@ -24,7 +24,7 @@ export class PublishedFigures {
 
   /** Runs after every turn, so it walks over the tables only if they have changed. */
   update(): void {
-    const { store, state, tree, log, blockCache } = this.#parts;
+    const { store, state, tree, log, blockCache, applier } = this.#parts;
     const { storage } = this.#meters;
     const segments = log.stats();
     const cache = blockCache.stats;
@@ -42,6 +42,10 @@ export class PublishedFigures {
     storage[PLACE.blockCacheBytes] = cache.byteCount;
     storage[PLACE.blockCacheHits] = cache.hitCount;
     storage[PLACE.blockCacheMisses] = cache.missCount;
+    const { stateBytes, stateKeys, statesRebuilding } = applier.integrity.states.figures;
+    storage[PLACE.stateBytes] = stateBytes;
+    storage[PLACE.stateKeys] = stateKeys;
+    storage[PLACE.statesRebuilding] = statesRebuilding;
     if (tree.publishCount !== this.#publishCount) this.#updateTables();
   }
 
@@ -117,6 +121,7 @@ export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
     hotKeyCount: tables.hotKeyCount,
     hotKeyBytes: tables.hotKeyBytes,
     hotKeyHits: tables.hotKeyHits,
+    ...parts.applier.integrity.states.figures,
     tablesPerLevel: tables.tablesPerLevel,
   };
 }

@@ -35,6 +35,8 @@ export interface ShardOptions {
   readonly snapshotsMax: number;
   /** Age at which a snapshot ends, and reads through it are refused; 0: no limit. */
   readonly snapshotAgeMs: number;
+  /** Memory for the tries of all state buckets; absent: no limit. */
+  readonly stateBytesMax?: number;
   /** Bytes of one background step. */
   readonly stepBytes: number;
   /** Bytes per second at which rarely read files are verified; 0: never. */

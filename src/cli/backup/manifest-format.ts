@@ -48,9 +48,17 @@ export const BACKUP = z.object({
   isExtra: z.literal(true).optional(),
   /** Settings of buckets, users and roles. */
   catalog: z.array(PART),
-  buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART),
-/** Only in a ledger: the origins of its checkpoints. */
-origins: z.array(z.string()).optional() })),
+  buckets: z.array(
+    z.object({
+      name: z.string(),
+      id: COUNT,
+      keys: COUNT,
+      bytes: COUNT,
+      parts: z.array(PART),
+      /** Only in a ledger: the origins of its checkpoints. */
+      origins: z.array(z.string()).optional(),
+    }),
+  ),
 });
 
 export const SEGMENT = z.object({

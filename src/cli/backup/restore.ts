@@ -16,7 +16,15 @@ import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../resp/retries.ts";
 import { loadLedger } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
-import { applySettings, bucketOfRow, bucketsIn, hasKeys, isLedger, makeEmpty, type SavedBucket } from "./saved-catalog.ts";
+import {
+  applySettings,
+  bucketOfRow,
+  bucketsIn,
+  hasKeys,
+  isLedger,
+  makeEmpty,
+  type SavedBucket,
+} from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 

@@ -94,7 +94,14 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupReque
     const { keys, bytes } = run;
     const parts = await writer.write(partsOf(bucket.id), earlier.get(bucket.name) ?? []);
     const ledger = bucket.profile.integrity === "ledger" && { origins: await originsOf(link, bucket) };
-    buckets.push({ name: bucket.name, id: bucket.id, keys: run.keys - keys, bytes: run.bytes - bytes, parts, ...ledger });
+    buckets.push({
+      name: bucket.name,
+      id: bucket.id,
+      keys: run.keys - keys,
+      bytes: run.bytes - bytes,
+      parts,
+      ...ledger,
+    });
     run.storedBytes = writer.storedBytes;
   }
   return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets };

@@ -17,7 +17,11 @@ import { type Checkpoint, type CheckpointFlags, checkpointOf } from "./checkpoin
 
 const PAGE_COUNT = "1000";
 const GIVE_UP_MS = 30_000;
-const CODES: Readonly<Record<string, ErrorCode>> = { NOAUTH: "UNAUTHENTICATED", NOPERM: "FORBIDDEN", IOERR: "CORRUPTION" };
+const CODES: Readonly<Record<string, ErrorCode>> = {
+  NOAUTH: "UNAUTHENTICATED",
+  NOPERM: "FORBIDDEN",
+  IOERR: "CORRUPTION",
+};
 
 type Ask = (...args: string[]) => Promise<Reply>;
 
@@ -106,7 +110,10 @@ class LedgerCheck {
     const { previous, root } = decodeBlock(block);
     const holds = (name: string, hash: Uint8Array): boolean => replyText(fieldOf(told, name)) === hash.toBase64();
     demand(holds("previous", previous), `block ${number} does not follow the block before it`);
-    demand(holds("root", root) && holds("hash", blockHash(number, block)), `block ${number} does not match its records`);
+    demand(
+      holds("root", root) && holds("hash", blockHash(number, block)),
+      `block ${number} does not match its records`,
+    );
   }
 }
 

@@ -24,7 +24,13 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 const QUOTA_WAIT_MS = 10_000;
 const SESSION_TTL_MS_MIN = 120_000;
 /** These refusals may concern only some keys of a batch. Every other error ends the tool's work. */
-const OF_KEYS: ReadonlySet<ErrorCode> = new Set(["TOO_LARGE", "INVALID_ARGUMENT", "QUOTA_EXCEEDED", "CROSS_SHARD", "APPEND_ONLY"]);
+const OF_KEYS: ReadonlySet<ErrorCode> = new Set([
+  "TOO_LARGE",
+  "INVALID_ARGUMENT",
+  "QUOTA_EXCEEDED",
+  "CROSS_SHARD",
+  "APPEND_ONLY",
+]);
 
 export interface LinkOptions extends RetryOptions {
   readonly targets: readonly Target[];

@@ -23,6 +23,8 @@ export interface ClusterSettings {
   readonly requestTimeoutMs: number;
   /** The durability of acknowledged writes (core/durability.ts), for buckets without their own setting. */
   readonly durability: number;
+  /** The integrity of a bucket that is created without one; absent: none. */
+  readonly defaultIntegrity?: "none" | "state";
   /**
    * Makes a single voter sync even the pins that a restart may end. The simulator sets it, because its checks assume
    * that every entry is durable.

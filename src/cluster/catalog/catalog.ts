@@ -35,6 +35,8 @@ export class Catalog {
   });
   /** Quotas of bytes or keys, by the ids of the buckets. */
   readonly #quotas = new Map<number, BucketQuota>();
+  /** The ids of the state buckets. */
+  readonly states = new Set<number>();
   /** Dropped or emptied buckets whose fence may not be everywhere: id → name. */
   readonly #pending = new Map<number, string>();
   /** The same ids, by name. */
@@ -128,7 +130,13 @@ export class Catalog {
     this.#hidden.delete(name);
     if (entry.profile.isHidden !== true) return this.#set(name, entry);
     this.forget(name, known?.id ?? 0);
-    this.#hidden.set(name, { id, revision, name, shard: this.placeOf(name, entry).shard, settings: { ...UNSET, ...entry.profile } });
+    this.#hidden.set(name, {
+      id,
+      revision,
+      name,
+      shard: this.placeOf(name, entry).shard,
+      settings: { ...UNSET, ...entry.profile },
+    });
   }
 
   /** Returns the seed and shard of the bucket with this name and entry, which may be a past one. */
@@ -162,6 +170,7 @@ export class Catalog {
     if (ref === undefined || NUMBERED_BUCKETS.includes(name) || ref.id > id) return;
     this.#live.delete(name);
     this.#quotas.delete(ref.id);
+    this.states.delete(ref.id);
     ref.id = 0;
     ref.shard = null;
     ref.settings = { ...this.#defaults, durability: ref.settings.durability };
@@ -182,6 +191,7 @@ export class Catalog {
     this.#live.set(name, ref);
     const isNew = ref.id !== id;
     this.#quotas.delete(ref.id);
+    this.states.delete(ref.id);
     const placement = shard === null ? "spread" : "single";
     const settings = { ...this.#defaults, ...settingsWhere(profile, () => true), placement };
     // A node signs the records that it has applied, so it must never lose one.
@@ -190,6 +200,7 @@ export class Catalog {
     Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects, earlierOrigins });
     const { quotaBytes: bytes, quotaKeys: keys } = settings;
     if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys, isInOneShard: shard !== null });
+    if (settings.integrity === "state") this.states.add(id);
     if (isNew) this.onNewId(ref);
   }
 

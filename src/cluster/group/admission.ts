@@ -14,9 +14,11 @@ import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
 import { endsCommit, isCommitStep } from "../../record/system/commit-format.ts";
+import { RECOUNT } from "../../record/system/prove-format.ts";
 import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
 import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
 import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
+import { StateRoom } from "../writes/state-room.ts";
 import { StepAdmission } from "./step-admission.ts";
 import { type Waiter, waiterOf } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
@@ -26,7 +28,7 @@ import type { GroupState } from "./group-state.ts";
 import { bucketOf, type Work } from "../api/operation.ts";
 import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
 import { WATCHED_CHANGED, WatchedKeys } from "../writes/watched-keys.ts";
-import type { Write } from "../api/write.ts";
+import { NO_BYTES, Write } from "../api/write.ts";
 
 /** The most bytes that may wait in the open entry while Raft does not accept it. */
 const OPEN_BYTES_MAX = 32 * 1024 * 1024;
@@ -41,6 +43,7 @@ export class Admission implements UsageGroup {
   readonly #clock: Clock;
   readonly #events: GroupEvents;
   readonly #usage: BucketUsage;
+  readonly #stateRoom: StateRoom;
   readonly #load: ApplyLoad;
   readonly #watched: WatchedKeys;
   /** Whether the last write that `isTooHeavy` was asked about has been weighed. */
@@ -58,6 +61,13 @@ export class Admission implements UsageGroup {
     this.#usage = new BucketUsage(this, clock, options.usage);
     this.#commitSteps = new StepAdmission(group, core.proposer.clock, this.#usage, this.#watched);
     this.#load = new ApplyLoad(group.port.memtables);
+    const forRoom = {
+      states: options.catalog?.states ?? new Set<number>(),
+      appliedIndex: () => group.appliedIndex,
+      nextIndex: () => core.raft.lastIndex + 1,
+      proposeRecount: () => this.#proposeRecount(),
+    };
+    this.#stateRoom = new StateRoom(forRoom, group.port.state, clock);
   }
 
   get term(): number {
@@ -80,6 +90,7 @@ export class Admission implements UsageGroup {
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
     if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
+    if (this.#stateRoom.mustWait(work)) return true;
     this.#isWeighed = mayBeHeavy(work);
     const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work) : 0;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
@@ -210,8 +221,17 @@ export class Admission implements UsageGroup {
     this.#group.fences.forgetExpected();
     this.#core.reader.leaderLost();
     this.#load.forget();
+    this.#stateRoom.forget();
     this.#group.locks.forgetProposed();
     this.#transactionIndex = 0;
+  }
+
+  #proposeRecount(): number {
+    this.#isWeighed = false;
+    const ignored = waiterOf(() => this.#events.wake());
+    const index = this.write(new Write().set(CommandType.prove, NO_BYTES, rangeOf(RECOUNT)), ignored, 0);
+    this.#events.wake();
+    return typeof index === "number" ? index : 0;
   }
 
   #awaitsQuota(write: Write): boolean {
@@ -235,7 +255,7 @@ export class Admission implements UsageGroup {
       return TOO_LARGE;
     const { proposer } = this.#core;
     if (proposer.entryIsFull && proposer.openBytes > OPEN_BYTES_MAX) return OVERLOADED;
-    return ledgers.admit(write, port.memtables) ?? this.#usage.refusal(write);
+    return ledgers.admit(write, port.memtables) ?? this.#stateRoom.refusal(write) ?? this.#usage.refusal(write);
   }
 
   /** A read that waits for the open entry closes it, so that later writes do not come before the read. */

@@ -24,7 +24,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly logRetainBytes: number;
   readonly usage: UsageLimits;
   /** Without the catalog, emptying a bucket ends the watches of its absent keys. */
-  readonly catalog?: Pick<Catalog, "isSameBucket">;
+  readonly catalog?: Pick<Catalog, "isSameBucket" | "states">;
 };
 
 export interface GroupEvents {

@@ -83,7 +83,15 @@ export interface NodeFigures {
   readonly shards: readonly ShardFigures[];
 }
 
-export type MemoryPurpose = "heap" | "memtables" | "blockCache" | "tableIndexes" | "hotKeys" | "rings" | "clients";
+export type MemoryPurpose =
+  | "heap"
+  | "memtables"
+  | "blockCache"
+  | "tableIndexes"
+  | "hotKeys"
+  | "states"
+  | "rings"
+  | "clients";
 
 export interface ConnectionFigures {
   readonly open: number;
@@ -177,6 +185,9 @@ export const STORAGE_FIGURES = [
   "snapshotCount",
   "valueFileBytes",
   "hotKeyBytes",
+  "stateBytes",
+  "stateKeys",
+  "statesRebuilding",
 ] as const;
 export type StorageFigure = (typeof STORAGE_FIGURES)[number];
 

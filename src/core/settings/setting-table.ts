@@ -110,8 +110,8 @@ export const SETTINGS = {
     help: "longest wait of a request before it is answered" },
 
   memoryBytes: { type: bytes(128 * MIB, 1024 * GIB).optional(), topic: "machine", live: null, option: "open",
-    help: "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes and logTailBytes unless they " +
-      "are set (default: their own defaults, lowered to fit the limit of a cgroup)" },
+    help: "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes, logTailBytes and stateBytes " +
+      "unless they are set (default: their own defaults, lowered to fit the limit of a cgroup)" },
   memtableBytes: { type: bytes(64 * KIB, 2 * GIB).default(64 * MIB), topic: "machine", live: null, option: "open",
     help: "one memtable arena" },
   memtableArenas: { type: count(3, 16).default(3), topic: "tuning", live: null, option: "open",
@@ -144,6 +144,8 @@ export const SETTINGS = {
     help: "cache for unpacked blocks, per worker, and for all blocks with tableIo = direct; 0: none" },
   rowCacheBytes: { type: bytes(0, GIB).default(32 * MIB), topic: "machine", live: null, option: null,
     help: "cache on the main thread for values from tables, for all shards together; 0: none" },
+  stateBytes: { type: bytes(0, 64 * GIB).default(GIB), topic: "machine", live: null, option: "open",
+    help: "memory for the hashes of state buckets, per shard; it limits their keys, which take 124 bytes each" },
   blockChecks: { type: oneOf("always", "first", "never").default("first"), topic: "tuning", live: null, option: "open",
     help: "when the checksum of a block is verified" },
   tableIo: { type: oneOf("mmap", "direct").default("mmap"), topic: "tuning", live: null, option: "open",
@@ -189,6 +191,8 @@ export const SETTINGS = {
     help: "how long an incomplete request may make no progress" },
   durability: { type: durability.default("sync"), topic: "logs", live: null, option: "open",
     help: "of acknowledged writes on a node without others, in buckets without their own durability" },
+  defaultIntegrity: { type: oneOf("none", "state").default("none"), topic: "clients", live: null, option: "open",
+    help: "integrity of buckets that are created through this node without one" },
   bucketsCreateByUse: { type: flag.default(true), topic: "clients", live: "cluster", option: "serve",
     help: "USE of an unknown bucket creates it" },
   notifyKeyspaceEvents: { type: keyspaceFlags.default(""), topic: "clients", live: "cluster", option: "serve",

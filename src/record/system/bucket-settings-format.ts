@@ -45,13 +45,23 @@ export const SET_BUCKET = record({ ...FIXED, more });
 
 export type ShardSettings = ValueOf<typeof STORED>;
 
-export function encodeSetBucket(bucket: number, revision: number, settings: BucketSettings, place?: LedgerPlace): Uint8Array {
+export function encodeSetBucket(
+  bucket: number,
+  revision: number,
+  settings: BucketSettings,
+  place?: LedgerPlace,
+): Uint8Array {
   const others = settingsWhere(
     settings,
     (row, value) => row.isCopiedToShards && !(row.field in FIXED) && isSet(row, value),
   );
   const isLedger = place !== undefined && settings.integrity === "ledger";
-  return encodeWhole(SET_BUCKET, { ...settings, bucket, revision, more: isLedger ? { ...others, ledger: place } : others });
+  return encodeWhole(SET_BUCKET, {
+    ...settings,
+    bucket,
+    revision,
+    more: isLedger ? { ...others, ledger: place } : others,
+  });
 }
 
 export function settingsKey(bucket: number): Uint8Array {

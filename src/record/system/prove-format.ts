@@ -5,10 +5,22 @@
  *   value    u32 bucket id, u8 is compared, list of keys, the nonces (16 bytes each)
  *   result   bytes: the head, and a list with the entry of each key
  *
- * The entries end early when their values are long, but there is at least one. Any thread.
+ * The entries end early when their values are long, but there is at least one. With the bucket id 0 the command only
+ * lets the shard remove expired keys from its tries, and its result is ok. Any thread.
  */
-import { viewOf } from "../../core/bytes/bytes.ts";
-import { blob, flag, list, nullable, record, rest, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
+import { EMPTY_BYTES, viewOf } from "../../core/bytes/bytes.ts";
+import {
+  blob,
+  encodeWhole,
+  flag,
+  list,
+  nullable,
+  record,
+  rest,
+  u32,
+  u64,
+  type ValueOf,
+} from "../../core/bytes/message-fields.ts";
 import { stampField } from "../../core/stamp.ts";
 import { type ByteRange, bytesIn } from "../command-format.ts";
 import { errorResult } from "../result.ts";
@@ -17,6 +29,8 @@ export const NONCE_BYTES = 16;
 
 /** `isCompared`: the replicas keep this head for their comparison, however many other heads follow it. */
 export const PROVE = record({ bucket: u32, isCompared: flag, keys: list(blob, 4), nonces: rest });
+
+export const RECOUNT = encodeWhole(PROVE, { bucket: 0, isCompared: false, keys: [], nonces: EMPTY_BYTES });
 
 /** `index` is that of the entry with the command, and `noncesHash` is the SHA-256 of all its nonces. */
 const HEAD = record({ index: u64, stamp: stampField, root: blob, noncesHash: blob });

@@ -99,6 +99,8 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
   ["write_stalls_total", "Times that no memtable was free.", (s) => s.storage.stallCount],
   ["disk_used_bytes", "Size of the files of a shard.", ({ storage: s }) => by("purpose", { log: s.segmentBytes, tables: s.tableBytes, values: s.valueFileBytes })],
   ["disk_written_bytes_total", "Bytes written.", ({ storage: s }) => by("purpose", { log: s.logBytes, flush: s.flushBytes, compaction: s.compactionBytes })],
+  ["state_keys", "Keys in the tries of the state buckets.", (s) => s.storage.stateKeys],
+  ["states_rebuilding", "State buckets that have no root here at present.", (s) => s.storage.statesRebuilding],
   ["quarantined_files", "Files that are known to be damaged.", (s) => s.quarantined],
 ];
 

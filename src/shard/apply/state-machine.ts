@@ -135,7 +135,8 @@ export class StateMachine {
 
   /** Tells the other thread, fences before the index that has applied them. */
   publish(): void {
-    const { state, context } = this.#parts;
+    const { state, context, applier } = this.#parts;
+    applier.integrity.states.publishRoom();
     for (; this.#fenceCount < context.fences.size; this.#fenceCount++) state.countFence();
     state.publishApplied(this.#appliedIndex);
   }

@@ -76,7 +76,11 @@ export class LedgerReader implements LedgerSource {
   record(number: number, withValue: boolean): LedgerRecord {
     const fields = decodeRecord(this.stored(recordKey(number)));
     if (!withValue) return { number, ...fields, value: null };
-    return { number, ...fields, value: valueIn(this, this.bucket, fields.key) ?? this.#lacks(`the value of record ${number}`) };
+    return {
+      number,
+      ...fields,
+      value: valueIn(this, this.bucket, fields.key) ?? this.#lacks(`the value of record ${number}`),
+    };
   }
 
   records(size: number, from: number, count: number, withValues: boolean): IntegrityAnswers["ledgerRecords"] {

@@ -15,7 +15,8 @@ import type { StateTop } from "../../record/system/prove-format.ts";
 import { isVisible, VersionKind } from "../../record/version.ts";
 import { successorOf } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
-import { SLOT_BYTES, StateTrie } from "./state-trie.ts";
+import { StateTrie } from "./state-trie.ts";
+import type { TrieSlots } from "./trie-slots.ts";
 
 /** A `prove` hashes at most about this many branches, which takes some 10 ms. More would delay the writes behind it. */
 const STALE_MAX = 16_384;
@@ -23,8 +24,6 @@ const STALE_MAX = 16_384;
 const EXPIRED_MAX = 1024;
 /** A key counts as this many bytes of a step besides its own, for its hashes and its way through the trie. */
 const KEY_STEP_BYTES = 64;
-/** A trie whose keys need less than a quarter of its memory is rebuilt, unless it is smaller than this. */
-const SHRINK_BYTES_MIN = 4 * 1024 * 1024;
 const HEADS_MAX = 256;
 const COMPARED_HEADS_MAX = 8;
 const EXPIRY_BYTES = 8;
@@ -36,7 +35,7 @@ const STORED_NUMBERS = viewOf(STORED);
 
 export class StateBucket {
   readonly id: number;
-  /** Null until the first step of the scan, and while the bucket is damaged. */
+  /** Null until the first step of the scan, and while the bucket is damaged or too large. */
   trie: StateTrie | null = null;
   /** Whether the bucket was written or rebuilt since the last head for the comparison of replicas. */
   isChanged = true;
@@ -46,16 +45,24 @@ export class StateBucket {
   /** The key at which the scan continues; null after its end. */
   #next: Uint8Array | null = EMPTY_BYTES;
 
-  constructor(id: number) {
+  /** The keys of the trie before the scan. */
+  #earlierCount = 0;
+  readonly #slots: TrieSlots;
+
+  constructor(id: number, slots: TrieSlots) {
     this.id = id;
+    this.#slots = slots;
   }
 
-  get isScanned(): boolean {
-    return this.#next === null;
+  /** The keys that a rebuild is still expected to add. */
+  get missingCount(): number {
+    return this.#next === null ? 0 : Math.max(0, this.#earlierCount - (this.trie?.count ?? 0));
   }
 
   /** Forgets all hashes. The next step begins the scan. */
   reset(): void {
+    this.#earlierCount = this.missingCount + (this.trie?.count ?? 0);
+    this.trie?.drop();
     this.trie = null;
     this.#next = EMPTY_BYTES;
     this.isChanged = true;
@@ -81,8 +88,7 @@ export class StateBucket {
 
   /** Does a bounded part of the work before a root. True if the root at this time is cheap now. Throws CORRUPTION. */
   step(store: VersionStore, nowMs: number, stepBytes: number): boolean {
-    if (this.trie !== null && this.isScanned && isMostlyFree(this.trie)) this.reset();
-    this.trie ??= new StateTrie();
+    this.trie ??= new StateTrie(this.#slots);
     const { trie } = this;
     if (this.#next !== null) this.#next = this.#scan(store, this.#next, nowMs, stepBytes);
     if (this.#next !== null || !trie.removeExpired(nowMs, EXPIRED_MAX)) return false;
@@ -124,10 +130,6 @@ export class StateBucket {
     store.find(this.id, key, 0, key.length, murmur3(key, 0, key.length, this.id));
     return store.valueBytes.subarray(store.valueStart, store.valueEnd);
   }
-}
-
-function isMostlyFree({ byteCount, count }: StateTrie): boolean {
-  return byteCount >= SHRINK_BYTES_MIN && 4 * count * SLOT_BYTES < byteCount;
 }
 
 /** The input of a value's hash, which the caller completes behind the expiry. It is valid until the next call. */

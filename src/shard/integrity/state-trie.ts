@@ -8,41 +8,19 @@
  * Only nodes with two children are stored, as branches, so n keys take n leaves and n − 1 branches. A branch keeps the
  * hash that its parent needs, which includes the nodes with one child between the two. A write only marks the branches
  * above it as stale; `root` and `hashSome` hash them. Each branch always knows the earliest expiry below it.
- *
- * A slot has room for one leaf and one branch, which have separate free lists. Slots lie in pages of typed arrays, so
- * growth copies nothing. Hashes are handled as eight 32-bit words in the byte order of the machine. Shard thread.
+ * Shard thread.
  */
 import { HASH_BYTES, sha256 } from "../../core/bytes/sha256.ts";
 import type { StateEntry } from "../../record/system/prove-format.ts";
+import { IN_PAGE, LINKS, NONE, PAGE_SHIFT, type TrieSlots, WORDS } from "./trie-slots.ts";
 
-const WORDS = HASH_BYTES / 4;
 const BITS = 8 * HASH_BYTES;
-const PAGE_SHIFT = 12;
-const PAGE_SLOTS = 1 << PAGE_SHIFT;
-const IN_PAGE = PAGE_SLOTS - 1;
-/** The first page begins with this many slots and doubles, so that a small bucket takes little memory. */
-const FIRST_SLOTS = 16;
-/** The words of a branch: its two children, and the bit at which they differ with the mark STALE. */
-const LINKS = 3;
+/** The last word of a branch has the bit at which its children differ, and the mark STALE. */
 const DEPTH = 0xff;
 const STALE = 0x100;
 /** `hashSome` takes a subtree of about 2 to the power of this many keys. */
 const PART_SHIFT = 8;
 const NEVER = Number.POSITIVE_INFINITY;
-
-/** A reference is a branch's slot, the complement of a leaf's slot, or NONE. Slot 0 is not used. */
-const NONE = 0;
-
-interface Page {
-  readonly links: Int32Array;
-  readonly hashes: Int32Array;
-  /** The hashes of the key and of the value. */
-  readonly leaves: Int32Array;
-  /** The expiry of the leaf, and the earliest one below the branch. */
-  readonly expiries: Float64Array;
-}
-
-export const SLOT_BYTES = 4 * (LINKS + 3 * WORDS) + 16;
 
 /** The input of a hash: the prefix byte, and two hashes that are aligned to words. */
 const INPUT = new Int32Array(1 + 2 * WORDS);
@@ -63,23 +41,18 @@ export class StateTrie {
   count = 0;
   /** The number of branches that `root` would have to hash. */
   staleCount = 0;
-  readonly #pages: Page[] = [];
-  #slotCount = 0;
-  /** The first slot that was never used. */
-  #unused = 1;
-  #freeLeaf = NONE;
-  #freeBranch = NONE;
+  readonly #slots: TrieSlots;
   #root = NONE;
   #trailLength = 0;
   #nextPart = 0;
 
-  get byteCount(): number {
-    return this.#slotCount * SLOT_BYTES;
+  constructor(slots: TrieSlots) {
+    this.#slots = slots;
   }
 
   /** Infinite if no key expires. */
   get earliestExpiryMs(): number {
-    return this.#root === NONE ? NEVER : this.#expiryOf(this.#root);
+    return this.#root === NONE ? NEVER : this.#slots.expiryOf(this.#root);
   }
 
   /** `stored` is the expiry as a big-endian u64, followed by the value. */
@@ -89,12 +62,12 @@ export class StateTrie {
     const nearest = this.#descend();
     const depth = nearest === NONE ? 0 : this.#firstDifference(nearest);
     const leaf = depth === BITS ? nearest : this.#insert(depth);
-    const { leaves, expiries } = this.#pages[~leaf >>> PAGE_SHIFT]!;
+    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT]!;
     const place = ~leaf & IN_PAGE;
     const expiry = expiryMs === 0 ? NEVER : expiryMs;
-    const isSameExpiry = depth === BITS && expiries[2 * place] === expiry;
+    const isSameExpiry = depth === BITS && this.#slots.expiryOf(leaf) === expiry;
     for (let i = 0; i < 2 * WORDS; i++) leaves[2 * WORDS * place + i] = GIVEN[i]!;
-    expiries[2 * place] = expiry;
+    this.#slots.setExpiry(leaf, expiry);
     this.#markTrail();
     if (!isSameExpiry && (expiryMs !== 0 || this.earliestExpiryMs !== NEVER)) this.#raiseExpiry();
   }
@@ -111,11 +84,16 @@ export class StateTrie {
       let node = this.#root;
       for (this.#trailLength = 0; node > 0; ) {
         TRAIL[this.#trailLength++] = node;
-        node = this.#link(node, this.#expiryOf(this.#link(node, 0)) <= nowMs ? 0 : 1);
+        node = this.#slots.link(node, this.#slots.expiryOf(this.#slots.link(node, 0)) <= nowMs ? 0 : 1);
       }
       this.#remove(node);
     }
     return this.earliestExpiryMs > nowMs;
+  }
+
+  /** Frees all nodes. The trie is not used afterwards. */
+  drop(): void {
+    this.#slots.drop(this.#root, this.count);
   }
 
   root(): Uint8Array {
@@ -143,11 +121,11 @@ export class StateTrie {
         this.#hashBranch(branch, difference + 1);
         return { path: [...path, OUTPUT_BYTES.slice()].reverse(), neighbour: null };
       }
-      path.push(this.#hashCopy(this.#link(branch, 1 - bitAt(GIVEN, 0, depth)), depth + 1));
+      path.push(this.#hashCopy(this.#slots.link(branch, 1 - bitAt(GIVEN, 0, depth)), depth + 1));
     }
     path.reverse();
     if (difference === BITS) return { path, neighbour: null };
-    const { buffer } = this.#pages[~nearest >>> PAGE_SHIFT]!.leaves;
+    const { buffer } = this.#slots.pages[~nearest >>> PAGE_SHIFT]!.leaves;
     const hashes = new Uint8Array(buffer, 2 * HASH_BYTES * (~nearest & IN_PAGE), 2 * HASH_BYTES);
     const neighbour = { keyHash: hashes.slice(0, HASH_BYTES), valueHash: hashes.slice(HASH_BYTES) };
     return { path, neighbour };
@@ -157,7 +135,7 @@ export class StateTrie {
 
   /** Follows the bits of the given key to a leaf, which shares the longest prefix with it. */
   #descend(): number {
-    const pages = this.#pages;
+    const { pages } = this.#slots;
     let node = this.#root;
     let length = 0;
     while (node > 0) {
@@ -172,7 +150,7 @@ export class StateTrie {
 
   /** The first bit in which the given key differs from that of a leaf, or BITS. */
   #firstDifference(leaf: number): number {
-    const { leaves } = this.#pages[~leaf >>> PAGE_SHIFT]!;
+    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT]!;
     for (let i = 0; i < WORDS; i++) {
       const x = leaves[2 * WORDS * (~leaf & IN_PAGE) + i]! ^ GIVEN[i]!;
       if (x !== 0) return 32 * i + Math.clz32((x << 24) | ((x & 0xff00) << 8) | ((x >>> 8) & 0xff00) | (x >>> 24));
@@ -182,9 +160,7 @@ export class StateTrie {
 
   /** Adds a leaf for the given key, below a new branch at this depth. The trail then ends with that branch. */
   #insert(depth: number): number {
-    if (this.#freeLeaf === NONE) this.#addSlot();
-    const leaf = ~this.#freeLeaf;
-    this.#freeLeaf = this.#pages[~leaf >>> PAGE_SHIFT]!.leaves[2 * WORDS * (~leaf & IN_PAGE)]!;
+    const leaf = this.#slots.takeLeaf();
     this.count += 1;
     if (this.#root === NONE) {
       this.#root = leaf;
@@ -192,14 +168,13 @@ export class StateTrie {
     }
     while (this.#trailLength > 0 && this.#depthOf(TRAIL[this.#trailLength - 1]!) > depth) this.#trailLength -= 1;
     const parent = this.#trailLength === 0 ? NONE : TRAIL[this.#trailLength - 1]!;
-    const sibling = parent === NONE ? this.#root : this.#link(parent, bitAt(GIVEN, 0, this.#depthOf(parent)));
-    const branch = this.#freeBranch;
-    this.#freeBranch = this.#link(branch, 0);
+    const sibling = parent === NONE ? this.#root : this.#slots.link(parent, bitAt(GIVEN, 0, this.#depthOf(parent)));
+    const branch = this.#slots.takeBranch();
     const side = bitAt(GIVEN, 0, depth);
-    this.#setLink(branch, side, leaf);
-    this.#setLink(branch, 1 - side, sibling);
-    this.#setLink(branch, 2, depth);
-    this.#pages[branch >>> PAGE_SHIFT]!.expiries[2 * (branch & IN_PAGE) + 1] = this.#expiryOf(sibling);
+    this.#slots.setLink(branch, side, leaf);
+    this.#slots.setLink(branch, 1 - side, sibling);
+    this.#slots.setLink(branch, 2, depth);
+    this.#slots.setExpiry(branch, this.#slots.expiryOf(sibling));
     this.#replaceChild(parent, sibling, branch);
     this.#mark(sibling);
     TRAIL[this.#trailLength++] = branch;
@@ -208,27 +183,25 @@ export class StateTrie {
 
   /** Removes the leaf at the end of the trail, and the branch above it. */
   #remove(leaf: number): void {
-    this.#pages[~leaf >>> PAGE_SHIFT]!.leaves[2 * WORDS * (~leaf & IN_PAGE)] = this.#freeLeaf;
-    this.#freeLeaf = ~leaf;
+    this.#slots.free(leaf);
     this.count -= 1;
     if (this.#trailLength === 0) {
       this.#root = NONE;
       return;
     }
     const branch = TRAIL[--this.#trailLength]!;
-    const sibling = this.#link(branch, this.#link(branch, 0) === leaf ? 1 : 0);
+    const sibling = this.#slots.link(branch, this.#slots.link(branch, 0) === leaf ? 1 : 0);
     this.#replaceChild(this.#trailLength === 0 ? NONE : TRAIL[this.#trailLength - 1]!, branch, sibling);
     if (this.#isStale(branch)) this.staleCount -= 1;
-    this.#setLink(branch, 0, this.#freeBranch);
-    this.#freeBranch = branch;
+    this.#slots.free(branch);
     this.#mark(sibling);
     this.#markTrail();
-    if (this.#expiryOf(leaf) !== NEVER) this.#raiseExpiry();
+    if (this.#slots.expiryOf(leaf) !== NEVER) this.#raiseExpiry();
   }
 
   #replaceChild(parent: number, child: number, replacement: number): void {
     if (parent === NONE) this.#root = replacement;
-    else this.#setLink(parent, this.#link(parent, 0) === child ? 0 : 1, replacement);
+    else this.#slots.setLink(parent, this.#slots.link(parent, 0) === child ? 0 : 1, replacement);
   }
 
   /** All branches above a stale one are stale. */
@@ -239,7 +212,7 @@ export class StateTrie {
   /** True if the node is a branch that was not stale. */
   #mark(node: number): boolean {
     if (node < 0 || this.#isStale(node)) return false;
-    this.#setLink(node, 2, this.#link(node, 2) | STALE);
+    this.#slots.setLink(node, 2, this.#slots.link(node, 2) | STALE);
     this.staleCount += 1;
     return true;
   }
@@ -247,45 +220,21 @@ export class StateTrie {
   #raiseExpiry(): void {
     for (let i = this.#trailLength - 1; i >= 0; i--) {
       const branch = TRAIL[i]!;
-      const earliest = Math.min(this.#expiryOf(this.#link(branch, 0)), this.#expiryOf(this.#link(branch, 1)));
-      if (earliest === this.#expiryOf(branch)) return;
-      this.#pages[branch >>> PAGE_SHIFT]!.expiries[2 * (branch & IN_PAGE) + 1] = earliest;
+      const earliest = Math.min(
+        this.#slots.expiryOf(this.#slots.link(branch, 0)),
+        this.#slots.expiryOf(this.#slots.link(branch, 1)),
+      );
+      if (earliest === this.#slots.expiryOf(branch)) return;
+      this.#slots.setExpiry(branch, earliest);
     }
-  }
-
-  /** Puts a new slot on both free lists. That of the branches is never shorter than that of the leaves. */
-  #addSlot(): void {
-    const slot = this.#unused++;
-    if (slot >= this.#slotCount) {
-      const isFirstPage = slot < PAGE_SLOTS;
-      const slotCount = isFirstPage ? Math.max(FIRST_SLOTS, 2 * this.#slotCount) : PAGE_SLOTS;
-      this.#pages[slot >>> PAGE_SHIFT] = newPage(slotCount, isFirstPage ? this.#pages[0] : undefined);
-      this.#slotCount = isFirstPage ? slotCount : this.#slotCount + PAGE_SLOTS;
-    }
-    this.#setLink(slot, 0, this.#freeBranch);
-    this.#freeBranch = slot;
-    this.#freeLeaf = slot;
-  }
-
-  #link(branch: number, word: number): number {
-    return this.#pages[branch >>> PAGE_SHIFT]!.links[LINKS * (branch & IN_PAGE) + word]!;
-  }
-
-  #setLink(branch: number, word: number, value: number): void {
-    this.#pages[branch >>> PAGE_SHIFT]!.links[LINKS * (branch & IN_PAGE) + word] = value;
   }
 
   #depthOf(branch: number): number {
-    return this.#link(branch, 2) & DEPTH;
+    return this.#slots.link(branch, 2) & DEPTH;
   }
 
   #isStale(node: number): boolean {
-    return node > 0 && this.#link(node, 2) >= STALE;
-  }
-
-  #expiryOf(node: number): number {
-    const slot = node < 0 ? ~node : node;
-    return this.#pages[slot >>> PAGE_SHIFT]!.expiries[2 * (slot & IN_PAGE) + (node < 0 ? 0 : 1)]!;
+    return node > 0 && this.#slots.link(node, 2) >= STALE;
   }
 
   // ---- hashes ----------------------------------------------------------------------------------------------------
@@ -300,8 +249,8 @@ export class StateTrie {
     if (!this.#isStale(node)) return;
     const below = this.#depthOf(node) + 1;
     if (below <= partDepth) {
-      this.#hashPart(this.#link(node, (part >>> (partDepth - below)) & 1), below, part, partDepth);
-      if (this.#isStale(this.#link(node, 0)) || this.#isStale(this.#link(node, 1))) return;
+      this.#hashPart(this.#slots.link(node, (part >>> (partDepth - below)) & 1), below, part, partDepth);
+      if (this.#isStale(this.#slots.link(node, 0)) || this.#isStale(this.#slots.link(node, 1))) return;
     }
     this.#hash(node, top);
   }
@@ -310,45 +259,34 @@ export class StateTrie {
   #hash(node: number, top: number): void {
     if (node === NONE) return copyHash(ZEROS, 0, OUTPUT, 0);
     if (node < 0) {
-      const { leaves } = this.#pages[~node >>> PAGE_SHIFT]!;
+      const { leaves } = this.#slots.pages[~node >>> PAGE_SHIFT]!;
       const at = 2 * WORDS * (~node & IN_PAGE);
       return hashPair(0, leaves, at, leaves, at + WORDS);
     }
-    const { hashes } = this.#pages[node >>> PAGE_SHIFT]!;
+    const { hashes } = this.#slots.pages[node >>> PAGE_SHIFT]!;
     if (!this.#isStale(node)) return copyHash(hashes, WORDS * (node & IN_PAGE), OUTPUT, 0);
     this.#hashBranch(node, top);
     copyHash(OUTPUT, 0, hashes, WORDS * (node & IN_PAGE));
-    this.#setLink(node, 2, this.#depthOf(node));
+    this.#slots.setLink(node, 2, this.#depthOf(node));
     this.staleCount -= 1;
   }
 
   /** Puts the hash of the subtree at the depth `top` that contains only this branch into OUTPUT. */
   #hashBranch(branch: number, top: number): void {
     const depth = this.#depthOf(branch);
-    this.#hash(this.#link(branch, 0), depth + 1);
+    this.#hash(this.#slots.link(branch, 0), depth + 1);
     copyHash(OUTPUT, 0, LEFTS, WORDS * depth);
-    this.#hash(this.#link(branch, 1), depth + 1);
+    this.#hash(this.#slots.link(branch, 1), depth + 1);
     hashPair(1, LEFTS, WORDS * depth, OUTPUT, 0);
     if (depth === top) return;
     let leaf = branch;
-    while (leaf > 0) leaf = this.#link(leaf, 0);
-    const { leaves } = this.#pages[~leaf >>> PAGE_SHIFT]!;
+    while (leaf > 0) leaf = this.#slots.link(leaf, 0);
+    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT]!;
     for (let level = depth - 1; level >= top; level--) {
       if (bitAt(leaves, 2 * WORDS * (~leaf & IN_PAGE), level) === 0) hashPair(1, OUTPUT, 0, ZEROS, 0);
       else hashPair(1, ZEROS, 0, OUTPUT, 0);
     }
   }
-}
-
-function newPage(slotCount: number, smaller: Page | undefined): Page {
-  const page = {
-    links: new Int32Array(LINKS * slotCount),
-    hashes: new Int32Array(WORDS * slotCount),
-    leaves: new Int32Array(2 * WORDS * slotCount),
-    expiries: new Float64Array(2 * slotCount),
-  };
-  if (smaller !== undefined) for (const name of Object.keys(page) as (keyof Page)[]) page[name].set(smaller[name]);
-  return page;
 }
 
 /** The bits of a hash count from the highest one of its first byte. The words are little-endian. */

@@ -17,7 +17,13 @@ import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
 import { listBackups, parseRun, pinBackup } from "../../admin/backups.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, containerCommand, keyCommand, subcommand } from "../../command/command-table.ts";
+import {
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  keyCommand,
+  subcommand,
+} from "../../command/command-table.ts";
 import { errorOf, SYNTAX } from "../../command/texts.ts";
 import { replyLater, status } from "../../command/replies.ts";
 import { administer } from "../../admin/login-actor.ts";
