@@ -7,6 +7,7 @@ import { blob, flag, nullable, u32, u64, type ValueOf, variants } from "../core/
 import { stampField } from "../core/stamp.ts";
 import { decodePack } from "../record/decode-pack.ts";
 import { type ErrorResult, errorResult, type Result } from "../record/result.ts";
+import type { HashedPage } from "../record/system/compare-format.ts";
 import type { StateTop } from "../record/system/prove-format.ts";
 
 /** The numbers are on the wire: never reuse one. */
@@ -26,6 +27,10 @@ export const INTEGRITY_QUERY = variants(
     stateHead: [10, { stamp: stampField }],
     /** The state bucket of the read, or all that the shard has settings of if the read's bucket is 0. */
     stateStatus: [11, {}],
+    /** The hashes of the `hashPage` with this id in this entry, or null if this replica does not know them. */
+    hashedPage: [20, { index: u64, id: u64 }],
+    /** The ids of the state buckets that are ready and `isChanged`. */
+    changedStates: [21, {}],
   },
 );
 
@@ -74,6 +79,8 @@ export interface StateStatus {
 }
 
 export interface IntegrityAnswers {
+  readonly hashedPage: HashedPage | null;
+  readonly changedStates: { readonly buckets: readonly number[] };
   readonly stateHead: { readonly head: StateTop | null };
   readonly stateStatus: { readonly buckets: readonly StateStatus[] };
   readonly ledgerHead: LedgerTop;

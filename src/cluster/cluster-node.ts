@@ -170,6 +170,10 @@ export class ClusterNode implements NodeParts {
     return this.coordinator.changes;
   }
 
+  get comparisons(): NodeParts["comparisons"] {
+    return this.coordinator.comparisons;
+  }
+
   /** Listens for peers and starts the clock. Returns the peer port. */
   start(): number {
     const port = this.transport.start(this.settings.peerAddress);

@@ -19,6 +19,7 @@ import type { Publication } from "./changes/changes-frame-format.ts";
 import type { NoticeListener } from "./changes/notice-streams.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts";
 import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
+import type { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
 import type { Integrity } from "./integrity/integrity.ts";
 import type { Interactive } from "./interactive/interactive.ts";
@@ -44,6 +45,7 @@ export interface Coordinator {
   readonly backups: BackupAdmin;
   /** Signed heads, proofs and the records of ledgers. */
   readonly integrity: Integrity;
+  readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   wallMs(): number;
 }
 

@@ -11,6 +11,7 @@ import { NodeChanges } from "./changes/node-changes.ts";
 import type { Commits } from "./commit/commits.ts";
 import type { BucketWork, LockedWork } from "./commit/job.ts";
 import { collectLocks } from "./commit/lock-calls.ts";
+import { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
 import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
@@ -34,6 +35,7 @@ export class NodeCoordinator implements Coordinator {
   readonly changes: NodeChanges;
   readonly backups: BackupAdmin;
   readonly integrity: NodeIntegrity;
+  readonly comparisons: NodeComparisons;
   readonly #node: NodeParts;
   readonly #router: Router;
 
@@ -50,6 +52,7 @@ export class NodeCoordinator implements Coordinator {
     this.clients = new NodeClients(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher);
     this.integrity = new NodeIntegrity(node, dispatcher);
+    this.comparisons = new NodeComparisons(node, dispatcher);
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.changes = new NodeChanges(node, dispatcher);
@@ -144,7 +147,7 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Sta
         quarantined: group.quarantinedCount,
         disk: group.diskCondition,
       })),
-    figures: () => ({ ...health.figures(node.turns.count), ...commits.figures() }),
+    figures: () => ({ ...health.figures(node.turns.count), ...commits.figures(), ...node.comparisons.figures() }),
     shardStats: (done) => gather(lanes.length, (shard, answer) => lanes[shard]!.group.stats(answer), done),
     locks: (done) => (features.isAgreed(Feature.twoPhaseCommit) ? collectLocks(dispatcher, done) : done([])),
     maintain(what, waiter, tag) {

@@ -3,6 +3,7 @@ import type { NodeId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import type { ClusterSettings, RaftTimes } from "./api/cluster-settings.ts";
 import type { KeyCatalog } from "./catalog/key-catalog.ts";
+import type { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { RoutingParts } from "./routing/dispatcher.ts";
 import type { FeatureAgreement } from "./members/feature-agreement.ts";
 import type { ForwardServers } from "./routing/forward-servers.ts";
@@ -40,5 +41,6 @@ export interface NodeParts extends RoutingParts {
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;
   readonly health: NodeHealth;
+  readonly comparisons: NodeComparisons;
   readonly transfers: Transfers;
 }

@@ -58,6 +58,7 @@ export class Ticks {
     health.lookAtRoom();
     this.#node.changes.tick(nowMs);
     if (this.#isDue(GOSSIP_MS)) health.round();
+    this.#node.comparisons.tick(this.#isDue(GOSSIP_MS));
     if (this.#isDue(GOSSIP_MS)) this.#followCatalog();
     const next = this.#isDue(BALANCE_MS) ? health.nextHandOver : null;
     if (next !== null) lanes[next.shard]?.group.succession?.handOverTo(next.to);

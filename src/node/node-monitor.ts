@@ -46,6 +46,7 @@ export class NodeMonitor implements NodeReports {
       port.changeSettings(settings);
       port.operations.slow.configure(settings.slowLogMicros, settings.slowLogEntries);
       core.logs.setLevels(settings);
+      core.node.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;
     });
     this.#sources = {
       figures: () => ownFigures(core, port, state()),

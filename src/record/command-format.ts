@@ -118,6 +118,12 @@ export const SystemCommand = {
   reportBackup: 59,
   /** In the system bucket of a state bucket's shard: fixes a head and proves keys (prove-format.ts). Result: bytes. */
   prove: 60,
+  /**
+   * In the system bucket of any shard: hashes a page of keys (compare-format.ts). Result: integer, the entry's index.
+   */
+  hashPage: 61,
+  /** In the system bucket of any shard: replicas that differ in a page repair it (compare-format.ts). Result: ok. */
+  judgePage: 63,
   /** Catalog (shard 0): stores the next list of signing keys (key-list-format.ts). Result: ok, or CONFLICT. */
   changeKeyList: 62,
 } as const;

@@ -8,6 +8,7 @@ import { ADMIN_ROUTES } from "./http/routes/admin.ts";
 import { BATCH_ROUTES } from "./http/routes/batches.ts";
 import { BUCKET_ROUTES } from "./http/routes/buckets.ts";
 import { CHANGE_ROUTES } from "./http/routes/changes.ts";
+import { COMPARISON_ROUTES } from "./http/routes/comparisons.ts";
 import { CONSOLE_ROUTES } from "./http/routes/console.ts";
 import { GRPC_HEALTH_ROUTES } from "./http/routes/grpc-health.ts";
 import { HEALTH_ROUTES } from "./http/routes/health.ts";
@@ -30,6 +31,7 @@ export const ROUTES: readonly Route[] = [
   ...HEALTH_ROUTES,
   ...GRPC_HEALTH_ROUTES,
   ...MONITOR_ROUTES,
+  ...COMPARISON_ROUTES,
   route("getOpenApi", "GET /v1/openapi.json", {
     summary: "This document",
     access: "public",

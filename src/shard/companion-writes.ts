@@ -40,7 +40,7 @@ export interface Companion {
 /** Each returns true if its record is durable; see Applier. */
 export interface DamageRecords {
   onDamage(cause: EnvelopeError): boolean;
-  onUndecided(bucket: number, keys: readonly Uint8Array[]): boolean;
+  onUndecided(bucket: number, keys: readonly Uint8Array[], reason?: string): boolean;
 }
 
 export class CompanionWrites {

@@ -118,7 +118,7 @@ export function continueWith(
   applier.onSessionLost = () => quarantine.noteSessions();
   // A single member cannot diverge from others, so it only refuses the transaction.
   const isAlone = (): boolean => !options.hasPeers && applier.configuration.index === 0;
-  applier.onUndecided = (bucket, keys) => isAlone() || quarantine.noteUndecided(bucket, keys);
+  applier.onUndecided = (bucket, keys, reason) => isAlone() || quarantine.noteUndecided(bucket, keys, reason);
   const { flushed } = tree;
   applier.continueBehind(flushed);
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
@@ -136,6 +136,7 @@ export function continueWith(
   const configurations = configuration.index === 0 ? [] : [configuration];
   const parts = { store, state, context, applier, pending, tree, log, commitIndex };
   const appliedTerm = replay(env, options, parts, configurations);
+  applier.integrity.pages.isReplaying = false;
   // After the replay, which makes tables of its own when a memtable is not enough.
   if (tree.tableCount > 0) state.noteTables();
   const appliedIndex = commitIndex;

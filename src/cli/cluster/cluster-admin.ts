@@ -33,7 +33,7 @@ type MemberField =
   | "unreachable_since"
   | "suspicion"
   | "leading";
-type Field = MemberField | "shard" | "leader" | "term" | "voters" | "learners";
+type Field = MemberField | "shard" | "leader" | "term" | "voters" | "learners" | "differing";
 type Row = Readonly<Partial<Record<Field, string>>>;
 
 interface ClusterView {
@@ -41,7 +41,9 @@ interface ClusterView {
   readonly shards: readonly Row[];
 }
 
-/** Prints members and shards. Returns 0, or 1 if a shard has no leader or a member is not connected. */
+/**
+ * Prints members and shards. Returns 0, or 1 if a shard has no leader a member is not connected or a replica differs.
+ */
 export async function clusterStatus(targets: readonly Target[], isJson: boolean): Promise<number> {
   using client = await connectForAdmin(targets);
   const view = {
@@ -50,7 +52,7 @@ export async function clusterStatus(targets: readonly Target[], isJson: boolean)
   };
   process.stdout.write(`${isJson ? visibleJson(JSON.stringify(asObject(view))) : asTables(view)}\n`);
   const isWell = view.members.every((member) => member.connected === "1");
-  return isWell && view.shards.every((shard) => shard.leader) ? 0 : 1;
+  return isWell && view.shards.every((shard) => shard.leader && !shard.differing) ? 0 : 1;
 }
 
 function asTables({ members, shards }: ClusterView): string {
@@ -61,7 +63,11 @@ function asTables({ members, shards }: ClusterView): string {
   const shardCells = shards.map((row) => [row.shard, row.leader || "none", row.term, row.voters, row.learners]);
   const memberTitles = ["member", "id", "peer", "rack", "state", "connected", "suspicion", "leads"];
   const memberTable = textTable([memberTitles, ...memberCells]);
-  return `${memberTable}\n\n${textTable([["shard", "leader", "term", "voters", "learners"], ...shardCells])}`;
+  const shardTable = textTable([["shard", "leader", "term", "voters", "learners"], ...shardCells]);
+  const alarms = shards
+    .filter(({ differing }) => differing)
+    .map(({ shard, differing }) => `Replicas of shard ${shard} differ (${differing}). Run cluster check.`);
+  return [memberTable, shardTable, ...alarms].join("\n\n");
 }
 
 /** Uses the names of /status, and null for missing values. */
@@ -84,6 +90,7 @@ function asObject({ members, shards }: ClusterView): object {
       term: Number(shard.term),
       voters: wordList(shard.voters),
       learners: wordList(shard.learners),
+      ...(shard.differing ? { differing: wordList(shard.differing) } : {}),
     })),
   };
 }

@@ -20,6 +20,13 @@ export function addClusterChanges(cluster: Command, finish: (exitCode: number) =
       const { clusterStatus } = await import("./cluster-admin.ts");
       finish(await clusterStatus(targetsOf(flags), flags.json));
     });
+  addTargetOptions(cluster.command("check"))
+    .description("compare all keys of all replicas, repair a minority, and print one hash of the database")
+    .option("--json", "print the result as one line of JSON", false)
+    .action(async (flags: TargetFlags & { json: boolean }) => {
+      const { checkCluster } = await import("./cluster-check.ts");
+      finish(await checkCluster(targetsOf(flags), flags.json));
+    });
   addTargetOptions(cluster.command("add"))
     .description("reserve a name for a node that will join")
     .argument("<name>")

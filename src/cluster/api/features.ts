@@ -56,6 +56,8 @@ export const Feature = {
   queries: 23,
   /** Ledger and state buckets, and the keys that sign their heads. */
   integrity: INTEGRITY_FEATURE,
+  /** Replicas compare the hashes of their keys, and the roots of buckets with integrity. */
+  compare: 25,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

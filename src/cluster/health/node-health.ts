@@ -22,7 +22,14 @@ import type { ShardView } from "../members/removal.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
 /** A shard's members and leader, and whether clients of this node can read and write it. */
-export type GroupView = Pick<ShardStatus, "leader" | "readable" | "writable" | "voters" | "learners">;
+export type GroupView = Pick<ShardStatus, "leader" | "readable" | "writable" | "voters" | "learners" | "differing">;
+
+/** The part of the comparison of replicas that travels in reports. */
+interface Comparisons {
+  readonly encodedRoots: Uint8Array | undefined;
+  readonly differing: NonNullable<OwnReport["differing"]>;
+  heardRoots(from: NodeId, roots: Uint8Array): void;
+}
 
 export class NodeHealth {
   readonly #self: NodeId;
@@ -42,6 +49,7 @@ export class NodeHealth {
   loginFrom = 0;
   /** Called with `loginFrom` of every report of another node. */
   onLoginFrom: (version: number) => void = () => undefined;
+  comparisons: Comparisons | null = null;
   /** Whether the others need a report before the next round. */
   hasNews = false;
 
@@ -163,8 +171,11 @@ export class NodeHealth {
   /** A shard's group for display. */
   groupOf(shard: number): GroupView {
     const { voters, learners } = this.configurationOf(shard);
-    const named = (ids: readonly NodeId[]): string[] => ids.map((id) => this.#members.nameOf(id) ?? `(${id})`);
-    return { ...this.#serviceOf(shard), voters: named(voters), learners: named(learners) };
+    const named = (ids: readonly number[]): string[] => ids.map((id) => this.#members.nameOf(id) ?? `(${id})`);
+    const others = this.#connected.flatMap((node) => this.#gossip.reportOf(node)?.differing ?? []);
+    const found = [...(this.comparisons?.differing ?? []), ...others].filter((one) => one.shard === shard);
+    const differing = named([...new Set(found.flatMap(({ nodes }) => nodes))]).sort();
+    return { ...this.#serviceOf(shard), voters: named(voters), learners: named(learners), differing };
   }
 
   /** The members of a shard's group: by its leader's report, or by this node's own replica if that is newer. */
@@ -213,6 +224,7 @@ export class NodeHealth {
 
   get #report(): OwnReport {
     const groups = this.#lanes.map(({ group }) => group);
+    const { encodedRoots: roots, differing = [] } = this.comparisons ?? {};
     return {
       membersVersion: this.#members.version,
       leads: groups
@@ -229,6 +241,8 @@ export class NodeHealth {
       aheadMs: this.#time.aheadMs,
       stampMs: this.#newestStampMs,
       nodesAhead: [...this.#nodesAhead],
+      ...(roots === undefined ? {} : { roots }),
+      ...(differing.length === 0 ? {} : { differing }),
     };
   }
 
@@ -239,6 +253,7 @@ export class NodeHealth {
     const report = this.#gossip.reportOf(from);
     if (report === null || report === known) return;
     this.onLoginFrom(report.loginFrom ?? 0);
+    if (report.roots !== undefined) this.comparisons?.heardRoots(from, report.roots);
     const { timeMs = 0, stampMs = 0, aheadMs = 0, nodesAhead = [] } = report;
     if (this.#time.isAhead(timeMs - aheadMs)) this.#nodesAhead.add(from);
     else this.#nodesAhead.delete(from);
@@ -297,6 +312,7 @@ export class NodeHealth {
   members(): readonly MemberStatus[] {
     return this.#members.list().map(({ id, name, peerAddress, rack, state }) => {
       const isSelf = id === this.#self;
+      const report = isSelf ? this.#gossip.ownReport : this.#gossip.reportOf(id);
       return {
         id,
         name,
@@ -306,7 +322,8 @@ export class NodeHealth {
         connected: isSelf || this.#transport.connected(id),
         unreachableSince: this.#contact.since(id),
         suspicion: Math.round(this.#gossip.suspicionOf(id) * 10) / 10,
-        report: isSelf ? this.#gossip.ownReport : this.#gossip.reportOf(id),
+        // Roots are only for those who may read their buckets.
+        report: report?.roots === undefined ? report : ({ ...report, roots: undefined } as MemberStatus["report"]),
       };
     });
   }

@@ -6,12 +6,23 @@
 import { encode } from "@msgpack/msgpack";
 import { EnvelopeError } from "../../core/errors.ts";
 import { decodePack } from "../../record/decode-pack.ts";
-import { anyBoolean, arrayOf, ignoringNil, mapOf, type Shaped, textOf, verbatim, whole } from "../../record/shapes.ts";
+import {
+  anyBoolean,
+  arrayOf,
+  bytesOf,
+  ignoringNil,
+  mapOf,
+  type Shaped,
+  textOf,
+  verbatim,
+  whole,
+} from "../../record/shapes.ts";
 import { NODE_ID_MAX } from "../../record/system/member-format.ts";
 
 /** More members than any configuration may have. */
 const REPORTS_MAX = 1000;
 const ADDRESS_LENGTH_MAX = 300;
+const ROOTS_BYTES_MAX = 16 * 1024;
 const count = whole();
 const nodeIds = arrayOf(whole(1, NODE_ID_MAX));
 
@@ -50,6 +61,10 @@ const REPORT = mapOf(
     stampMs: count,
     /** Nodes whose wall clock is certainly ahead: their last report arrived before the time that it contains. */
     nodesAhead: nodeIds,
+    /** The roots of some buckets with integrity (compare/root-watch.ts). */
+    roots: bytesOf(0, ROOTS_BYTES_MAX),
+    /** The replicas in which it has found differences that are not repaired yet. */
+    differing: arrayOf(mapOf({ shard: count, nodes: nodeIds })),
   },
 );
 const REPORTS = arrayOf(verbatim(ignoringNil(REPORT)), REPORTS_MAX);
@@ -63,7 +78,8 @@ export function encodeReports(reports: readonly NodeReport[]): Uint8Array {
 
 /** Throws PROTOCOL. */
 export function decodeReports(body: Uint8Array): readonly NodeReport[] {
-  const reports = REPORTS(decodePack(body, "a list of reports"));
+  // A report is kept, so its byte strings must not be views of the connection's buffer.
+  const reports = REPORTS(decodePack(new Uint8Array(body), "a list of reports"));
   if (reports === undefined) throw new EnvelopeError("PROTOCOL", "reports without their fields");
   return reports;
 }

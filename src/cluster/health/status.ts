@@ -21,6 +21,8 @@ export interface ShardStatus {
   readonly appliedIndex: number;
   /** Files of the shard on this node that are known to be damaged. */
   readonly quarantined: number;
+  /** Names of the replicas that differ from others and are not repaired yet, as far as any member has reported. */
+  readonly differing: readonly string[];
 }
 
 /** A member and the addresses that it has reported. */
@@ -36,5 +38,5 @@ export interface MemberStatus {
   /** The suspicion φ that the member has failed (failure-detector.ts). From 8 on it counts as failed. */
   readonly suspicion: number;
   /** Its latest report; null if none has arrived. */
-  readonly report: NodeReport | null;
+  readonly report: Omit<NodeReport, "roots"> | null;
 }

@@ -26,14 +26,20 @@ import type { WritePace } from "./write-pace.ts";
 
 /** An entry ends at this size, so that its frame never delays a heartbeat for long. */
 const ENTRY_BYTES_MAX = 256 * 1024;
-const UNCHANGING: ReadonlySet<number> = new Set([CommandType.pinMoment, CommandType.renewPins, CommandType.prove]);
+const UNCHANGING: ReadonlySet<number> = new Set([
+  CommandType.pinMoment,
+  CommandType.renewPins,
+  CommandType.prove,
+  CommandType.hashPage,
+  CommandType.judgePage,
+]);
 const NOT_PROPOSED = errorResult(
   "UNAVAILABLE",
   "the leader changed before the write was proposed; it was not executed",
 );
 
 export class Proposer {
-  /** The number of proposed commands, without those about pins and proofs. */
+  /** The number of proposed commands, without those about pins, proofs and comparisons. */
   changeCount = 0;
   /** The clock is above every stamp in the log before the first write is accepted. */
   readonly clock = new HybridClock();

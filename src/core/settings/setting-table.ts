@@ -164,6 +164,8 @@ export const SETTINGS = {
     help: "rate at which files are checked for damage, per shard; 0: never" },
   scrubIntervalHours: { type: count(1, 8_760).default(24), topic: "tuning", live: null, option: "open",
     help: "least time between two complete checks of all files" },
+  compareBytesPerSecond: { type: bytes(0, 16 * GIB).default(MIB), topic: "tuning", live: "cluster", option: null,
+    help: "rate at which a node has the replicas of the shards that it leads compared; 0: never" },
   separateValueBytes: { type: bytes(0, GIB).default(GIB), topic: "tuning", live: null, option: "open",
     help: "values of at least this length stay in the log, and tables point to them; above valueBytesMax: none" },
   collectBelowPercent: { type: count(0, 100).default(50), topic: "tuning", live: null, option: "open",

@@ -69,7 +69,7 @@ import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
 import { ShardIntegrity } from "../integrity/shard-integrity.ts";
-import { CompanionWrites } from "../companion-writes.ts";
+import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
 
 const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 
@@ -104,7 +104,7 @@ export class Applier {
   /** Called when a command of a session is refused for damage. True if that is recorded durably. */
   onSessionLost: () => boolean = () => false;
   /** Called when a transaction on these keys is refused. True if that is recorded durably. */
-  onUndecided: (bucket: number, keys: readonly Uint8Array[]) => boolean = () => false;
+  onUndecided: DamageRecords["onUndecided"] = () => false;
   readonly #ahead = new CommandReader();
   /** The keys of the next commands, by their ordinal modulo the most there can be. */
   readonly #keysAhead = new KeysAhead();
@@ -231,7 +231,10 @@ export class Applier {
   #decide(bucket: number): Result | null {
     const context = this.#context;
     if (bucket !== SYSTEM_BUCKET && context.fences.has(bucket)) return FENCED;
-    if (context.command.type === CommandType.prove) return this.integrity.states.prove();
+    const { type } = context.command;
+    if (type === CommandType.prove) return this.integrity.states.prove();
+    if (type === CommandType.hashPage) return this.integrity.pages.hash(this.index);
+    if (type === CommandType.judgePage) return this.integrity.pages.judge();
     return this.#withoutDamage(bucket, YES, () => applyCommand(context));
   }
 
@@ -258,7 +261,10 @@ export class Applier {
 
 type Apply = (context: CommandContext) => Result | null;
 
-type Rowless = Exclude<keyof typeof SystemCommand, "prove"> | keyof typeof SessionCommand | "transaction";
+type Rowless =
+  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage">
+  | keyof typeof SessionCommand
+  | "transaction";
 
 /** The commands that have no row in keys/. A new type does not compile until it is listed here. */
 const FUNCTIONS: Record<Rowless, Apply> = {

@@ -3,15 +3,18 @@ import { encodeAnswer, type IntegrityRead } from "../../bridge/integrity-read-fo
 import type { Result } from "../../record/result.ts";
 import type { KeyRange } from "../../storage/table/key-ranges.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { CompanionWrites } from "../companion-writes.ts";
+import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
+import { ComparedPages } from "../repair/compared-pages.ts";
 import { type Applied, Ledgers } from "./ledgers.ts";
 import { ShardStates } from "./shard-states.ts";
 
 export class ShardIntegrity {
   readonly ledgers: Ledgers;
   readonly states: ShardStates;
+  readonly pages: ComparedPages;
 
-  constructor(context: CommandContext, companions: CompanionWrites, applied: Applied) {
+  constructor(context: CommandContext, companions: CompanionWrites, applied: Applied & DamageRecords) {
+    this.pages = new ComparedPages(context, companions, applied);
     this.ledgers = new Ledgers(context, companions, applied);
     this.states = new ShardStates(context, applied);
   }
@@ -20,6 +23,11 @@ export class ShardIntegrity {
   answer({ bucket, query }: IntegrityRead, _index: number): Result {
     if (query.kind === "stateHead") return encodeAnswer({ head: this.states.headAt(bucket, query.stamp) });
     if (query.kind === "stateStatus") return encodeAnswer(this.states.statuses(bucket));
+    if (query.kind === "hashedPage") return encodeAnswer(this.pages.find(query.index, query.id));
+    if (query.kind === "changedStates") {
+      const changed = this.states.statuses(0).buckets.filter((one) => one.isChanged && one.condition === "ready");
+      return encodeAnswer({ buckets: changed.map((one) => one.bucket) });
+    }
     return this.ledgers.answer(bucket, query);
   }
 

@@ -43,9 +43,13 @@ export function sessionsRecord(foundMs: number): QuarantineRecord {
   return { ...nothing, kind: QuarantineKind.sessions, number: 0, offset: 0, reason, foundMs };
 }
 
-export function keysRecord(bucket: number, { smallest, largest }: KeyRange, foundMs: number): QuarantineRecord {
+export function keysRecord(
+  bucket: number,
+  { smallest, largest }: KeyRange,
+  foundMs: number,
+  reason = "a transaction on keys between these was refused for damage",
+): QuarantineRecord {
   const nothing = { firstIndex: 0, lastIndex: 0, fileChecksum: 0, offset: 0 };
-  const reason = "a transaction on keys between these was refused for damage";
   return { ...nothing, kind: QuarantineKind.keys, number: bucket, smallest, largest, reason, foundMs };
 }
 

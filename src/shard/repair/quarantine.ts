@@ -146,16 +146,16 @@ export class Quarantine {
   }
 
   /**
-   * Call before refusing a transaction on these keys of a bucket. False while the record is not on disk: the
-   * transaction must not be refused yet. Throws IO.
+   * Call before refusing a transaction on these keys of a bucket, or with another reason for which they may be wrong.
+   * False while the record is not on disk: the transaction must not be refused yet. Throws IO.
    */
-  noteUndecided(bucket: number, keys: readonly Uint8Array[]): boolean {
+  noteUndecided(bucket: number, keys: readonly Uint8Array[], reason?: string): boolean {
     const path = this.#keysPath(bucket);
     const known = this.#records.get(path);
     const named = keys.map((key) => tableKeyOf(bucket, key)).map((key) => ({ smallest: key, largest: key }));
     const range = spanOf(known === undefined ? named : [known, ...named]);
     if (range === null || (known !== undefined && coversRange([known], range))) return this.isDurable;
-    const record = keysRecord(bucket, range, this.#clock.wallMs());
+    const record = keysRecord(bucket, range, this.#clock.wallMs(), reason);
     this.#records.set(path, record);
     this.#undecided.set(bucket, range, corruption(path, 0, record.reason));
     this.#unwritten.add(path);

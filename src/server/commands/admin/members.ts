@@ -7,10 +7,13 @@
  *   MEMBER REMOVE <name> [FORCE]      the member's replicas move to others, then it is removed
  *   MEMBER TRANSFER <shard> <name>    the member, a voter of the shard, becomes its leader
  *   MEMBER REPLICAS <count>           sets the number of replicas of each shard
+ *   MEMBER CHECK [cursor]             compares the next keys of all replicas; JSON (core/reports/comparison.ts)
+ *   MEMBER ROOTS <bucket>             the root of a ledger or state in each replica; JSON
  */
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
+import { checkReplicas, listRoots } from "../../admin/comparisons.ts";
 import { addMember, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
@@ -31,6 +34,8 @@ export const MEMBER_COMMANDS: readonly CommandEntry[] = [
     subcommand("transfer <shard> <name>", 4, "Let a member that votes in the shard lead it.", transfer,
       { audit: AUDITED }),
     subcommand("replicas <count>", 3, "Set the number of replicas of each shard.", replicas, { audit: AUDITED }),
+    subcommand("check [<cursor>]", -2, "Compare the next keys of all replicas, and repair a minority.", check),
+    subcommand("roots <bucket>", 3, "The root of a ledger or state in each replica.", roots),
   ]),
 ];
 
@@ -48,8 +53,8 @@ function memberReply(member: MemberStatus): ReplyValue {
   };
 }
 
-function shardReply({ shard, leader, term, voters, learners }: ShardStatus): ReplyValue {
-  return { shard, leader, term, voters, learners };
+function shardReply({ shard, leader, term, voters, learners, differing }: ShardStatus): ReplyValue {
+  return { shard, leader, term, voters, learners, ...(differing.length === 0 ? {} : { differing }) };
 }
 
 function add(client: ConnectedClient, request: RequestArguments): void {
@@ -67,6 +72,15 @@ function transfer(client: ConnectedClient, request: RequestArguments): void {
   const shard = request.integer(2);
   if (shard === null || shard < 0n || shard > 0xffffn) return client.replyError(NOT_AN_INTEGER);
   administer(client, transferShard, [Number(shard), request.text(3)]);
+}
+
+function check(client: ConnectedClient, request: RequestArguments): void {
+  if (request.count > 3) return client.replyError(wrongArity("member|check"));
+  administer(client, checkReplicas, [request.count === 3 ? request.text(2) : null], (step) => JSON.stringify(step));
+}
+
+function roots(client: ConnectedClient, request: RequestArguments): void {
+  administer(client, listRoots, [request.text(2)], (found) => JSON.stringify(found));
 }
 
 function replicas(client: ConnectedClient, request: RequestArguments): void {

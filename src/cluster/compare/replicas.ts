@@ -1,0 +1,77 @@
+/** Reads hashes from every replica of a shard, for a node that compares them. Main thread only. */
+import { INTEGRITY_QUERY, type IntegrityAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
+import { decodeWhole, encodeWhole, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
+import type { NodeId } from "../../core/ids.ts";
+import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import type { Logger } from "../../env/environment.ts";
+import { isError } from "../../record/result.ts";
+import type { NodeHealth } from "../health/node-health.ts";
+import { readReplica } from "../integrity/integrity-reads.ts";
+import type { NodeQuestions } from "../peers/node-questions.ts";
+import type { RoutingParts } from "../routing/dispatcher.ts";
+
+/** The parts of a node that comparisons need. */
+export interface CompareParts extends RoutingParts {
+  readonly environment: { readonly log: Logger };
+  readonly identity: { readonly nodeId: NodeId };
+  readonly health: NodeHealth;
+  readonly questions: NodeQuestions;
+}
+
+const TOPIC = "hashes";
+/** The argument of the topic. The answer is that of the query, or nil. */
+const QUESTION = record({ shard: u32, bucket: u32, minIndex: u64, query: INTEGRITY_QUERY });
+type Question<Query> = Omit<ValueOf<typeof QUESTION>, "query"> & { readonly query: Query };
+
+export interface ReplicaAnswer<Answer> {
+  readonly node: NodeId;
+  readonly isVoter: boolean;
+  /** Null: unknown. The replica is unreachable, damaged, rebuilding, or more than a second behind. */
+  readonly answer: Answer | null;
+}
+
+export class Replicas {
+  readonly #node: CompareParts;
+
+  constructor(node: CompareParts) {
+    this.#node = node;
+    node.questions.serveLater(TOPIC, (argument, answer) => {
+      const question = argument instanceof Uint8Array ? decodeWhole(QUESTION, argument) : null;
+      if (question === null) answer(null);
+      else this.#readOwn(question, answer);
+    });
+  }
+
+  nameOf(node: NodeId): string {
+    return this.#node.health.nameOf(node) ?? `(${node})`;
+  }
+
+  /** Reads the replica of this node. `minIndex` must be committed. */
+  own<Query extends IntegrityQuery>(question: Question<Query>): Waiting<IntegrityAnswer<Query> | null> {
+    return awaited((done) => this.#readOwn(question, done));
+  }
+
+  #readOwn<Query extends IntegrityQuery>(
+    question: Question<Query>,
+    done: (answer: IntegrityAnswer<Query> | null) => void,
+  ): void {
+    const group = this.#node.lanes[question.shard]?.group;
+    if (group === undefined || !group.isMember || !group.isWhole) return done(null);
+    readReplica(group, question, question.query, (answer) => done(isError(answer) ? null : answer));
+  }
+
+  /** Asks the voters and the learners. */
+  readAll<Query extends IntegrityQuery>(question: Question<Query>): Waiting<ReplicaAnswer<IntegrityAnswer<Query>>[]> {
+    const { health, identity, questions } = this.#node;
+    const { voters, learners } = health.configurationOf(question.shard);
+    const nodes = [...voters, ...learners];
+    const ask = (place: number, done: (answer: ReplicaAnswer<IntegrityAnswer<Query>>) => void): void => {
+      const node = nodes[place]!;
+      const note = (answer: unknown): void =>
+        done({ node, isVoter: place < voters.length, answer: answer as IntegrityAnswer<Query> | null });
+      if (node === identity.nodeId) return this.#readOwn(question, note);
+      questions.ask(node, TOPIC, encodeWhole(QUESTION, question), ({ report }) => note(report));
+    };
+    return awaited((done) => gather(nodes.length, ask, done));
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * A replica's part in a comparison (cluster/compare/). Applying `hashPage` hashes one bounded page of keys, and keeps
+ * the hashes in memory until the node that compares has read them. Applying `judgePage` makes a replica whose page was
+ * not that of the majority mark the keys undecided, so that they are repaired (range-repair.ts).
+ *
+ * Healthy replicas get equal hashes, because a page is read between two commands and depends only on what a command
+ * could see there: the newest version of each key, if it is a value that has not expired by the command's stamp.
+ * Stamps, older versions, tombstones, fenced buckets and derived companions are left out. Only the end of a page may
+ * differ, because the removed keys that a replica still stores count towards its limit.
+ *
+ * Neither command writes a version, and their results do not depend on the data. Shard thread.
+ */
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { decodeWhole } from "../../core/bytes/message-fields.ts";
+import { HASH_BYTES, sha256 } from "../../core/bytes/sha256.ts";
+import { companionKindOf, isUserBucket, owningBucket } from "../../core/companions.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
+import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
+import {
+  addHash,
+  comparePlaces,
+  emptyPart,
+  HASH_PAGE,
+  type HashedPage,
+  type HashPage,
+  JUDGE_PAGE,
+  type PagePart,
+  partOf,
+} from "../../record/system/compare-format.ts";
+import { isVisible, type VersionCursor } from "../../record/version.ts";
+import type { CommandContext } from "../command-context.ts";
+import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
+import { successorOf } from "../store/key-range.ts";
+
+/** The limits of a page, which keep it to one or two milliseconds. */
+const KEYS_MAX = 1024;
+const BYTES_MAX = 256 * 1024;
+const BUCKETS_MAX = 64;
+const MOVES_MAX = 8192;
+/** Versions of one key that are passed one by one before the cursor seeks past them. A seek counts as so many moves. */
+const NEIGHBOURS_MAX = 8;
+const KEPT_PAGES_MAX = 16;
+
+const INVALID = errorResult("INVALID_ARGUMENT", "this is no page of a comparison");
+const DIFFERENT = "keys between these differ from those of the majority of the replicas";
+
+const hashed = new ByteWriter();
+const hash = new Uint8Array(HASH_BYTES);
+
+export class ComparedPages {
+  /** Set until the start has replayed the log. The pages of old commands have no reader and would only delay it. */
+  isReplaying = true;
+  readonly #context: CommandContext;
+  readonly #companions: CompanionWrites;
+  readonly #damage: DamageRecords;
+  #kept: { readonly index: number; readonly id: number; readonly page: HashedPage }[] = [];
+
+  constructor(context: CommandContext, companions: CompanionWrites, damage: DamageRecords) {
+    this.#context = context;
+    this.#companions = companions;
+    this.#damage = damage;
+  }
+
+  /** Null if this replica does not know: it was damaged, has skipped the command, or has forgotten the page. */
+  find(index: number, id: number): HashedPage | null {
+    return this.#kept.find((kept) => kept.index === index && kept.id === id)?.page ?? null;
+  }
+
+  /** Applies `hashPage` in the entry with this index. */
+  hash(index: number): Result {
+    const context = this.#context;
+    const { store } = context;
+    const asked = decodeWhole(HASH_PAGE, context.command.value());
+    if (asked === null) return INVALID;
+    if (this.isReplaying || store.tree.hasDamage || store.undecided.any) return integerResult(index);
+    const page = caught(() => hashPage(context, asked));
+    if (page instanceof EnvelopeError) context.onReadDamage(page);
+    else this.#kept = [...this.#kept.slice(1 - KEPT_PAGES_MAX), { index, id: asked.id, page }];
+    return integerResult(index);
+  }
+
+  /** Applies `judgePage`. If a full disk or a crash loses the mark, the next comparison finds the difference again. */
+  judge(): Result {
+    const verdict = decodeWhole(JUDGE_PAGE, this.#context.command.value());
+    if (verdict === null) return INVALID;
+    const { index, id, bucket, sum, low, high } = verdict;
+    const page = this.find(index, id);
+    if (page === null || equalBytes(partOf(page, bucket).sum, sum)) return OK;
+    if (!this.#damage.onUndecided(bucket, [low, high], DIFFERENT)) return OK;
+    // The companions were computed from the wrong keys, so one repair replaces them too.
+    const cause = caught(() => this.#context.store.undecided.checkBucket(bucket));
+    if (cause instanceof EnvelopeError) this.#companions.damaged(owningBucket(bucket), cause);
+    return OK;
+  }
+}
+
+/** Throws CORRUPTION. */
+function hashPage({ store, fences, nowMs }: CommandContext, { from, to, isWide, isListed }: HashPage): HashedPage {
+  const scale = isWide ? 2 : 1;
+  const parts: PagePart[] = [];
+  let keyCount = 0;
+  let byteCount = 0;
+  let moveCount = 0;
+  using cursor = store.cursor();
+  for (cursor.seek(from.bucket, from.key); cursor.valid && comparePlaces(cursor, to) < 0; ) {
+    const { bucket } = cursor;
+    const key = cursor.key.slice();
+    if (moveCount >= MOVES_MAX * scale) return { parts, next: { bucket, key } };
+    const isData = isUserBucket(bucket) || companionKindOf(bucket)?.isData === true;
+    if (!isData || fences.has(owningBucket(bucket))) {
+      cursor.seek(bucket + 1, EMPTY_BYTES);
+      moveCount += NEIGHBOURS_MAX;
+      continue;
+    }
+    if (isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
+      const isFull = keyCount >= KEYS_MAX * scale || byteCount >= BYTES_MAX * scale;
+      if (isFull || parts.length >= BUCKETS_MAX * scale) return { parts, next: { bucket, key } };
+      if (parts.at(-1)?.bucket !== bucket) parts.push(emptyPart(bucket));
+      byteCount += addKey(parts.at(-1)!, key, cursor, isListed);
+      keyCount += 1;
+    }
+    moveCount += passKey(cursor, bucket, key);
+  }
+  return { parts, next: { bucket: to.bucket, key: to.key.slice() } };
+}
+
+/** Returns the bytes of key and value. */
+function addKey(part: PagePart, key: Uint8Array, { value, expiryMs }: VersionCursor, isListed: boolean): number {
+  hashed.reset(BYTES_MAX);
+  hashed.u64(expiryMs);
+  hashed.raw(sha256(value, hash));
+  hashed.raw(key);
+  addHash(part.sum, sha256(hashed.written(), hash));
+  if (isListed) part.keys.push({ key, hash: hash.slice() });
+  part.keyCount += 1;
+  part.byteCount += key.length + value.length;
+  return key.length + value.length;
+}
+
+/** Moves to the next key, and returns the number of moves. */
+function passKey(cursor: VersionCursor, bucket: number, key: Uint8Array): number {
+  for (let moveCount = 1; moveCount <= NEIGHBOURS_MAX; moveCount++) {
+    cursor.next();
+    if (!cursor.valid || cursor.bucket !== bucket || !equalBytes(cursor.key, key)) return moveCount;
+  }
+  cursor.seek(bucket, successorOf(key));
+  return 2 * NEIGHBOURS_MAX;
+}
