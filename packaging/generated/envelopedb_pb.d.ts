@@ -946,6 +946,327 @@ export declare type HistoryResponse = Message<"envelopedb.v1.HistoryResponse"> &
 export declare const HistoryResponseSchema: GenMessage<HistoryResponse>;
 
 /**
+ * @generated from message envelopedb.v1.AddRequest
+ */
+export declare type AddRequest = Message<"envelopedb.v1.AddRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * @generated from field: bytes key = 2;
+   */
+  key: Uint8Array;
+
+  /**
+   * @generated from field: bytes value = 3;
+   */
+  value: Uint8Array;
+};
+
+/**
+ * Describes the message envelopedb.v1.AddRequest.
+ * Use `create(AddRequestSchema)` to create a new message.
+ */
+export declare const AddRequestSchema: GenMessage<AddRequest>;
+
+/**
+ * A trust file, a head or a proof, as a verifier takes it.
+ *
+ * @generated from message envelopedb.v1.Document
+ */
+export declare type Document = Message<"envelopedb.v1.Document"> & {
+  /**
+   * @generated from field: string json = 1;
+   */
+  json: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.Document.
+ * Use `create(DocumentSchema)` to create a new message.
+ */
+export declare const DocumentSchema: GenMessage<Document>;
+
+/**
+ * @generated from message envelopedb.v1.GetTrustRequest
+ */
+export declare type GetTrustRequest = Message<"envelopedb.v1.GetTrustRequest"> & {
+};
+
+/**
+ * Describes the message envelopedb.v1.GetTrustRequest.
+ * Use `create(GetTrustRequestSchema)` to create a new message.
+ */
+export declare const GetTrustRequestSchema: GenMessage<GetTrustRequest>;
+
+/**
+ * @generated from message envelopedb.v1.GetRootRequest
+ */
+export declare type GetRootRequest = Message<"envelopedb.v1.GetRootRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * For a state: 16 random bytes, which the head then contains.
+   *
+   * @generated from field: bytes nonce = 2;
+   */
+  nonce: Uint8Array;
+
+  /**
+   * For a ledger: the size of an earlier head that this one must extend.
+   *
+   * @generated from field: uint64 since = 3;
+   */
+  since: bigint;
+};
+
+/**
+ * Describes the message envelopedb.v1.GetRootRequest.
+ * Use `create(GetRootRequestSchema)` to create a new message.
+ */
+export declare const GetRootRequestSchema: GenMessage<GetRootRequest>;
+
+/**
+ * @generated from message envelopedb.v1.ProveRequest
+ */
+export declare type ProveRequest = Message<"envelopedb.v1.ProveRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * @generated from field: bytes key = 2;
+   */
+  key: Uint8Array;
+
+  /**
+   * @generated from field: bytes nonce = 3;
+   */
+  nonce: Uint8Array;
+
+  /**
+   * @generated from field: uint64 since = 4;
+   */
+  since: bigint;
+};
+
+/**
+ * Describes the message envelopedb.v1.ProveRequest.
+ * Use `create(ProveRequestSchema)` to create a new message.
+ */
+export declare const ProveRequestSchema: GenMessage<ProveRequest>;
+
+/**
+ * @generated from message envelopedb.v1.Ledger
+ */
+export declare type Ledger = Message<"envelopedb.v1.Ledger"> & {
+  /**
+   * @generated from field: uint64 records = 1;
+   */
+  records: bigint;
+
+  /**
+   * The number of complete blocks.
+   *
+   * @generated from field: uint64 blocks = 2;
+   */
+  blocks: bigint;
+
+  /**
+   * @generated from field: uint32 batch = 3;
+   */
+  batch: number;
+
+  /**
+   * @generated from field: bytes root = 4;
+   */
+  root: Uint8Array;
+
+  /**
+   * Empty before the first block.
+   *
+   * @generated from field: bytes last_block_hash = 5;
+   */
+  lastBlockHash: Uint8Array;
+
+  /**
+   * The present origin, then those that a restored ledger had before.
+   *
+   * @generated from field: repeated string origins = 6;
+   */
+  origins: string[];
+};
+
+/**
+ * Describes the message envelopedb.v1.Ledger.
+ * Use `create(LedgerSchema)` to create a new message.
+ */
+export declare const LedgerSchema: GenMessage<Ledger>;
+
+/**
+ * @generated from message envelopedb.v1.LedgerRequest
+ */
+export declare type LedgerRequest = Message<"envelopedb.v1.LedgerRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * The first number.
+   *
+   * @generated from field: uint64 start = 2;
+   */
+  start: bigint;
+
+  /**
+   * 0: all.
+   *
+   * @generated from field: uint32 limit = 3;
+   */
+  limit: number;
+
+  /**
+   * Waits for new ones.
+   *
+   * @generated from field: bool follow = 4;
+   */
+  follow: boolean;
+};
+
+/**
+ * Describes the message envelopedb.v1.LedgerRequest.
+ * Use `create(LedgerRequestSchema)` to create a new message.
+ */
+export declare const LedgerRequestSchema: GenMessage<LedgerRequest>;
+
+/**
+ * @generated from message envelopedb.v1.LedgerRecord
+ */
+export declare type LedgerRecord = Message<"envelopedb.v1.LedgerRecord"> & {
+  /**
+   * @generated from field: uint64 number = 1;
+   */
+  number: bigint;
+
+  /**
+   * @generated from field: int64 time_ms = 2;
+   */
+  timeMs: bigint;
+
+  /**
+   * @generated from field: bytes key = 3;
+   */
+  key: Uint8Array;
+
+  /**
+   * @generated from field: bytes value = 4;
+   */
+  value: Uint8Array;
+
+  /**
+   * @generated from field: bytes value_hash = 5;
+   */
+  valueHash: Uint8Array;
+};
+
+/**
+ * Describes the message envelopedb.v1.LedgerRecord.
+ * Use `create(LedgerRecordSchema)` to create a new message.
+ */
+export declare const LedgerRecordSchema: GenMessage<LedgerRecord>;
+
+/**
+ * @generated from message envelopedb.v1.LedgerRecordsResponse
+ */
+export declare type LedgerRecordsResponse = Message<"envelopedb.v1.LedgerRecordsResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.LedgerRecord records = 1;
+   */
+  records: LedgerRecord[];
+};
+
+/**
+ * Describes the message envelopedb.v1.LedgerRecordsResponse.
+ * Use `create(LedgerRecordsResponseSchema)` to create a new message.
+ */
+export declare const LedgerRecordsResponseSchema: GenMessage<LedgerRecordsResponse>;
+
+/**
+ * @generated from message envelopedb.v1.LedgerBlock
+ */
+export declare type LedgerBlock = Message<"envelopedb.v1.LedgerBlock"> & {
+  /**
+   * @generated from field: uint64 number = 1;
+   */
+  number: bigint;
+
+  /**
+   * The number of its first record, and how many it has.
+   *
+   * @generated from field: uint64 first = 2;
+   */
+  first: bigint;
+
+  /**
+   * @generated from field: uint32 count = 3;
+   */
+  count: number;
+
+  /**
+   * @generated from field: int64 time_ms = 4;
+   */
+  timeMs: bigint;
+
+  /**
+   * The hash of the block before.
+   *
+   * @generated from field: bytes previous = 5;
+   */
+  previous: Uint8Array;
+
+  /**
+   * The root of the ledger up to the end of this block.
+   *
+   * @generated from field: bytes root = 6;
+   */
+  root: Uint8Array;
+
+  /**
+   * @generated from field: bytes hash = 7;
+   */
+  hash: Uint8Array;
+};
+
+/**
+ * Describes the message envelopedb.v1.LedgerBlock.
+ * Use `create(LedgerBlockSchema)` to create a new message.
+ */
+export declare const LedgerBlockSchema: GenMessage<LedgerBlock>;
+
+/**
+ * @generated from message envelopedb.v1.LedgerBlocksResponse
+ */
+export declare type LedgerBlocksResponse = Message<"envelopedb.v1.LedgerBlocksResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.LedgerBlock blocks = 1;
+   */
+  blocks: LedgerBlock[];
+};
+
+/**
+ * Describes the message envelopedb.v1.LedgerBlocksResponse.
+ * Use `create(LedgerBlocksResponseSchema)` to create a new message.
+ */
+export declare const LedgerBlocksResponseSchema: GenMessage<LedgerBlocksResponse>;
+
+/**
  * 0 turns a setting off.
  *
  * @generated from message envelopedb.v1.BucketSettings
@@ -1333,6 +1654,75 @@ export declare const Database: GenService<{
     methodKind: "unary";
     input: typeof HistoryRequestSchema;
     output: typeof HistoryResponseSchema;
+  },
+  /**
+   * The following methods are for buckets with the setting integrity.
+   * Adds a new key to a ledger. Gives the number of its record, from 0. An existing key is APPEND_ONLY.
+   *
+   * @generated from rpc envelopedb.v1.Database.Add
+   */
+  add: {
+    methodKind: "unary";
+    input: typeof AddRequestSchema;
+    output: typeof ResultSchema;
+  },
+  /**
+   * The public keys that sign heads.
+   *
+   * @generated from rpc envelopedb.v1.Database.GetTrust
+   */
+  getTrust: {
+    methodKind: "unary";
+    input: typeof GetTrustRequestSchema;
+    output: typeof DocumentSchema;
+  },
+  /**
+   * The signed head of a bucket.
+   *
+   * @generated from rpc envelopedb.v1.Database.GetRoot
+   */
+  getRoot: {
+    methodKind: "unary";
+    input: typeof GetRootRequestSchema;
+    output: typeof DocumentSchema;
+  },
+  /**
+   * The value of a key with its proof and the signed head. A key that a ledger lacks is NO_KEY.
+   *
+   * @generated from rpc envelopedb.v1.Database.Prove
+   */
+  prove: {
+    methodKind: "unary";
+    input: typeof ProveRequestSchema;
+    output: typeof DocumentSchema;
+  },
+  /**
+   * @generated from rpc envelopedb.v1.Database.GetLedger
+   */
+  getLedger: {
+    methodKind: "unary";
+    input: typeof BucketRequestSchema;
+    output: typeof LedgerSchema;
+  },
+  /**
+   * The first response may be empty. With follow, so is one after each long silence.
+   *
+   * @generated from rpc envelopedb.v1.Database.LedgerRecords
+   */
+  ledgerRecords: {
+    methodKind: "server_streaming";
+    input: typeof LedgerRequestSchema;
+    output: typeof LedgerRecordsResponseSchema;
+  },
+  /**
+   * Only complete blocks.
+   *
+   * @generated from rpc envelopedb.v1.Database.LedgerBlocks
+   */
+  ledgerBlocks: {
+    methodKind: "server_streaming";
+    input: typeof LedgerRequestSchema;
+    output: typeof LedgerBlocksResponseSchema;
   },
   /**
    * @generated from rpc envelopedb.v1.Database.ListBuckets

@@ -12,6 +12,7 @@ import type { BenchOptions } from "./bench/bench.ts";
 import { addConfig } from "./config-command.ts";
 import { addCompletion } from "./completion.ts";
 import { addClusterChanges } from "./cluster/cluster-commands.ts";
+import { addTrust } from "./cluster/trust.ts";
 import type { LocalMember } from "./cluster/cluster-layout.ts";
 import { addCheckpointOptions, addLedger } from "./ledger/command.ts";
 import { addImport } from "./import/command.ts";
@@ -56,7 +57,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
   for (const add of [addTerminalViews, addLedger]) add(program, finish);
-  for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
+  for (const add of [addInspect, addVerify, addTrust, addSim, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   try {
     checkSubcommand(program, args);

@@ -1,4 +1,5 @@
 /** Implements `Bucket` (database.ts): converts arguments to operations of the protocol, and replies to values. */
+import type { Head, Proof, VerifiedHead } from "../proofs/proof.ts";
 import type { OperationReply, ScanReplyEntry } from "../wire/binary-messages.ts";
 import { WriteBatch } from "./batch.ts";
 import type { ReplyOf } from "./transport/retrying-caller.ts";
@@ -14,9 +15,11 @@ import type {
   DifferenceOptions,
   Entry,
   Expiry,
+  GetOptions,
   Key,
   KeyEntry,
   KeyVersion,
+  Ledger,
   Metadata,
   PastBucket,
   PastTime,
@@ -25,21 +28,25 @@ import type {
   ScanOptions,
   ToldVersion,
   Updater,
+  VerifyOptions,
   Versioned,
   VersionedEntry,
   VersionsOptions,
-  Watcher,
   WatchOptions,
   WatchTarget,
+  Watcher,
   Written,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { inParallel } from "./in-parallel.ts";
+import { BucketLedger } from "./integrity/ledger.ts";
+import { documentOf, fetchVerified, wantsVerification } from "./integrity/proof-calls.ts";
 import { callResult, type KeyCalls } from "./key-calls.ts";
 import {
   checkedEntries,
   checkedEntry,
   checkedList,
+  copiedKey,
   dateOf,
   integer,
   keyBytes,
@@ -80,8 +87,12 @@ export class TypedBucket<T> implements Bucket<T> {
 
   // ---- reads -----------------------------------------------------------------------------------------------------
 
-  async get(key: Key, options: ReadOptions = {}): Promise<T | undefined> {
-    checkOptions("read", options);
+  async get(key: Key, options: GetOptions = {}): Promise<T | undefined> {
+    checkOptions("get", options);
+    if (wantsVerification(options)) {
+      const { value } = await fetchVerified(this.calls, copiedKey(key), options);
+      return value === null ? undefined : this.values.decode(value, true);
+    }
     const operation = { type: "get", key: keyBytes(key), versioned: false } as const;
     const reply = await this.calls.read(operation, options, "value", "absent");
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
@@ -94,8 +105,15 @@ export class TypedBucket<T> implements Bucket<T> {
     return reply.type === "absent" ? undefined : this.#versioned(reply);
   }
 
-  getMany(keys: readonly Key[], options: ReadOptions = {}): Promise<(T | undefined)[]> {
-    return this.#getMany(keys, "read", options, ({ value }) => this.values.decode(value));
+  async getMany(keys: readonly Key[], options: GetOptions = {}): Promise<(T | undefined)[]> {
+    checkOptions("get", options);
+    if (!wantsVerification(options))
+      return this.#getMany(keys, "get", options, ({ value }) => this.values.decode(value));
+    const values: (T | undefined)[] = [];
+    await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
+      values[i] = await this.get(key, options);
+    });
+    return values;
   }
 
   getManyVersioned(keys: readonly Key[], options: CallOptions = {}): Promise<(Versioned<T> | undefined)[]> {
@@ -104,7 +122,7 @@ export class TypedBucket<T> implements Bucket<T> {
 
   async #getMany<Item>(
     keys: readonly Key[],
-    of: "read" | "call",
+    of: "get" | "call",
     options: ReadOptions,
     decode: (reply: ValueReply) => Item | Promise<Item>,
   ): Promise<(Item | undefined)[]> {
@@ -186,6 +204,33 @@ export class TypedBucket<T> implements Bucket<T> {
 
   protected pages(options: ScanOptions): AsyncIterable<readonly ScanReplyEntry[]> {
     return scanPages(this.calls.caller, wireScan(this.name, options), options);
+  }
+
+  // ---- integrity -------------------------------------------------------------------------------------------------
+
+  get ledger(): Ledger<T> {
+    return new BucketLedger(this.calls, this.values);
+  }
+
+  root(options: VerifyOptions = {}): Promise<Head> {
+    return documentOf(this.calls, null, options);
+  }
+
+  async prove(key: Key, options: VerifyOptions = {}): Promise<Proof> {
+    return (await documentOf(this.calls, copiedKey(key), options)) as Proof;
+  }
+
+  async acceptOrigin(options: CallOptions = {}): Promise<VerifiedHead> {
+    checkOptions("prove", options);
+    return (await fetchVerified(this.calls, null, options, true)).head;
+  }
+
+  async add(key: Key, value: T, options: CallOptions = {}): Promise<number> {
+    checkOptions("call", options);
+    const call = { type: "call", key: keyBytes(key), name: "add" } as const;
+    const encoded = this.values.encode(value);
+    const stored = encoded instanceof Uint8Array ? encoded : await encoded;
+    return Number((await this.calls.write({ ...call, arguments: [stored] }, options, "integer")).value);
   }
 
   // ---- writes ----------------------------------------------------------------------------------------------------

@@ -13,6 +13,7 @@ import {
   showSettings,
 } from "../core/bucket-settings.ts";
 import { durabilityText } from "../core/durability.ts";
+import type { Trust, VerifiedHead } from "../proofs/proof.ts";
 import type { BinaryReply } from "../wire/binary-reply-format.ts";
 import { TypedBucket } from "./bucket.ts";
 import {
@@ -37,6 +38,7 @@ import type {
   Transaction,
 } from "./database.ts";
 import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
+import { fetchTrust } from "./integrity/proof-calls.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
 import { HeldSnapshot } from "./past/held-snapshot.ts";
@@ -45,6 +47,7 @@ import { Values } from "./values.ts";
 
 export class ChannelDatabase implements Database {
   readonly buckets: Buckets;
+  readonly heads: Map<string, VerifiedHead>;
   readonly #caller: RetryingCaller;
   readonly #transactions: Transactions;
   readonly #snapshots = new Set<Snapshot>();
@@ -53,6 +56,7 @@ export class ChannelDatabase implements Database {
     this.#caller = caller;
     this.#transactions = new Transactions(caller);
     this.buckets = new ChannelBuckets(caller);
+    this.heads = caller.settings.trust.heads;
   }
 
   bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
@@ -80,6 +84,11 @@ export class ChannelDatabase implements Database {
       leaders: leaders.map((place) => members[place]?.name ?? null),
       figures: new Map(status.figures),
     };
+  }
+
+  async trust(options: CallOptions = {}): Promise<Trust> {
+    checkOptions("call", options);
+    return fetchTrust(this.#caller, options);
   }
 
   transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options: CallOptions = {}): Promise<R> {

@@ -9,6 +9,7 @@
  * Length: it is the whole public interface, whose types refer to each other.
  */
 import type { SettingOptions, ShownSettings } from "../core/bucket-settings.ts";
+import type { Head, Proof, Trust, VerifiedHead } from "../proofs/proof.ts";
 import type { Codec } from "./codec.ts";
 import type { StandardSchema } from "./standard-schema.ts";
 
@@ -195,14 +196,14 @@ export interface BucketOptions<T> {
   readonly read?: ReadMode;
 }
 
-export interface Bucket<T> {
+export interface Bucket<T> extends BucketIntegrity<T> {
   readonly name: string;
 
-  get(key: Key, options?: ReadOptions): Promise<T | undefined>;
+  get(key: Key, options?: GetOptions): Promise<T | undefined>;
   /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
   getVersioned(key: Key, options?: CallOptions): Promise<Versioned<T> | undefined>;
   /** Returns the values in the order of the keys. Each key is read separately, so the result is not a snapshot. */
-  getMany(keys: readonly Key[], options?: ReadOptions): Promise<(T | undefined)[]>;
+  getMany(keys: readonly Key[], options?: GetOptions): Promise<(T | undefined)[]>;
   /** Like `getMany`, with the version of each value for a later `ifVersion`. The reads are always linearizable. */
   getManyVersioned(keys: readonly Key[], options?: CallOptions): Promise<(Versioned<T> | undefined)[]>;
   has(key: Key, options?: ReadOptions): Promise<boolean>;
@@ -317,7 +318,7 @@ export interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
 export interface TransactionBucket<T>
   extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">,
-    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
+    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call" | "add"> {
   put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
   /** Each page includes the writes that the transaction had made when the page was fetched. */
   scan(options: TransactionScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;
@@ -440,7 +441,7 @@ export interface Buckets {
   count(name: string, options?: CallOptions): Promise<number>;
 }
 
-export interface Database extends AsyncDisposable {
+export interface Database extends AsyncDisposable, DatabaseIntegrity {
   /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
   bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
   readonly buckets: Buckets;
@@ -472,4 +473,105 @@ export interface MemberInfo {
   /** The `host:port` for clients; null if it is unknown. */
   readonly clientAddress: string | null;
   readonly isConnected: boolean;
+}
+
+// Buckets with integrity.
+
+export type { Head, Proof, Trust, VerifiedHead };
+
+export interface TrustOptions {
+  /** The file that `envelopedb trust` prints: parsed, as text, or as bytes. Verified reads need it. */
+  readonly trust?: Trust | string | Uint8Array | undefined;
+  /** The entries of an earlier `db.heads`. Verified reads then continue from these heads. */
+  readonly heads?: Iterable<readonly [bucket: string, head: VerifiedHead]> | undefined;
+}
+
+export interface VerifyOptions extends CallOptions {
+  /**
+   * Checks the node's answer against the trust file and the last verified head of the bucket, and rejects with
+   * ProofError unless it holds. The read is always linearizable.
+   */
+  readonly verify?: boolean | undefined;
+}
+
+export interface GetOptions extends ReadOptions, VerifyOptions {}
+
+/** The calls of a bucket that was created with `integrity`. */
+export interface BucketIntegrity<T> {
+  /**
+   * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
+   * exists. The record is added once, even if the request has to be sent again.
+   */
+  add(key: Key, value: T, options?: CallOptions): Promise<number>;
+  readonly ledger: Ledger<T>;
+  /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
+  root(options?: VerifyOptions): Promise<Head>;
+  /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
+  prove(key: Key, options?: VerifyOptions): Promise<Proof>;
+  /**
+   * Accepts the present origin of a bucket that has been restored. A ledger must still extend the last verified head.
+   * Otherwise this rejects with ProofError, and only `db.heads.delete(name)` gives up that head.
+   */
+  acceptOrigin(options?: CallOptions): Promise<VerifiedHead>;
+}
+
+export interface DatabaseIntegrity {
+  /** Asks a node for the trust file. That node could lie, so keep a copy from a time when you trust it. */
+  trust(options?: CallOptions): Promise<Trust>;
+  /** The last verified head of each bucket. Save `JSON.stringify([...db.heads])` for the option `heads`. */
+  readonly heads: Map<string, VerifiedHead>;
+}
+
+/** The contents of a ledger, as a node reports them without proofs. Hashes are SHA-256 in base64. */
+export interface Ledger<T> {
+  info(options?: CallOptions): Promise<LedgerInfo>;
+  /** Returns undefined until the block is complete. */
+  block(number: number, options?: CallOptions): Promise<LedgerBlock | undefined>;
+  records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T>>;
+  /** Lists complete blocks. */
+  blocks(options?: LedgerOptions): AsyncIterableIterator<LedgerBlock>;
+}
+
+/** `timeoutMs` applies to each page. `signal` ends the loop with CancelledError. */
+export interface LedgerOptions extends CallOptions {
+  /** The first number (default: 0). */
+  readonly from?: number | undefined;
+  readonly limit?: number | undefined;
+  /** Waits for new ones, across failovers and lost connections. Closing the database ends the loop. */
+  readonly follow?: boolean | undefined;
+}
+
+export interface LedgerInfo {
+  readonly records: number;
+  /** The number of complete blocks. */
+  readonly blocks: number;
+  readonly batch: number;
+  readonly root: string;
+  /** Null before the first block. */
+  readonly lastBlockHash: string | null;
+  /** The present origin, then those that a restored ledger had before. */
+  readonly origins: readonly string[];
+}
+
+export interface LedgerRecord<T> {
+  readonly number: number;
+  /** The leader's clock at the write. It need not rise from one record to the next. */
+  readonly time: Date;
+  readonly key: string;
+  readonly keyBytes: Uint8Array;
+  readonly value: T;
+  readonly valueHash: string;
+}
+
+export interface LedgerBlock {
+  readonly number: number;
+  /** The block has `count` records from the number `first` on. */
+  readonly first: number;
+  readonly count: number;
+  readonly time: Date;
+  /** The hash of the block before. */
+  readonly previous: string;
+  /** The root of the ledger up to the end of this block. */
+  readonly root: string;
+  readonly hash: string;
 }

@@ -8,6 +8,7 @@ import type { SchemaIssue } from "./standard-schema.ts";
 
 // biome-ignore lint/performance/noBarrelFile: programs catch the class that all others extend
 export { type DamagePlace, EnvelopeError, type ErrorCode, type Retry } from "../core/errors.ts";
+export { ProofError } from "../proofs/proof.ts";
 
 interface CodedError<Code extends ErrorCode> extends EnvelopeError {
   readonly code: Code;

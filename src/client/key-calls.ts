@@ -1,7 +1,15 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
+import type { BinaryReply } from "../wire/binary-reply-format.ts";
 import { errorFrom } from "./transport/retry-policy.ts";
-import type { Call, RetryingCaller, ReplyOf } from "./transport/retrying-caller.ts";
+import {
+  type Call,
+  type PlainRequest,
+  plainCall,
+  type RetryingCaller,
+  type ReplyOf,
+} from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
 import type { CallOptions, CallResult, ReadMode, ReadOptions } from "./database.ts";
@@ -95,6 +103,21 @@ export class KeyCalls {
       },
     };
     return (await this.caller.perform(call, options, ["results"])).results;
+  }
+
+  /** Throws INVALID_ARGUMENT in a transaction or a read of the past, which no signed head describes. */
+  requirePresent(): void {}
+
+  /** Asks the bucket's leader for a head, a proof or a part of a ledger. */
+  readIntegrity<Type extends BinaryReply["type"]>(
+    request: PlainRequest,
+    options: CallOptions,
+    ...types: readonly Type[]
+  ): Promise<ReplyOf<Type>> {
+    this.requirePresent();
+    // A bucket with integrity lies in one shard, so any key finds it.
+    const call = { ...plainCall("read", request), leader: () => this.leaderOf(EMPTY_BYTES) };
+    return this.caller.perform(call, options, types);
   }
 
   leaderOf(key: Uint8Array): string | null {

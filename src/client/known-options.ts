@@ -12,10 +12,13 @@ import type {
   CountOptions,
   DifferenceOptions,
   Expiry,
+  GetOptions,
+  LedgerOptions,
   LockOptions,
   PutOptions,
   ReadOptions,
   ScanOptions,
+  VerifyOptions,
   VersionsOptions,
   WatchOptions,
 } from "./database.ts";
@@ -57,11 +60,16 @@ const CONNECT: Names<ConnectOptions> = {
   pendingMax: true,
   pendingBytesMax: true,
   waitingMax: true,
+  trust: true,
+  heads: true,
 };
 
 const OPTIONS = {
   call: CALL,
   read: READ,
+  get: { ...READ, verify: true } satisfies Names<GetOptions>,
+  prove: { ...CALL, verify: true } satisfies Names<VerifyOptions>,
+  ledger: { ...CALL, from: true, limit: true, follow: true } satisfies Names<LedgerOptions>,
   put: PUT,
   putMany: { ...CALL, ...EXPIRY },
   update: { ...CALL, ...EXPIRY },
@@ -95,13 +103,22 @@ const OPTIONS = {
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
-/** Throws INVALID_ARGUMENT if the options are not an object. */
+/** Throws INVALID_ARGUMENT if the options are not an object, or ask for a verification that the call cannot do. */
 export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
   }
   const known = OPTIONS[of];
-  for (const name in options) if (!Object.hasOwn(known, name)) warnOfUnknown(of, name);
+  for (const name in options) {
+    if (Object.hasOwn(known, name)) continue;
+    if (name === "verify") refuseVerify(options);
+    else warnOfUnknown(of, name);
+  }
+}
+
+/** A program must never believe that a value was verified when it was not. */
+export function refuseVerify(options: { readonly verify?: unknown } | undefined): void {
+  if (options?.verify) throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
 }
 
 /** Warns of a condition that is present but undefined. It has no effect, but its author usually means an absent key. */

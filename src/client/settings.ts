@@ -1,7 +1,8 @@
 /** The options of `connect` and their defaults. */
 import { TIMER_MS_MAX } from "../core/text/units.ts";
-import type { ReadMode } from "./database.ts";
+import type { ReadMode, TrustOptions } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
+import { type TrustState, trustStateOf } from "./trust.ts";
 
 export interface TlsOptions {
   /** The trusted certificate authorities, as PEM (default: those of the system). */
@@ -13,7 +14,7 @@ export interface TlsOptions {
   readonly serverName?: string;
 }
 
-export interface ConnectOptions {
+export interface ConnectOptions extends TrustOptions {
   /** The `host:port` of one or more nodes. The client learns the others from them. */
   readonly nodes: readonly string[];
   readonly user?: string;
@@ -51,8 +52,8 @@ export interface ConnectOptions {
   readonly waitingMax?: number;
 }
 
-export type Settings = Required<Omit<ConnectOptions, "user" | "password" | "token" | "tls">> &
-  Pick<ConnectOptions, "user" | "password" | "token" | "tls">;
+export type Settings = Required<Omit<ConnectOptions, "user" | "password" | "token" | "tls" | keyof TrustOptions>> &
+  Pick<ConnectOptions, "user" | "password" | "token" | "tls"> & { readonly trust: TrustState };
 
 const DEFAULTS = {
   clientName: "envelopedb-client",
@@ -72,7 +73,8 @@ const DEFAULTS = {
 /** Throws INVALID_ARGUMENT for invalid options. */
 export function settingsOf(options: ConnectOptions): Settings {
   const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
-  const settings: Settings = { ...DEFAULTS, ...(hasOwnLimit ? { waitingMax: 0 } : {}), ...options };
+  const trust = trustStateOf(options);
+  const settings: Settings = { ...DEFAULTS, ...(hasOwnLimit ? { waitingMax: 0 } : {}), ...options, trust };
   if (settings.nodes.length === 0) throw new InvalidArgumentError("at least one node is needed");
   if (settings.token !== undefined && settings.user !== undefined) {
     throw new InvalidArgumentError("either a token or a user, not both");

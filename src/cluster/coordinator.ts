@@ -22,6 +22,7 @@ import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
 import type { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
 import type { Integrity } from "./integrity/integrity.ts";
+import type { LedgerWaits } from "./integrity/ledger-waits.ts";
 import type { Interactive } from "./interactive/interactive.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
@@ -46,6 +47,7 @@ export interface Coordinator {
   /** Signed heads, proofs and the records of ledgers. */
   readonly integrity: Integrity;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
+  readonly ledgerWaits: Pick<LedgerWaits, "until">;
   wallMs(): number;
 }
 

@@ -13,6 +13,7 @@ import type { BucketWork, LockedWork } from "./commit/job.ts";
 import { collectLocks } from "./commit/lock-calls.ts";
 import { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
+import { LedgerWaits } from "./integrity/ledger-waits.ts";
 import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
 import { KeyUse } from "./key-use/key-use.ts";
@@ -33,6 +34,7 @@ export class NodeCoordinator implements Coordinator {
   readonly interactive: NodeTransactions;
   readonly moments: NodeMoments;
   readonly changes: NodeChanges;
+  readonly ledgerWaits: LedgerWaits;
   readonly backups: BackupAdmin;
   readonly integrity: NodeIntegrity;
   readonly comparisons: NodeComparisons;
@@ -56,6 +58,7 @@ export class NodeCoordinator implements Coordinator {
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.changes = new NodeChanges(node, dispatcher);
+    this.ledgerWaits = new LedgerWaits(node, dispatcher);
   }
 
   /** Every kind of bucket so far is replicated by Raft, so the router serves them all. */

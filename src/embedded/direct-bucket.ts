@@ -4,9 +4,9 @@
  */
 import { keyEntry, TypedBucket, valueEntry } from "../client/bucket.ts";
 import { writeAscii } from "../client/codec.ts";
-import type { CallOptions, Entry, Expiry, Key, KeyEntry, ReadOptions, ScanOptions } from "../client/database.ts";
+import type { CallOptions, Entry, Expiry, GetOptions, Key, KeyEntry, ScanOptions } from "../client/database.ts";
 import { keyBytes, wireMode } from "../client/keys.ts";
-import { checkOptions } from "../client/known-options.ts";
+import { checkOptions, refuseVerify } from "../client/known-options.ts";
 import { restOfScan, ScanQueue, scanPages, wireScan } from "../client/scan.ts";
 import type { Values } from "../client/values.ts";
 import { type BucketRef, DirectMoment, type DirectPage, NOT_NOW } from "../node/local-reads.ts";
@@ -35,7 +35,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     this.#ref = calls.ref;
   }
 
-  override async get(key: Key, options?: ReadOptions): Promise<T | undefined> {
+  override async get(key: Key, options?: GetOptions): Promise<T | undefined> {
     const stored = options === undefined ? this.#getInOrder(key) : NOT_NOW;
     if (stored === NOT_NOW) return super.get(key, options);
     const pause = this.#reader.pauseIfDue();
@@ -43,7 +43,8 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     return stored === null ? undefined : this.values.decode(stored, true);
   }
 
-  getSync(key: Key): T | undefined {
+  getSync(key: Key, options?: object): T | undefined {
+    if (options !== undefined) refuseVerify(options);
     const bytes = borrowedBytes(key);
     let stored = this.#reader.get(this.#ref, bytes, bytes === ASCII_KEY ? key.length : bytes.length);
     if (stored === NOT_NOW) stored = this.#getBlocking(keyBytes(key));

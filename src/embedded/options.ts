@@ -10,7 +10,7 @@ import type { Logger } from "../env/environment.ts";
  * The options of `open`. New options belong here, because programs may list all of OpenOptions
  * (`Required<OpenOptions>`).
  */
-export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"> {
+export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax" | "trust" | "heads"> {
   /**
    * First closes the database that this program has open on the directory, if there is one, after its open calls have
    * finished. Use it with `bun --hot`, which runs the program again in the same process.

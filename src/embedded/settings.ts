@@ -29,7 +29,9 @@ const CLIENT_SETTINGS = [
   "pendingMax",
   "pendingBytesMax",
   "waitingMax",
-] as const satisfies readonly (keyof Settings)[];
+  "trust",
+  "heads",
+] as const satisfies readonly (keyof ConnectOptions)[];
 
 /**
  * By default there is one shard (unless the directory has more) on the caller's thread, and only warnings and errors
@@ -69,7 +71,9 @@ function inMemory(settings: NodeSettings, isMemtableSizeGiven: boolean): NodeSet
 /** Throws INVALID_ARGUMENT. */
 export function clientSettings(options: DatabaseOptions): Settings {
   requireOptions(options, "open");
-  return settingsOf({ ...CLIENT_DEFAULTS, ...only(options, CLIENT_SETTINGS) });
+  const settings = settingsOf({ ...CLIENT_DEFAULTS, ...only(options, CLIENT_SETTINGS) });
+  settings.trust.keys ??= "own";
+  return settings;
 }
 
 /** The settings of an open node, with those of its ports. Throws CONFIG. */

@@ -12,6 +12,7 @@ import { COMPARISON_ROUTES } from "./http/routes/comparisons.ts";
 import { CONSOLE_ROUTES } from "./http/routes/console.ts";
 import { GRPC_HEALTH_ROUTES } from "./http/routes/grpc-health.ts";
 import { HEALTH_ROUTES } from "./http/routes/health.ts";
+import { INTEGRITY_ROUTES } from "./http/routes/integrity.ts";
 import { MONITOR_ROUTES } from "./http/routes/monitor.ts";
 import { KEY_ROUTES } from "./http/routes/keys.ts";
 import { SCAN_ROUTES } from "./http/routes/scan.ts";
@@ -25,6 +26,7 @@ export const ROUTES: readonly Route[] = [
   ...SCAN_ROUTES,
   ...BATCH_ROUTES,
   ...CHANGE_ROUTES,
+  ...INTEGRITY_ROUTES,
   ...SESSION_ROUTES,
   ...ADMIN_ROUTES,
   ...CONSOLE_ROUTES,

@@ -292,7 +292,7 @@ const INTEGRITY_REPLIES = {
   ],
   /** `size` is the number of records in the whole ledger. */
   records: [163, { size: count, records: listOf(record) }],
-  blocks: [164, { size: count, blocks: listOf(block) }],
+  blocks: [164, { size: count, batch: count, blocks: listOf(block) }],
 } as const;
 
 const REPLIES = {
@@ -321,6 +321,7 @@ const REPLIES = {
 export type BinaryReply = MessageOf<typeof REPLIES>;
 export type ChangesReply = Extract<BinaryReply, { readonly type: "changes" }>;
 export type IntegrityReply = MessageOf<typeof INTEGRITY_REPLIES>;
+export type LedgerReplyRecord = Unpacked<typeof record>;
 export type LedgerReplyBlock = Unpacked<typeof block>;
 export type BinaryLimits = Unpacked<typeof limits>;
 export type Topology = Unpacked<typeof topology>;

@@ -228,8 +228,8 @@ export const BUCKET_REQUESTS = {
 
 /** A state's head contains `nonce`. A ledger's head proves that it extends the one of `since` records (0: none). */
 const CHALLENGE = { nonce: orNil(bytes), since: count };
-/** At most `limit` (0: the node decides) from the number `from` on. If there is none, the node waits up to `waitMs`. */
-const LEDGER_PAGE = { from: count, limit: count, waitMs: count };
+/** At most `limit` (0: the node decides) from the number `from` on. */
+const LEDGER_PAGE = { from: count, limit: count };
 
 export const INTEGRITY_REQUESTS = {
   /** `document`: the trust file. */
@@ -244,6 +244,8 @@ export const INTEGRITY_REQUESTS = {
   ledgerRecords: [47, { deadlineMs, bucket, ...LEDGER_PAGE }],
   /** `blocks`. */
   ledgerBlocks: [48, { deadlineMs, bucket, ...LEDGER_PAGE }],
+  /** The reply comes when the ledger has `size` records, or after at most `waitMs`. */
+  ledgerWait: [49, { deadlineMs, bucket, size: count, waitMs: count32 }],
 } as const;
 
 const REQUESTS = {

@@ -12,8 +12,9 @@ export const INTEGRITY_REQUESTS: readonly IntegrityRequest[] = [
   { type: "root", ...IN_BUCKET, nonce: null, since: 70_000 },
   { type: "prove", ...IN_BUCKET, key: KEY, nonce: new Uint8Array(16).fill(7), since: 0 },
   { type: "ledgerInfo", ...IN_BUCKET },
-  { type: "ledgerRecords", ...IN_BUCKET, from: 2 ** 40, limit: 10, waitMs: 5000 },
-  { type: "ledgerBlocks", ...IN_BUCKET, from: 0, limit: 0, waitMs: 0 },
+  { type: "ledgerRecords", ...IN_BUCKET, from: 2 ** 40, limit: 10 },
+  { type: "ledgerBlocks", ...IN_BUCKET, from: 0, limit: 0 },
+  { type: "ledgerWait", ...IN_BUCKET, size: 6, waitMs: 5000 },
 ];
 
 const timeMs = 1_900_000_000_000;
@@ -25,6 +26,7 @@ export const INTEGRITY_REPLIES: readonly IntegrityReply[] = [
   {
     type: "blocks",
     size: 5,
+    batch: 2,
     blocks: [{ number: 1, first: 2, count: 2, timeMs, previous: hash(4), root: hash(5), hash: hash(2) }],
   },
 ];

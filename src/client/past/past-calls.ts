@@ -18,6 +18,10 @@ export class PastCalls extends KeyCalls {
     this.#point = point;
   }
 
+  override requirePresent(): void {
+    throw new InvalidArgumentError("a read of a snapshot or of history cannot be verified: proofs show the present");
+  }
+
   override async read<Type extends OperationReply["type"]>(
     operation: KeyOperation,
     options: CallOptions,

@@ -112,6 +112,10 @@ class AttemptCalls extends KeyCalls {
     return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
   }
 
+  override requirePresent(): void {
+    throw new InvalidArgumentError("a transaction has no verified reads, proofs or lists of records");
+  }
+
   override leaderOf(): null {
     return null;
   }

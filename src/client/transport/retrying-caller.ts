@@ -66,6 +66,7 @@ export class RetryingCaller {
   readonly sessions: Sessions;
   readonly admission: CallLimiter;
   readonly #retrying: Retrying | undefined;
+  readonly #closing = new AbortController();
   #isClosed = false;
 
   private constructor(settings: Settings, open: OpenChannel, retrying: Retrying | undefined) {
@@ -93,6 +94,11 @@ export class RetryingCaller {
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** Ends the calls that would otherwise wait for ever, when the database is closed. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
   }
 
   /** Throws INVALID_ARGUMENT for a timeout that no timer can wait for. */
@@ -136,6 +142,7 @@ export class RetryingCaller {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#closing.abort();
     await this.admission.drained();
     await this.sessions.close();
     this.nodes.close();

@@ -167,5 +167,7 @@ export const CallType = {
   listKeyLocks: 8,
   /** Feature.moments; see moments/taker.ts. */
   takeMoment: 10,
+  /** Feature.integrity; see integrity/ledger-waits.ts. */
+  awaitLedger: 30,
 } as const;
 export type CallType = (typeof CallType)[keyof typeof CallType];

@@ -40,6 +40,8 @@ export class Lane {
   readonly group: ShardGroup;
   readonly forwarder: Forwarder;
   readonly followerReads: FollowerReads;
+  /** Called whenever this replica has applied more. */
+  readonly applyListeners = new Set<() => void>();
   readonly heavyWrites: HeavyWrites;
   readonly #host: LaneHost;
   /** Submitted operations without a result. */
@@ -72,6 +74,7 @@ export class Lane {
     group.locks.wake = wake;
     group.onApplied = () => {
       if (this.followerReads.busy) wake();
+      if (this.applyListeners.size > 0) for (const listener of this.applyListeners) listener();
     };
   }
 

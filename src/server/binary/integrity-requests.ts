@@ -1,5 +1,5 @@
 /** Passes one client's requests for heads, proofs and ledgers to server/integrity/. Main thread only. */
-import { isError } from "../../record/result.ts";
+import { type ErrorResult, isError } from "../../record/result.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { IntegrityRequest } from "../../wire/binary-request-format.ts";
 import { answerIntegrity } from "../integrity/integrity-answers.ts";
@@ -20,9 +20,21 @@ export class IntegrityRequests {
     const problem = this.#problem(request);
     if (problem !== null) return sink.reply(id, problem);
     const begun = pending.beginOther(id, deadlineMs, false);
-    answerIntegrity(coordinator, request, (reply) =>
-      pending.finish(begun, isError(reply) ? failure(reply.code, reply.message, readRetry(reply.code)) : reply),
-    );
+    const done = (outcome: BinaryReply | ErrorResult): void =>
+      pending.finish(
+        begun,
+        isError(outcome) ? failure(outcome.code, outcome.message, readRetry(outcome.code)) : outcome,
+      );
+    if (request.type === "ledgerWait") {
+      const bucket = coordinator.buckets.ref(request.bucket);
+      return coordinator.ledgerWaits.until(bucket, request.size, request.waitMs, (result) =>
+        done(isError(result) ? result : { type: "done", durability: "sync" }),
+      );
+    }
+    // The bytes of a request are valid only during this call.
+    const own = { ...request, ...("nonce" in request && { nonce: request.nonce?.slice() ?? null }) };
+    const question = own.type === "prove" ? { ...own, key: own.key.slice() } : own;
+    pending.afterWrites(() => answerIntegrity(coordinator, question, done));
   }
 
   #problem(request: IntegrityRequest): BinaryReply | null {

@@ -49,6 +49,8 @@ export class PendingRequests {
   readonly #byTag: (PendingRequest | null)[] = [];
   readonly #freeTags: number[] = [];
   readonly #byId = new Map<number, PendingRequest>();
+  /** The reads that follow writes, each with the writes that have no answer yet. */
+  readonly #followers = new Map<() => void, Set<PendingRequest>>();
   #weight = 0;
   #timer: Timer | null = null;
   #timerMs = Number.POSITIVE_INFINITY;
@@ -116,7 +118,23 @@ export class PendingRequests {
     this.#byId.delete(pending.id);
     pending.stop?.();
     pending.stop = null;
+    if (this.#followers.size > 0) this.#releaseFollowers(pending);
     return true;
+  }
+
+  /** Calls `read` when all writes so far have been answered. It is for reads that the coordinator does not order. */
+  afterWrites(read: () => void): void {
+    const writes = new Set(this.#byId.values().filter(({ mayWrite }) => mayWrite));
+    if (writes.size === 0) read();
+    else this.#followers.set(read, writes);
+  }
+
+  #releaseFollowers(answered: PendingRequest): void {
+    for (const [read, writes] of this.#followers) {
+      if (!writes.delete(answered) || writes.size > 0) continue;
+      this.#followers.delete(read);
+      this.#clock.soon(read);
+    }
   }
 
   /** Ends a request and sends its reply, unless it has been answered early. */
@@ -145,6 +163,7 @@ export class PendingRequests {
   close(): void {
     this.#timer?.cancel();
     this.#timer = null;
+    this.#followers.clear();
     for (const pending of [...this.#byId.values()]) this.answer(pending);
   }
 

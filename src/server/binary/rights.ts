@@ -47,6 +47,7 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "ledgerInfo":
     case "ledgerRecords":
     case "ledgerBlocks":
+    case "ledgerWait":
       return ask(INTEGRITY_RIGHTS, request.bucket, null);
     case "openSession":
     case "takeSnapshot":

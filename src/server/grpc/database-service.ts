@@ -7,7 +7,9 @@ import {
   type ServiceImpl,
 } from "../../../lib/vendor/connect.js";
 import { BUCKET_SETTINGS, type GivenSettings } from "../../core/bucket-settings.ts";
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
+import { invalidArgument } from "../../core/errors.ts";
+import type { RequestOf } from "../../wire/binary-request-format.ts";
 import {
   type BucketState,
   changeBucket,
@@ -17,6 +19,7 @@ import {
 } from "../http/calls/bucket-calls.ts";
 import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
+import { documentOf, ledgerOf, pagesOf } from "../http/calls/integrity-calls.ts";
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
 
@@ -63,6 +66,34 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
     };
   },
 
+  async add({ bucket, key, value }, context) {
+    const add = { type: "call", name: "add", key, arguments: [value] } as const;
+    return resultMessage(await operate(callerOf(context), bucket, add));
+  },
+  getTrust: (_, context) => document(context, { type: "trust", deadlineMs: 0 }),
+  getRoot: (request, context) => document(context, { type: "root", ...challengeOf(request) }),
+  prove: (request, context) => document(context, { type: "prove", key: request.key, ...challengeOf(request) }),
+
+  async getLedger({ bucket }, context) {
+    const { records, blocks, batch, root, lastBlockHash, origins } = await ledgerOf(callerOf(context), bucket);
+    const counts = { records: BigInt(records), blocks: BigInt(blocks), batch };
+    return { ...counts, root, lastBlockHash: lastBlockHash ?? EMPTY_BYTES, origins: [...origins] };
+  },
+
+  async *ledgerRecords(request, context) {
+    for await (const { records } of pagesOf(callerOf(context), { type: "records", ...walkOf(request) }))
+      yield { records: records.map((one) => ({ ...one, number: BigInt(one.number), timeMs: BigInt(one.timeMs) })) };
+  },
+
+  async *ledgerBlocks(request, context) {
+    for await (const page of pagesOf(callerOf(context), { type: "blocks", ...walkOf(request) })) {
+      const blocks = page.blocks.map(({ number, first, timeMs, ...block }) => {
+        return { ...block, number: BigInt(number), first: BigInt(first), timeMs: BigInt(timeMs) };
+      });
+      yield { blocks };
+    }
+  },
+
   listBuckets: async (_, context) => ({ buckets: (await listBuckets(callerOf(context))).map(bucketMessage) }),
   getBucket: async ({ bucket, count }, context) =>
     bucketMessage(await describeBucket(callerOf(context), bucket, count)),
@@ -100,6 +131,23 @@ async function several(
   const operations = request.operations.map(({ kind }) => operationOf(kind));
   const buckets = request.operations.map(({ kind }) => kind.value?.bucket || request.bucket);
   return { results: (await operateAll(callerOf(context), { ...options, buckets, operations })).map(resultMessage) };
+}
+
+async function document(context: HandlerContext, request: RequestOf<"trust" | "root" | "prove">) {
+  return { json: text(await documentOf(callerOf(context), request)) };
+}
+
+function challengeOf({ bucket, nonce, since }: proto.GetRootRequest | proto.ProveRequest) {
+  return { deadlineMs: 0, bucket, nonce: nonce.length === 0 ? null : nonce, since: recordNumber("since", since) };
+}
+
+function walkOf({ bucket, start, limit, follow }: proto.LedgerRequest) {
+  return { bucket, from: recordNumber("start", start), limit, follow };
+}
+
+function recordNumber(name: string, value: bigint): number {
+  if (value > Number.MAX_SAFE_INTEGER) throw invalidArgument(`${name} is beyond the size of any ledger`);
+  return Number(value);
 }
 
 /** The settings that have a field in the message BucketSettings. The others are in `more`. */

@@ -162,6 +162,8 @@ export class Exchange {
     this.#writeHead(status, headers);
     if (this.method === "HEAD") return this.#end();
     for await (const chunk of body) {
+      // The client of a stream that begins with silence must learn that it has begun.
+      if (chunk === "" && this.isEndless && "flushHeaders" in this.response) this.response.flushHeaders();
       await this.#sendPieces(this.#piecesOf(chunk));
       if (this.isGone) return;
     }

@@ -23,6 +23,8 @@ const NONCE_BYTES = 16;
 const NONCE_TEXT = /^[\w+/-]{22}(?:==)?$/;
 const INVALID_NONCE = errorResult("INVALID_ARGUMENT", `a nonce has ${NONCE_BYTES} bytes, written in base64`);
 
+/** A wait has no content, so a port passes it to `coordinator.ledgerWaits` itself. */
+export type IntegrityQuestion = Exclude<IntegrityRequest, { readonly type: "ledgerWait" }>;
 type LedgerRequest = RequestOf<"ledgerInfo" | "ledgerRecords" | "ledgerBlocks">;
 
 /** Reads either alphabet of base64. Any other text gives a nonce that `answerIntegrity` refuses. */
@@ -31,7 +33,7 @@ export function nonceFrom(text: string): Uint8Array {
 }
 
 /** The bytes of the request are copied, and the reply owns its own. */
-export function answerIntegrity(coordinator: Coordinator, request: IntegrityRequest, done: Outcome<IntegrityReply>) {
+export function answerIntegrity(coordinator: Coordinator, request: IntegrityQuestion, done: Outcome<IntegrityReply>) {
   const { integrity, buckets } = coordinator;
   const asDocument = then<object>(done, (value) => done({ type: "document", json: utf8(JSON.stringify(value)) }));
   if (request.type === "trust") return integrity.trust(asDocument);
@@ -72,7 +74,7 @@ function readLedger(
         if (isError(answer)) return done(answer);
         const count = batchOf(bucket);
         const blocks = answer.blocks.map((block) => ({ ...block, first: block.number * count, count }));
-        done({ type: "blocks", size: answer.size, blocks });
+        done({ type: "blocks", size: answer.size, batch: count, blocks });
       });
     default:
       unreachable(request);
@@ -89,7 +91,7 @@ function describeLedger({ integrity }: Coordinator, bucket: BucketRef, done: Out
       if (isError(last)) return done(last);
       const lastBlockHash = blocks === 0 ? null : (last.blocks[0]?.hash ?? null);
       const info = { type: "ledger", records: head.size, blocks, batch, root: head.root, lastBlockHash } as const;
-      integrity.origins(bucket, (origins) => done({ ...info, origins: isError(origins) ? [] : origins }));
+      integrity.origins(bucket, (origins) => done(isError(origins) ? origins : { ...info, origins }));
     });
   });
 }

@@ -64,6 +64,7 @@ test("a scan needs a right to its prefix, and a session or a snapshot any right"
     versions: ["read b k"],
     root: ["read audit *"],
     prove: ["read audit *"],
+    ledgerWait: ["read audit *"],
     ledgerInfo: ["read audit *"],
     ledgerRecords: ["read audit *"],
     ledgerBlocks: ["read audit *"],

@@ -1,7 +1,6 @@
 /** The commands on buckets with integrity: TRUST, ROOT, PROVE and LEDGER. */
 import { isError } from "../../../record/result.ts";
 import type { IntegrityReply, LedgerReplyBlock } from "../../../wire/binary-reply-format.ts";
-import type { IntegrityRequest } from "../../../wire/binary-request-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { unreachable } from "../../../core/assert.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
@@ -9,7 +8,12 @@ import { LOGIN } from "../../command/command-rights.ts";
 import { command, type CommandEntry, containerCommand, ONE_KEY, subcommand } from "../../command/command-table.ts";
 import { type ReplyValue, writeReply } from "../../command/replies.ts";
 import { errorReply, SYNTAX } from "../../command/texts.ts";
-import { answerIntegrity, INTEGRITY_RIGHTS, nonceFrom } from "../../integrity/integrity-answers.ts";
+import {
+  answerIntegrity,
+  INTEGRITY_RIGHTS,
+  type IntegrityQuestion,
+  nonceFrom,
+} from "../../integrity/integrity-answers.ts";
 import { bytesIn } from "../../port/read-estimate.ts";
 
 const READS_BUCKET = {
@@ -59,7 +63,7 @@ function page(client: ConnectedClient, request: RequestArguments): void {
   if (from < 0) return client.replyError("ERR records and blocks have whole numbers from 0 on");
   if (limit < 1) return client.replyError("ERR the count must be a whole number from 1 on");
   const type = word === "records" ? "ledgerRecords" : "ledgerBlocks";
-  ask(client, { type, deadlineMs: 0, bucket: client.bucketName, from, limit, waitMs: 0 }, word === "block");
+  ask(client, { type, deadlineMs: 0, bucket: client.bucketName, from, limit }, word === "block");
 }
 
 /** −1 unless the argument is a safe integer. */
@@ -68,7 +72,7 @@ function numberAt(request: RequestArguments, index: number): number {
   return Number.isSafeInteger(number) ? number : -1;
 }
 
-function ask(client: ConnectedClient, request: IntegrityRequest, isOneBlock = false): void {
+function ask(client: ConnectedClient, request: IntegrityQuestion, isOneBlock = false): void {
   const slot = client.defer(true);
   client.share.willRead();
   answerIntegrity(client.coordinator, request, (reply) => {

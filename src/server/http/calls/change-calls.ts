@@ -6,7 +6,7 @@ import type { WatchRequest } from "../../../wire/binary-request-format.ts";
 import type { Caller } from "./caller.ts";
 
 /** Proxies close a stream that is silent for long, and only a write finds a client that has vanished. */
-const SILENCE_MS_MAX = 15_000;
+export const SILENCE_MS_MAX = 15_000;
 const VERSIONS_DEFAULT = 100;
 
 export type WatchOptions = Omit<WatchRequest, "type" | "deadlineMs" | "credits">;

@@ -106,7 +106,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   }
 
   finish(reason: EnvelopeError): void {
-    if (this.#isStream || this.#state === "waiting") this.cancel(reason);
+    if (this.#isStream || this.#state === "waiting" || this.#request.type === "ledgerWait") this.cancel(reason);
   }
 
   cancel({ code, message }: EnvelopeError): void {
@@ -169,7 +169,8 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     }
     this.#share.sent(byteCount);
     const heldBefore = longValues.byteCount;
-    const isOwned = byteCount === 0 || (reply.type === "page" && !reply.entries.some(isLong));
+    const isOwned =
+      byteCount === 0 || reply.type === "document" || (reply.type === "page" && !reply.entries.some(isLong));
     const own = isOwned ? reply : copied(reply, longValues);
     this.#countResult(byteCount - (longValues.byteCount - heldBefore));
     this.#deliver(own);
@@ -201,7 +202,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     const { readRoom } = this.#exchange.connection.commons;
     const { type } = this.#request;
     // Reads of keys are frequent, so they reserve nothing until a long reply has been seen.
-    const isWalk = type === "scan" ? !this.#request.keysOnly : type === "versions";
+    const isWalk = type === "scan" ? !this.#request.keysOnly : type === "versions" || type === "ledgerRecords";
     if (!isWalk && (readRoom.expectedBytes === 0 || !bringsValues(this.#request))) return true;
     const leastBytes = isWalk ? Math.min(WALK_BYTES, 2 * this.#port.settings.valueBytesMax) : 0;
     this.#unreserve = readRoom.reserve(leastBytes, () => this.takeTurn());
@@ -231,6 +232,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
 
 function bringsValues(request: BinaryRequest): boolean {
   if (request.type === "operation") return formOf(request.operation).bringsValue;
+  if (request.type === "prove") return true;
   return request.type === "batch" && request.operations.some((operation) => formOf(operation).bringsValue);
 }
 
