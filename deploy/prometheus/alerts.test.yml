@@ -62,6 +62,22 @@ tests:
         exp_samples: [{ labels: '{alertname="EnvelopeDBDamage", instance="bad"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'envelopedb_differing_replicas{instance="bad"}', values: 3+0x30 }
+      - { series: 'envelopedb_differing_replicas{instance="good"}', values: 0+0x20 1 0+0x8 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBReplicasDiffer", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_replica_differences_total{instance="bad"}', values: 0+0x10 1+0x19 }
+      - { series: 'envelopedb_replica_differences_total{instance="good"}', values: 1+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBDifferenceFound", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'envelopedb_disk_free_bytes{instance="bad"}', values: 10+0x30 }
       - { series: 'envelopedb_disk_free_bytes{instance="good"}', values: 50+0x30 }
       - { series: 'envelopedb_disk_size_bytes{instance="bad"}', values: 100+0x30 }

@@ -58,6 +58,21 @@ groups:
         annotations:
           summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} has damage that is not repaired"
           description: See docs/guide/troubleshooting.md, and check the disk.
+      - alert: EnvelopeDBReplicasDiffer
+        expr: envelopedb_differing_replicas > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The replicas of shard {{ $labels.shard }} differ, and are not repaired"
+          description: Run envelopedb cluster check, and see docs/guide/troubleshooting.md.
+      - alert: EnvelopeDBDifferenceFound
+        expr: increase(envelopedb_replica_differences_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has found a replica with different data"
+          description: Its log names the replica. Check the memory and the disk of that machine.
       - alert: EnvelopeDBDiskAlmostFull
         expr: envelopedb_disk_free_bytes / envelopedb_disk_size_bytes < 0.15
         for: 5m

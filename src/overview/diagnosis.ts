@@ -89,7 +89,8 @@ function* members({ figures, nodes }: Evidence): Iterable<Finding> {
   }
 }
 
-function* replication({ shards }: Evidence): Iterable<Finding> {
+function* replication({ shards, nodes }: Evidence): Iterable<Finding> {
+  yield* differences(nodes);
   const orphans = shards.filter(({ leader }) => leader === null).map(({ shard }) => shard);
   if (orphans.length > 0) {
     yield error(
@@ -111,6 +112,27 @@ function* replication({ shards }: Evidence): Iterable<Finding> {
       node,
       `${node} is ${showCount(lagEntries, "entry", "entries")} behind in shard ${shard}.`,
       "Restart no other node until it has caught up. If the lag stays, check its disk and network.",
+    );
+  }
+}
+
+function* differences(nodes: Evidence["nodes"]): Iterable<Finding> {
+  const alarms = nodes.flatMap(({ shards }) => shards).filter(({ differing = [] }) => differing.length > 0);
+  for (const [shard, reports] of Map.groupBy(alarms, ({ shard }) => shard)) {
+    const names = [...new Set(reports.flatMap(({ differing = [] }) => differing))].sort();
+    yield error(
+      null,
+      `Replicas of shard ${shard} differ: ${names.join(", ")}.`,
+      "A minority is repaired automatically. To see the keys and whether there is a majority: envelopedb cluster check",
+    );
+  }
+  for (const { name, figures } of alarms.length > 0 ? [] : nodes) {
+    const count = figures["replica_differences"] ?? 0;
+    if (count === 0) continue;
+    yield warning(
+      name,
+      `Since its start, ${name} has found ${showCount(count, "difference")} between replicas, now resolved.`,
+      "Its log names the replicas that were wrong. Check their memory and disks, and who can write their files.",
     );
   }
 }

@@ -163,7 +163,10 @@ function healthOf({ nodes }: Figures, shards: readonly ShardRow[]): Overview["he
   if (shards.length === 0 || shards.some(({ leader }) => leader === null)) return "unavailable";
   const isDegraded = nodes.some(
     ({ problem, report }) =>
-      isSilent(problem) || report?.shards.some(({ disk, quarantined }) => disk !== "well" || quarantined > 0),
+      isSilent(problem) ||
+      report?.shards.some(
+        ({ disk, quarantined, differing = [] }) => disk !== "well" || quarantined + differing.length > 0,
+      ),
   );
   return isDegraded ? "degraded" : "healthy";
 }

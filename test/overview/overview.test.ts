@@ -25,7 +25,14 @@ function figuresAt(seconds: number, leaders = NAMES) {
   const reportOf = (name: string) => ({
     ...{ version: "1.0.0", bunVersion: "1.4.4", timeMs: 0, uptimeMs: 1000 * seconds, cpuMs: 250 * seconds },
     ...{ openFiles: 50, openFilesMax: 65_536, disk: { freeBytes: 1e11 }, connections: { open: 1, max: 100 } },
-    ...{ addresses: {}, peers: [], errors: {}, totals: { read: reads, write: times(0, 1) }, shards: shardsOf(name) },
+    ...{
+      addresses: {},
+      peers: [],
+      errors: {},
+      figures: {},
+      totals: { read: reads, write: times(0, 1) },
+      shards: shardsOf(name),
+    },
     operations: [{ protocol: "resp", command: "get", bucket: "shop", kind: "read", latencies: reads }],
   });
   const nodes = NAMES.map((name) => ({ name, problem: null, roundTripMs: 1, clockAheadMs: 0, report: reportOf(name) }));

@@ -138,6 +138,8 @@ export interface ShardFigures {
   readonly writable: boolean;
   readonly disk: "well" | "slow" | "full";
   readonly quarantined: number;
+  /** The replicas that differ from others and are not repaired. Older releases do not report it. */
+  readonly differing?: readonly string[];
   readonly commitIndex: number;
   readonly appliedIndex: number;
   /** Terms in which this node was a candidate, and terms in which it saw a leader. */

@@ -48,6 +48,9 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["transactions_open", "Those that are under way.", (n) => n.figures["transactions_open"]],
   ["transaction_locks", "Locks in the replicas of this node.", (n) => n.figures["transaction_locks"]],
   ["transaction_lock_waiters", "Operations that wait for a lock.", (n) => n.figures["transaction_lock_waiters"]],
+  ["compared_bytes_total", "Keys and values whose replicas this node has had compared.", (n) => n.figures["compared_bytes"]],
+  ["compared_shards_total", "Background comparisons of a whole shard that this node has finished.", (n) => n.figures["compared_shards"]],
+  ["replica_differences_total", "Ranges of keys in which this node has found that replicas differ.", (n) => n.figures["replica_differences"]],
   ["turns_total", "Rounds of the main thread.", (n) => n.figures["turns"]],
   ["connections", "Open connections of clients.", ({ connections: c }) => by("protocol", { resp: c.open - c.binary, binary: c.binary, http: c.http })],
   ["connections_max", "Limit of connections.", (n) => n.connections.max],
@@ -101,6 +104,7 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
   ["disk_written_bytes_total", "Bytes written.", ({ storage: s }) => by("purpose", { log: s.logBytes, flush: s.flushBytes, compaction: s.compactionBytes })],
   ["state_keys", "Keys in the tries of the state buckets.", (s) => s.storage.stateKeys],
   ["states_rebuilding", "State buckets that have no root here at present.", (s) => s.storage.statesRebuilding],
+  ["differing_replicas", "Replicas that differ from others and are not repaired.", (s) => s.differing?.length],
   ["quarantined_files", "Files that are known to be damaged.", (s) => s.quarantined],
 ];
 
