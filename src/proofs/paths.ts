@@ -86,7 +86,7 @@ export async function checkEntry(proof: StateProof, key: Uint8Array, value: Uint
   let leaf: Uint8Array = EMPTY;
   if (value !== null) {
     leaf = await hashOf(LEAF, keyHash, await hashOf(u64(expiryMs, "the expiry"), value));
-    check(expiryMs === 0 || expiryMs >= head.timeMs, "the key had expired at the time of the head");
+    check(expiryMs === 0 || expiryMs > head.timeMs, "the key had expired at the time of the head");
   } else if (neighbour) {
     const otherHash = fromBase64(neighbour.keyHash, "the neighbour's key hash", 32);
     check(neighbour.keyHash !== toBase64(keyHash), "the neighbour of the absent key is the key itself");

@@ -103,4 +103,9 @@ export interface Expectations {
 /** A proof or head does not hold. The message gives the reason. */
 export class ProofError extends Error {
   override readonly name: string = "ProofError";
+
+  /** The bundles of the client and of the verifier each have a copy of this class. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return value instanceof Error && value.name === "ProofError";
+  }
 }

@@ -108,7 +108,7 @@ test.each(
     ["do not lead to the signed root", { ...entry, expiryMs: 0 }],
     ["beyond the signed ledger", { ...ledger(1).prove(0), number: 1 }],
     ["is the key itself", { ...entry, ...hidden }],
-    ["had expired", state([["k", "v", TIME_MS - 1]]).prove("k")],
+    ["had expired", state([["k", "v", TIME_MS]]).prove("k")],
     ["lacks the nonce", entry, { nonce: base64(Buffer.alloc(16)) }],
     ["not the signed ones", { ...entry, nonces: [] }],
     ["too old", entry, { maxAgeMs: 1000, nowMs: TIME_MS + 1001 }],
