@@ -10,7 +10,7 @@ import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { fileNumber, logIndex, shardId, term } from "../../src/core/ids.ts";
 import { encodeRead } from "../../src/bridge/read-request-format.ts";
 import { Feature } from "../../src/cluster/api/features.ts";
-import { encodeIdentity, NO_FEATURES } from "../../src/cluster/members/identity-format.ts";
+import { encodeIdentity, encodeSigningSecret, NO_FEATURES } from "../../src/cluster/members/identity-format.ts";
 import { encodeRaftMessage } from "../../src/cluster/peers/raft-message-format.ts";
 import { encodeHardState } from "../../src/log/hard-state-format.ts";
 import { encodeHintHeader } from "../../src/log/segments/hint-format.ts";
@@ -210,6 +210,7 @@ const WRITTEN = {
     headerBytes: (bytes) => bytes.length - 4,
   },
   "generation.meta": { of: [encodeGenerationPointer({ ...IDENTITY, generation: 1 })] },
+  "signing.key": { of: [encodeSigningSecret(NONE)], versionOf: (view) => view.getUint32(4, true) },
 };
 
 function manifestFrameBytes() {

@@ -3,8 +3,9 @@
  * and, as far as the client goes, under Node.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { ledger, TRUST } from "../proofs/model.ts";
 import {
   linkDependencies,
   pack,
@@ -70,6 +71,20 @@ test("the client is a package without the server and without dependencies", () =
   const home = join(project, "node_modules/@envelopedb/client");
   expect(readdirSync(home).sort()).toEqual(["LICENSE", "README.md", "client.d.ts", "client.js", "package.json"]);
   if (HAS_NODE) expect(JSON.parse(succeed([BUN, "program.ts", "farther.mjs"], project)).node).toBe("Ann");
+}, 60_000);
+
+test("the verifier is one file under 10 KB without imports, and checks a proof on Bun and Node", () => {
+  const file = readFileSync(join(project, "node_modules/envelopedb/lib/verify.js"));
+  expect(file.length).toBeLessThan(10_000);
+  expect(new Bun.Transpiler().scanImports(file)).toEqual([]);
+  const program = `Promise.all([import("envelopedb/verify"), import("envelopedb/client")]).then(async ([own, client]) => {
+    const [proof, trust] = ${JSON.stringify([ledger(3).prove(1), TRUST])};
+    const { value } = await own.verifyProof(proof, trust);
+    const error = await own.verifyProof(proof, trust, { key: "other" }).catch((thrown) => thrown);
+    process.stdout.write(new TextDecoder().decode(value) + " " + (error instanceof client.ProofError));
+  })`;
+  for (const runtime of HAS_NODE ? [BUN, "node"] : [BUN])
+    expect(succeed([runtime, "-e", program], project)).toBe("v1 true");
 }, 60_000);
 
 test("an application that is bundled with it has its threads", () => {
