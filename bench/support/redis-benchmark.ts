@@ -11,14 +11,15 @@ export interface RedisLoad {
   readonly keys?: number;
   /** The index of the node that gets the requests. */
   readonly node?: number;
+  readonly database?: number;
 }
 
 /** `micros` is the processor time of all the server's processes for one request. */
 export type RedisFigures = Record<"rate" | "p50Ms" | "p99Ms" | "micros", number>;
 
 export async function redisBenchmark({ ports, pids }: Server, load: RedisLoad): Promise<RedisFigures> {
-  const { command, requests, depth, clients = 50, keys = 100_000, node = 0 } = load;
-  const flags = `-p ${ports[node]} -c ${clients} -d 100 -r ${keys} -P ${depth} -n ${requests} --csv`;
+  const { command, requests, depth, clients = 50, keys = 100_000, node = 0, database = 0 } = load;
+  const flags = `-p ${ports[node]} --dbnum ${database} -c ${clients} -d 100 -r ${keys} -P ${depth} -n ${requests} --csv`;
   const before = processorMicros(pids);
   const output = await outputOf(`redis-benchmark ${flags} ${command.includes(" ") ? "" : "-t "}${command}`.split(" "));
   const fields = output.trim().split("\n").at(-1)!.replaceAll('"', "").split(",").map(Number);
