@@ -2,19 +2,15 @@
  * What this node signs as a voter. It takes the root from its own replica and the origin from its own catalog, so the
  * asking node chooses only the position. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { IntegrityAnswer, IntegrityQuery } from "../../bridge/integrity-read-format.ts";
-import { SYNC } from "../../core/durability.ts";
 import { stampMs, stampNumber } from "../../core/stamp.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
 import { checkpointText, originOf, stateText } from "../../proofs/note-format.ts";
 import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
-import { NOT_BUILT } from "../../record/system/prove-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { readReplica } from "./integrity-reads.ts";
 import type { SignAsk } from "./sign-format.ts";
 import type { SigningParts } from "./signatures.ts";
-import { logProve } from "./state-proofs.ts";
 
 /** A head with a later stamp would pass for a fresh one for too long. */
 const AHEAD_MS_MAX = 1_000;
@@ -34,27 +30,19 @@ export function* ownHeadText(
   const { id, shard, seed, settings } = bucket;
   if (id !== ask.bucketId || shard === null || settings.integrity !== ask.kind) return refusal("it has another bucket");
   const origin = originOf(cluster, ask.bucket, seed);
-  const isAlone = health.configurationOf(shard).voters.length === 1;
   const read = <Query extends IntegrityQuery>(query: Query): Waiting<IntegrityAnswer<Query> | ErrorResult> =>
     awaited((done) => readReplica(lanes[shard]!.group, { bucket: id, minIndex: ask.index }, query, done));
 
   if (ask.kind === "ledger") {
     const top = yield* read({ kind: "ledgerHead", size: ask.size });
-    if (isError(top)) return top;
-    // A single voter may have applied records that a power failure would take, and the ledger would then fork. A
-    // `prove` changes nothing in a ledger, but it is synced with all entries before it.
-    if (isAlone && settings.durability !== SYNC) {
-      const prove = { bucket: id, isCompared: false, keys: [], nonces: EMPTY_BYTES };
-      const synced = yield* awaited((done) => logProve(dispatcher, shard, prove, done));
-      if (isError(synced) && synced.message !== NOT_BUILT.message) return synced;
-    }
-    return checkpointText(origin, top.size, top.root);
+    return isError(top) ? top : checkpointText(origin, top.size, top.root);
   }
   const found = yield* read({ kind: "stateHead", stamp: ask.stamp });
   if (isError(found)) return found;
   if (found.head === null) return refusal("its replica is being rebuilt or is damaged");
   const { stamp, root, noncesHash } = found.head;
   // A single voter made the stamp itself. It would sign nothing for hours after its clock was set back.
+  const isAlone = health.configurationOf(shard).voters.length === 1;
   const aheadMs = isAlone ? 0 : stampMs(stamp) - environment.clock.wallMs();
   if (aheadMs > AHEAD_MS_MAX) return refusal(`the time of the head is ${aheadMs} ms ahead of its clock`);
   if (aheadMs > 0) yield (resume) => void environment.clock.after(aheadMs, resume);

@@ -232,7 +232,7 @@ test("one node gets no signatures for a root, an origin or a list of keys of its
     expect(listOutcome(...list).message).toContain("other members or replicas");
 });
 
-test("a single node loses no signed record in a power failure, even if its bucket is not synced", async () => {
+test("a single node loses no signed record in a power failure, even if its catalog asks for no syncs", async () => {
   const cluster = new SimulatedCluster(1);
   const settings = { integrity: "ledger", placement: "single", durability: OS_DECIDES };
   cluster.must("n1", ({ buckets }, waiter) => buckets.create(LEDGER, settings, waiter, 0));
