@@ -1510,6 +1510,13 @@ export declare type BucketRequest = Message<"envelopedb.v1.BucketRequest"> & {
    * @generated from field: string bucket = 1;
    */
   bucket: string;
+
+  /**
+   * Only for DropBucket, which drops a ledger only with this.
+   *
+   * @generated from field: bool force = 2;
+   */
+  force: boolean;
 };
 
 /**

@@ -136,8 +136,10 @@ class ChannelBuckets implements Buckets {
     await this.#caller.perform(plainCall("admin", request), options, ["done"]);
   }
 
-  async drop(name: string, options: CallOptions = {}): Promise<void> {
-    await ask(this.#caller, "admin", { type: "dropBucket", bucket: checkedText(name) }, options, "done");
+  async drop(name: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<void> {
+    checkOptions("buckets.drop", options);
+    const type = options.force === true ? "forceDropBucket" : "dropBucket";
+    await this.#caller.perform(plainCall("admin", { type, bucket: checkedText(name) }), options, ["done"]);
   }
 
   async empty(name: string, options: CallOptions = {}): Promise<void> {

@@ -95,6 +95,7 @@ const OPTIONS = {
   bucket: { codec: true, schema: true, read: true } satisfies Names<BucketOptions<unknown>>,
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
+  "buckets.drop": { ...CALL, force: true },
   connect: CONNECT,
   tls: TLS,
 };

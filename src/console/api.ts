@@ -78,6 +78,14 @@ export async function get<Reply>(path: string, sent?: Sent): Promise<Reply> {
   return JSON.parse(textOfAnswer(await request("GET", path, sent)));
 }
 
+/** A reply of JSON lines. An error on the way is its last line. */
+export async function getLines<Line>(path: string): Promise<Line[]> {
+  const texts = textOfAnswer(await request("GET", path)).split("\n");
+  const lines = texts.filter((text) => text !== "").map((text) => JSON.parse(text));
+  if (lines.at(-1)?.error !== undefined) throw new Error(lines.at(-1).error.message);
+  return lines;
+}
+
 export function send(method: string, path: string, body?: object): Promise<Answer> {
   return request(method, path, body && { body: JSON.stringify(body), headers: { "content-type": "application/json" } });
 }

@@ -11,6 +11,7 @@ import { BucketsPage } from "./pages/buckets.tsx";
 import { ChartsPage } from "./pages/charts.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
 import { HotKeysPage } from "./pages/hot-keys.tsx";
+import { IntegrityPage } from "./pages/integrity.tsx";
 import { EventsPage, SlowPage } from "./pages/journals.tsx";
 import { KeysPage } from "./pages/keys.tsx";
 import { SettingsPage } from "./pages/settings.tsx";
@@ -36,6 +37,12 @@ const SECTIONS = {
       title: "Buckets",
       Page: BucketsPage,
       icon: "M3 5c0-3 14-3 14 0s-14 3-14 0l2 11c1 2 9 2 10 0l2-11",
+    },
+    {
+      path: "integrity",
+      title: "Integrity",
+      Page: IntegrityPage,
+      icon: "M10 2l7 3c0 7-3 11-7 13-4-2-7-6-7-13zM7 10l2 2 4-5",
     },
   ],
   Manage: [

@@ -1,6 +1,6 @@
 /** Requests on keys. The console holds a key as its shown text (core/text/shown-bytes.ts) and sends it as base64url. */
 import { showKey, typedKey } from "../core/text/shown-bytes.ts";
-import { ApiError, bucketPath, request, textOfAnswer } from "./api.ts";
+import { ApiError, bucketPath, getLines, request } from "./api.ts";
 
 const PAGE_KEYS = 50;
 
@@ -43,14 +43,12 @@ export async function listKeys(bucket: string, prefix: string, after: string | u
   const query = new URLSearchParams({ keyEncoding: "base64url", keysOnly: "true", limit: String(PAGE_KEYS + 1) });
   if (prefix !== "") query.set("prefix", encoded(prefix));
   if (after !== undefined) query.set("after", encoded(after));
-  const lines = textOfAnswer(await request("GET", `${bucketPath(bucket)}/keys?${query}`)).split("\n");
-  const keys = lines
-    .filter((line) => line !== "")
-    .map((line) => {
-      const { key, keyBase64, expiresAtMs = null, error } = JSON.parse(line);
-      if (error !== undefined) throw new Error(error.message);
-      return { name: showKey(bytesOf(key, keyBase64)), expiresAtMs };
-    });
+  type Line = { key?: string; keyBase64?: string; expiresAtMs: number | null };
+  const lines = await getLines<Line>(`${bucketPath(bucket)}/keys?${query}`);
+  const keys = lines.map(({ key, keyBase64, expiresAtMs }) => ({
+    name: showKey(bytesOf(key, keyBase64)),
+    expiresAtMs,
+  }));
   return { keys: keys.slice(0, PAGE_KEYS), hasMore: keys.length > PAGE_KEYS };
 }
 
@@ -67,7 +65,11 @@ export async function changeKey(place: KeyPlace, seen: StoredValue | null, value
   const headers = seen === null ? { "if-none-match": "*" } : { "if-match": seen.etag };
   try {
     if (value === undefined) await request("DELETE", keyPath(place), { headers });
-    else await request("PUT", `${keyPath(place)}&keepTtl=true`, { headers, body: Uint8Array.from(value) });
+    else
+      await request("PUT", `${keyPath(place)}${seen === null ? "" : "&keepTtl=true"}`, {
+        headers,
+        body: Uint8Array.from(value),
+      });
   } catch (cause) {
     if (!(cause instanceof ApiError) || cause.status !== 412) throw cause;
     throw new Error(

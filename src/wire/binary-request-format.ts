@@ -212,6 +212,8 @@ export const BUCKET_REQUESTS = {
   /** `durability` is `sync`, `interval:<ms>` or `os`; empty means the node's default. */
   createBucket: [8, { deadlineMs, bucket, durability: settingText }],
   dropBucket: [9, { deadlineMs, bucket }],
+  /** Also drops a ledger, which `dropBucket` refuses. */
+  forceDropBucket: [50, { deadlineMs, bucket }],
   emptyBucket: [10, { deadlineMs, bucket }],
   /** `buckets`. */
   listBuckets: [11, { deadlineMs }],

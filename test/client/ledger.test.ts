@@ -66,6 +66,14 @@ describe.each([
     await expect(database().bucket("0").ledger.info()).rejects.toThrow("INTEGRITY ledger");
   });
 
+  test("a ledger is dropped only with force", async () => {
+    const { buckets } = database();
+    const { name } = await newLedger(database(), 1);
+    await expect(buckets.drop(name)).rejects.toBeInstanceOf(AppendOnlyError);
+    await buckets.drop(name, { force: true });
+    expect((await buckets.list()).map((bucket) => bucket.name)).not.toContain(name);
+  });
+
   test("followers get new records and blocks until their signal ends them", async () => {
     const bucket = await newLedger(database(), 1);
     const stop = new AbortController();

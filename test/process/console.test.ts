@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { verifyProof } from "../../src/verify.ts";
 import { runMain } from "../cli/run-main.ts";
 import {
   CHROMIUM,
@@ -245,6 +246,84 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await page.getByLabel("Filter").fill("slowLogMicros");
     await sees("slowLogMicros", "tbody");
     await expectUsable();
+  });
+
+  test("a ledger shows its chain, its records and the roots of all replicas", async () => {
+    await follow("Buckets");
+    await click("New bucket");
+    await submit({ Name: "audit", Integrity: "ledger", Batch: "25" });
+    await sees("Integrity: ledger · Batch: 25 records", row("audit"));
+    expect(await page.locator(row("audit")).getByRole("button").allTextContents()).not.toContain("Empty");
+    await follow("Integrity");
+    await sees("This ledger has no records yet.");
+    await ask("USE", "audit");
+    await Promise.all(Array.from({ length: 130 }, (_, n) => ask("ADD", `login:${n}`, `{"user":"u${n}"}`)));
+    await ask("ADD", MARKUP, MARKUP);
+    await click("Reload");
+    await sees("6 of 25 records", ".chain");
+    await sees(SHOWN_MARKUP, row("130"));
+    const root = JSON.parse(await ask("ROOT")).note.split("\n")[2];
+    for (const node of ["n1", "n2", "n3"]) await sees(root, row(node));
+    await sees("equal");
+    await expectUsable();
+    await click("Older");
+    await sees("login:25", row("25"));
+    await click("Block 0");
+    await click("Next");
+    await follow("login:24", "main");
+    await sees('"u24"');
+    const buttons = await page.locator(".browser .stack").getByRole("button").allTextContents();
+    expect(buttons).toEqual(["Download", "Trust file", "Verify"]);
+  });
+
+  test("the browser verifies a proof, and catches a node that lies", async () => {
+    await click("Verify");
+    await sees("Verified with the node’s keys");
+    await click("Trust file");
+    await submit({ Text: "{}" }, /no trust file/);
+    const { out: trust } = await runMain(["trust", "--target", cluster.targets]);
+    const file = { name: "trust.json", mimeType: "text/plain", buffer: Buffer.from(`\ufeff${trust}`, "utf16le") };
+    await page.getByLabel("File", { exact: true }).setInputFiles(file);
+    await submit();
+    await page.reload();
+    await click("Verify");
+    await sees(/^Verified$/);
+    await sees("number 24, in a ledger of 131 records");
+    await expectUsable();
+    const [saved] = await Promise.all([page.waitForEvent("download"), click("Download proof")]);
+    expect(await verifyProof(await Bun.file(await saved.path()).text(), trust)).toMatchObject({ number: 24 });
+    await page.route(/\/proof\?/, async (route) =>
+      route.fulfill({ json: { ...(await (await fetch(route.request().url())).json()), value: btoa("forged") } }),
+    );
+    await click("Verify");
+    await sees(/Not verified: .* signed root/);
+    await page.unrouteAll();
+    await page.route(/\/keys\/[^/]*\?/, (route) => route.fulfill({ body: "forged" }));
+    await click("Reload");
+    await sees("forged");
+    await click("Verify");
+    await sees("The page shows something else than the proof");
+    await page.unrouteAll();
+    await page.evaluate(() => void Object.defineProperty(crypto, "subtle", { value: undefined }));
+    await click("Verify");
+    await sees("no WebCrypto");
+    await page.reload();
+  });
+
+  test("a state proves that a key is absent, and a ledger takes a new key and can be dropped", async () => {
+    await click("New key");
+    await submit({ Key: "added", Value: "new" });
+    expect(await ask("GET", "added")).toBe("new");
+    await ask("BUCKET", "CREATE", "config", "INTEGRITY", "state");
+    await ask("USE", "0");
+    await follow("Buckets");
+    await click("Drop", row("audit"));
+    await submit({ "Name of the bucket": "audit" });
+    await follow("Integrity");
+    await sees("Log position");
+    await page.goto(`${origin}/console/#/keys?bucket=config&key=none`);
+    await click("Verify");
+    await sees("lacks this key");
   });
 
   test("a backup is listed", async () => {

@@ -160,6 +160,7 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
     ],
   },
   { type: "dropBucket", deadlineMs: 0, bucket: "orders" },
+  { type: "forceDropBucket", deadlineMs: 0, bucket: "orders" },
   { type: "emptyBucket", deadlineMs: 0, bucket: "orders" },
   { type: "listBuckets", deadlineMs: 0 },
   { type: "describeBucket", deadlineMs: 0, bucket: "orders", countKeys: true },

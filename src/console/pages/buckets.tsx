@@ -82,6 +82,7 @@ function Content({ name }: { readonly name: string }): VNode {
 function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onChange: () => void }): VNode {
   const name = visibleText(bucket.name);
   const path = bucketPath(bucket.name);
+  const isLedger = bucket.integrity === "ledger";
   const removal = (action: string, run: () => Promise<unknown>): VNode => {
     const submit = async (form: FormData): Promise<void> => {
       if (textOf(form, "name") !== name) throw new Error("This is not the name of the bucket.");
@@ -92,7 +93,7 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
         <Field
           label="Name of the bucket"
           name="name"
-          hint="All its keys are removed. This cannot be undone."
+          hint={`${isLedger ? "This is a ledger: its records and proofs" : "All its keys"} are removed. This cannot be undone.`}
           required
         />
       </DialogButton>
@@ -108,8 +109,10 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
       >
         <SettingFields rows={CHANGEABLE_SETTINGS} shown={{ ...bucket }} />
       </DialogButton>
-      {removal("Empty", () => send("POST", `${path}/empty`))}
-      {name !== "0" && !isSpareBucket(name) && removal("Drop", () => send("DELETE", path))}
+      {!isLedger && removal("Empty", () => send("POST", `${path}/empty`))}
+      {name !== "0" &&
+        !isSpareBucket(name) &&
+        removal("Drop", () => send("DELETE", isLedger ? `${path}?force=true` : path))}
     </>
   );
 }

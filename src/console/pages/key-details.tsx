@@ -3,12 +3,13 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { link } from "../address.ts";
-import { get, send } from "../api.ts";
+import { ApiError, type Bucket, get, send } from "../api.ts";
 import { bytesOf, changeKey, type KeyPlace, keyPath, readKey, type StoredValue } from "../key-api.ts";
 import { Button, DialogButton, Field, millisecondsOf } from "../parts/forms.tsx";
 import { Badge, Card, Time, whenLoaded } from "../parts/layout.tsx";
-import { editedValue, ValueFields, ValueView } from "../parts/value.tsx";
+import { download, editedValue, ValueFields, ValueView } from "../parts/value.tsx";
 import { useLoaded } from "../use-loaded.ts";
+import { KeyProof } from "./key-proof.tsx";
 
 const EDITED_BYTES_MAX = 1024 * 1024;
 const VERSIONS_MAX = 50;
@@ -17,18 +18,21 @@ interface DetailsProps extends KeyPlace {
   readonly revision: number;
   readonly nowMs: number;
   readonly hasHistory: boolean;
+  readonly integrity: Bucket["integrity"];
   readonly onChange: () => void;
   readonly onDelete: () => void;
 }
 
 export function KeyDetails(props: DetailsProps): VNode {
-  const { name, revision, nowMs, hasHistory } = props;
+  const { name, revision, nowMs, hasHistory, integrity } = props;
   const stored = useLoaded("value", () => readKey(props), { revision });
+  const isAbsent = stored.error instanceof ApiError && stored.error.status === 404;
+  const shown = stored.error === undefined ? stored.data : undefined;
   return (
     <>
       <Card
         title={<bdi class="key-name">{name.trim() === "" ? `“${name}”` : name}</bdi>}
-        aside={stored.data && !stored.error && <Actions {...props} seen={stored.data} />}
+        aside={shown && <Actions {...props} seen={shown} />}
       >
         {whenLoaded(stored, ({ bytes, expiresAtMs }) => (
           <>
@@ -46,15 +50,20 @@ export function KeyDetails(props: DetailsProps): VNode {
           </>
         ))}
       </Card>
-      <Card title="History">
-        {hasHistory ? (
-          <History {...props} />
-        ) : (
-          <p class="muted">
-            This bucket keeps no earlier versions. Switch its history on under <a href={link("buckets")}>Buckets</a>.
-          </p>
-        )}
-      </Card>
+      {integrity !== "none" && (shown || isAbsent) && (
+        <KeyProof key={shown?.etag} bucket={props.bucket} name={name} shown={shown?.bytes ?? null} />
+      )}
+      {integrity !== "ledger" && (
+        <Card title="History">
+          {hasHistory ? (
+            <History {...props} />
+          ) : (
+            <p class="muted">
+              This bucket keeps no earlier versions. Switch its history on under <a href={link("buckets")}>Buckets</a>.
+            </p>
+          )}
+        </Card>
+      )}
     </>
   );
 }
@@ -62,11 +71,8 @@ export function KeyDetails(props: DetailsProps): VNode {
 function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readonly seen: StoredValue }): VNode {
   const setTtl = (ttlMs: number): Promise<unknown> =>
     ttlMs === 0 ? send("DELETE", keyPath(place, "/ttl")) : send("PUT", keyPath(place, "/ttl"), { ttlMs });
-  const download = (): void => {
-    const href = URL.createObjectURL(new Blob([seen.bytes], { type: "application/octet-stream" }));
-    Object.assign(document.createElement("a"), { href, download: "value.bin" }).click();
-    URL.revokeObjectURL(href);
-  };
+  const save = <Button onClick={() => download("value.bin", seen.bytes)}>Download</Button>;
+  if (place.integrity === "ledger") return save;
   return (
     <>
       {seen.bytes.length <= EDITED_BYTES_MAX && (
@@ -87,7 +93,7 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
       >
         <Field label="Time to live" name="ttl" hint="For example 90s, 15m or 7d. Empty: the key never expires." />
       </DialogButton>
-      <Button onClick={download}>Download</Button>
+      {save}
       <DialogButton
         label="Delete"
         title={`Delete ${place.name}?`}

@@ -64,6 +64,7 @@ function Browser({ live, query, buckets }: PageProps & { readonly buckets: reado
               {...common}
               name={chosen}
               hasHistory={hasHistory}
+              integrity={buckets.find(({ name }) => name === bucket)?.integrity ?? "none"}
               onChange={onChange}
               onDelete={() => go("keys", { bucket, prefix })}
             />

@@ -29,6 +29,15 @@ export function NameLink({ text, href }: { readonly text: string; readonly href:
   );
 }
 
+/** A hash may be cut short where it does not fit. */
+export function Hash({ text }: { readonly text: string }): VNode {
+  return (
+    <span class="key-name" title={text}>
+      {text}
+    </span>
+  );
+}
+
 /** Text from users, with a smaller note below it. */
 export function Noted(props: { readonly text: string; readonly note: string | null; readonly class?: string }): VNode {
   return (

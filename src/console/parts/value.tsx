@@ -28,6 +28,12 @@ export function ValueView({ bytes }: { readonly bytes: Uint8Array }): VNode {
   }, [bytes]);
 }
 
+export function download(name: string, content: BlobPart): void {
+  const href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  URL.revokeObjectURL(href);
+}
+
 function highlighted(json: string): (VNode | string)[] {
   return json.split(TOKENS_AND_BLANKS).map((part, i, parts) => {
     if (!/^["\w-]/.test(part)) return part;

@@ -76,6 +76,8 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
       return set(request.creates, request.bucket, Object.fromEntries(request.settings));
     case "dropBucket":
       return dropBucket(actor, request.bucket, done, { ifId: request.ifId });
+    case "forceDropBucket":
+      return dropBucket(actor, request.bucket, done, { ifId: request.ifId, isForced: true });
     case "emptyBucket":
       return emptyBucket(actor, request.bucket, done, request.ifId);
     case "listBuckets":

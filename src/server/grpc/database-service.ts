@@ -104,7 +104,10 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   changeBucket: (request, context) => changeBucket(callerOf(context), request.bucket, settingsOf(request)).then(done),
   emptyBucket: ({ bucket }, context) =>
     callerOf(context).ask({ type: "emptyBucket", deadlineMs: 0, bucket }).then(done),
-  dropBucket: ({ bucket }, context) => callerOf(context).ask({ type: "dropBucket", deadlineMs: 0, bucket }).then(done),
+  dropBucket: ({ bucket, force }, context) =>
+    callerOf(context)
+      .ask({ type: force ? "forceDropBucket" : "dropBucket", deadlineMs: 0, bucket })
+      .then(done),
 };
 
 function callerOf({ values }: HandlerContext): Caller {

@@ -71,7 +71,8 @@ export const BUCKET_ROUTES: readonly Route[] = [
     summary: "Removes a bucket with all its keys",
     access: "login",
     requestHeaders: CONDITIONS,
-    handle: (request) => retire("dropBucket", request),
+    query: { force: z.boolean().default(false).describe("A ledger is dropped only with this.") },
+    handle: (request) => retire(request.query.force ? "forceDropBucket" : "dropBucket", request),
   }),
   route("emptyBucket", "POST /v1/buckets/{bucket}/empty", {
     summary: "Removes all keys of a bucket",
@@ -95,7 +96,7 @@ async function wantedId({ params, headers, caller }: BucketRequest): Promise<num
   return id;
 }
 
-async function retire(type: "dropBucket" | "emptyBucket", request: BucketRequest): Promise<void> {
+async function retire(type: "dropBucket" | "forceDropBucket" | "emptyBucket", request: BucketRequest): Promise<void> {
   const ifId = await wantedId(request);
   const change = { type, deadlineMs: 0, bucket: request.params.bucket, ...(ifId === undefined ? {} : { ifId }) };
   await request.caller.ask(change).catch(rethrowAsPrecondition);
