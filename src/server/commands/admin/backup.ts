@@ -59,7 +59,7 @@ export const BACKUP_COMMANDS: readonly CommandEntry[] = [
   ]),
   keyCommand("restorerecord <key> <record>", 3, "Adds a record of a backup to a ledger, with its number and time",
     (client, request) => client.writeValue(CommandType.restoreRecord, request, 1, rangeOf(request.view(2))),
-    { rights: { kind: "everywhere", rights: Right.cluster | Right.write }, flags: "write admin noscript no_multi" }),
+    { rights: { kind: "everywhere", rights: Right.cluster | Right.write }, flags: "write admin noscript" }),
 ];
 
 function agreed(handler: CommandHandler): CommandHandler {
