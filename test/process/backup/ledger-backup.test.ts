@@ -1,0 +1,77 @@
+/** A restored ledger has the same tree, so a checkpoint from before the backup is provable in another cluster. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { serve, type Served } from "../../cli/import/served-database.ts";
+import { temporaryDirectory } from "../../cli/run-main.ts";
+import { refusal, resultOf } from "./backup-kit.ts";
+
+setDefaultTimeout(60_000);
+
+async function add(server: Served, from: number, to: number): Promise<void> {
+  await Promise.all(Array.from({ length: to - from }, (_, i) => server.ask("ADD", `k${to - i}`, `v${i}`.repeat(50))));
+}
+
+async function infoOf(server: Served, bucket = "audit") {
+  await server.ask("USE", bucket);
+  const info = await server.ask("LEDGER", "INFO");
+  return { hashes: info.slice(0, -2), origins: info.at(-1) };
+}
+
+test("an old checkpoint holds after a restore into another cluster, however its file was saved", async () => {
+  using place = temporaryDirectory();
+  const [location, checkpoint, trust] = ["backups", "checkpoint", "trust"].map((name) => `${place.path}/${name}`);
+  await using from = await serve({ shards: 3 });
+  await using to = await serve({ shards: 2 });
+  for (const command of ["BUCKET CREATE audit INTEGRITY ledger BATCH 7", "USE audit"])
+    await from.ask(...command.split(" "));
+  await add(from, 0, 1000);
+  const head = (await from.cli("ledger", "checkpoint", "audit")).out;
+  writeFileSync(trust, await from.ask("TRUST"));
+  await resultOf(from.cli, "backup", location);
+  await add(from, 1000, 3000);
+  await resultOf(from.cli, "backup", location);
+
+  await resultOf(to.cli, "restore", location);
+  const [saved, restored] = [await infoOf(from), await infoOf(to)];
+  expect(restored).toEqual({ hashes: saved.hashes, origins: [expect.any(String), ...saved.origins] });
+  const note = JSON.parse(head).note;
+  const verify = () => to.cli("ledger", "verify", "audit", "--against", checkpoint, "--trust", trust);
+  for (const content of [head, note, Buffer.from(`\ufeff${note.replaceAll("\n", "\r\n")}`, "utf16le")]) {
+    writeFileSync(checkpoint, content);
+    expect(await verify()).toMatchObject({ code: 0, out: expect.stringMatching(/3000 rec.*of 1000 records\n$/) });
+  }
+  writeFileSync(trust, await to.ask("TRUST"));
+  expect(await verify()).toMatchObject({ code: 2, err: expect.stringContaining("no valid checkpoint") });
+
+  expect(await to.ask("ADD", "later", "1")).toBe("3000");
+  expect(await to.cli("restore", location, "--replace")).toMatchObject(refusal("--replace --force"));
+  expect(await to.ask("GET", "later")).toBe("1");
+  await resultOf(to.cli, "restore", location, "--replace", "--force");
+  expect((await infoOf(to)).hashes).toEqual(saved.hashes);
+});
+
+test("a point in time gives the ledger of that time, while transactions over shards add records", async () => {
+  using place = temporaryDirectory();
+  await using server = await serve({ shards: 3 });
+  const { database } = server;
+  await database.buckets.create("audit", { integrity: "ledger", batch: 4 });
+  let isWriting = true;
+  const writers = [0, 1, 2, 3].map(async (writer) => {
+    for (let i = 0; isWriting; i++) {
+      const key = `${writer}/${i}`;
+      if (writer < 2) await database.bucket("audit").put(key, i);
+      else await database.transaction((tx) => Promise.all(["0", "audit"].map((name) => tx.bucket(name).put(key, i))));
+    }
+  });
+  for (let round = 0; round < 8; round++) await resultOf(server.cli, "backup", "archive", place.path);
+  isWriting = false;
+  await Promise.all(writers);
+  const { hashes } = await infoOf(server);
+  await Bun.sleep(3);
+  const time = new Date().toISOString();
+  await Bun.sleep(3);
+  await server.ask("ADD", "later", "1");
+  await resultOf(server.cli, "backup", "archive", place.path, "--stop");
+  await resultOf(server.cli, "restore", place.path, "--to-time", time, "--bucket", "audit", "--as", "copy");
+  expect((await infoOf(server, "copy")).hashes).toEqual(hashes);
+});

@@ -1,0 +1,81 @@
+/** A ledger in one shard: its records survive a crash at any point of a command, and the scrubber recomputes them. */
+import { expect, test } from "bun:test";
+import { decodeAnswer } from "../../../src/bridge/integrity-read-format.ts";
+import { UNSET } from "../../../src/core/bucket-settings.ts";
+import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { CommandType } from "../../../src/record/command-format.ts";
+import { integerResult } from "../../../src/record/result.ts";
+import { encodeSetBucket, settingsKey } from "../../../src/record/system/bucket-settings-format.ts";
+import { encodeTransaction } from "../../../src/record/transaction-format.ts";
+import { BUCKET, KIB, put, ShardHarness, SILENT, testOptions } from "../shard-harness.ts";
+import { StoppedTables } from "../stopped-tables.ts";
+
+const CREATE = {
+  type: CommandType.setBucket,
+  bucket: 0,
+  key: settingsKey(BUCKET),
+  value: encodeSetBucket(BUCKET, 0, { ...UNSET, integrity: "ledger", batch: 3 }),
+};
+const add = (key: string) => put(key, `value of ${key}`, { type: CommandType.addRecord });
+const ask = (harness: ShardHarness, query) => decodeAnswer(harness.read({ type: "integrity", bucket: BUCKET, query }));
+
+function transaction(keys: string[]) {
+  const write = { kind: "write", type: CommandType.put, modifiers: 0, value: utf8("v"), expiryMs: 0 };
+  const value = encodeTransaction({ conditions: [], operations: keys.map((key) => ({ ...write, key: utf8(key) })) });
+  return { type: CommandType.transaction, key: utf8(keys[0]), value };
+}
+
+test("a command whose first records were flushed before a crash numbers them once", () => {
+  using harness = new ShardHarness();
+  harness.run(CREATE);
+  const keys: string[] = [];
+  for (let round = 0; round < 25; round++) {
+    const added = Array.from({ length: 40 }, (_, i) => `${round}/${i}`);
+    expect(harness.run(transaction(added))[0].kind).toBe("results");
+    keys.push(...added);
+    const { size, root } = ask(harness, { kind: "ledgerHead", size: null });
+    harness.settle();
+    harness.reopen();
+    harness.append([]);
+    harness.shard.turn();
+    expect(ask(harness, { kind: "ledgerHead", size: null })).toMatchObject({ size, root });
+  }
+  const { records } = ask(harness, { kind: "ledgerRecords", from: 0, count: 2000, withValues: false });
+  expect(records.map(({ key }) => text(key))).toEqual(keys);
+  expect(harness.run(add("last"))).toEqual([integerResult(keys.length)]);
+});
+
+test.each([false, true])("the scrubber finds a changed value with valid checksums (peers: %p)", (hasPeers) => {
+  const errors: unknown[] = [];
+  const log = { ...SILENT, error: (message: string, fields: object) => errors.push([message, fields]) };
+  using harness = new ShardHarness({ log, options: { hasPeers, scrubBytesPerSecond: 2 ** 40, scrubIntervalMs: 1000 } });
+  const scrub = (): void => {
+    for (let i = 0; i < 100; i++, harness.clock.nowMs++) harness.settle();
+  };
+  harness.run(CREATE, ...["a", "b", "c", "d"].map(add));
+  harness.maintain("flush");
+  scrub();
+  expect([errors, harness.state.quarantinedCount]).toEqual([[], 0]);
+  harness.stop();
+  const tables = new StoppedTables(`${harness.directory}/shard-0000`, testOptions("").log);
+  tables.write(tables.versions.map((one) => (text(one.key) === "c" ? { ...one, value: utf8("forged") } : one)));
+  harness.reopen();
+  scrub();
+  expect(errors).toEqual([["a ledger does not match its hashes", { why: "the value of record 2 was changed" }]]);
+  expect(harness.state.quarantinedCount).toBeGreaterThan(0);
+  // With peers the replica waits for a repair. Alone it has nothing better to offer.
+  expect(harness.run(add("e"))[0].kind).toBe(hasPeers ? "error" : "integer");
+});
+
+test("a missing record refuses additions to its ledger, and does not end the shard", () => {
+  using harness = new ShardHarness({ memtableBytes: 256 * KIB });
+  harness.run(CREATE, ...["a", "b", "c", "d"].map(add));
+  harness.maintain("flush");
+  harness.stop();
+  const tables = new StoppedTables(`${harness.directory}/shard-0000`, testOptions("").log);
+  tables.write(tables.versions.filter(({ key }) => key.toHex() !== "720000000000000001"));
+  harness.reopen();
+  expect(harness.run(add("e"))).toMatchObject([{ code: "CORRUPTION", message: "record 1 of the ledger is missing" }]);
+  harness.run(put("other", "1", { bucket: 2 }));
+  expect([harness.get("e"), harness.get("other", 2)]).toEqual([null, "1"]);
+});
