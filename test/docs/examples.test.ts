@@ -11,11 +11,11 @@ import { authorityFile, certificateFlags } from "../../src/cli/security/certs.ts
 import { TestCluster } from "../process/test-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const GUIDES = ["import", "backup", "transactions", "security", "client", "history", "changes", "embedded"];
+const GUIDES = ["import", "backup", "transactions", "security", "client", "history", "changes", "embedded", "proofs"];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];
 /** Sends the commands of examples to the test's node instead of the default port. */
 const SHELL_PRELUDE = `envelopedb() {
-  case $1 in cli|import|export|backup|restore) set -- "$@" --target "$ENVELOPEDB";; esac
+  case $1 in cli|import|export|backup|restore|trust|ledger) set -- "$@" --target "$ENVELOPEDB";; esac
   "${process.execPath}" "${ROOT}/src/main.ts" "$@"
 }
 `;

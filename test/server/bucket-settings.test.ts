@@ -72,7 +72,8 @@ const PORTS: Record<string, Port> = {
 
 /** RESP reads what every other port has set. */
 test.each(Object.keys(PORTS))("%s sets and shows every setting", async (port) => {
-  for (const row of BUCKET_SETTINGS) {
+  // A batch needs a ledger, so the next test sets it.
+  for (const row of BUCKET_SETTINGS.filter(({ name }) => name !== "batch")) {
     const bucket = `${port}-${row.name}`;
     const values = row.isChangeable ? [70_000, 80_000] : [TEXTS[row.name] ?? 70_000];
     for (const [at, value] of values.entries()) {
@@ -81,6 +82,23 @@ test.each(Object.keys(PORTS))("%s sets and shows every setting", async (port) =>
       for (const { get } of [PORTS.resp, PORTS[port]])
         expect(`${bucket} ${await get(bucket, row)}`).toBe(`${bucket} ${value}`);
     }
+  }
+});
+
+test("every port creates a ledger with its batch, and drops it only by force", async () => {
+  const settings = { integrity: "ledger", batch: 7 };
+  const more = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }));
+  const ports = [
+    [() => client.buckets.create("l", settings), (force) => client.buckets.drop("l", { force }).catch(String)],
+    [() => served.ask("PUT /v1/buckets/l", settings), (force) => served.ask(`DELETE /v1/buckets/l?force=${force}`)],
+    [() => grpc("CreateBucket", { bucket: "l", more }), (force) => grpc("DropBucket", { bucket: "l", force })],
+  ];
+  for (const [create, drop] of ports) {
+    await create();
+    await drop(false);
+    expect(await resp.ask("BUCKET INFO l")).toContain("integrity ledger batch 7");
+    await drop(true);
+    expect(await resp.ask("BUCKET INFO l")).toContain("no such bucket");
   }
 });
 

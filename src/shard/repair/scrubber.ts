@@ -1,8 +1,8 @@
 /**
  * Reads files that are rarely read, to find damage while other copies exist: in each pass all tables, with the values
  * to which they point, and all sealed segments. It verifies every checksum, and then recomputes all ledgers. A pass
- * begins at a start, and then at most once per `intervalMs`. The bytes read are limited to `bytesPerSecond`. Steps are bounded and taken only while the
- * shard has nothing better to do.
+ * begins at a start, and then at most once per `intervalMs`. The bytes read are limited to `bytesPerSecond`. Steps are
+ * bounded and taken only while the shard has nothing better to do.
  *
  * Files are read with ordinary reads and never through a mapping, so that an unreadable sector is an error and not a
  * signal. A failed read is repeated once, because a temporary failure on the way to the disk is no damage. After a
@@ -18,7 +18,6 @@ import { scrubSegment } from "../../log/segments/segment-walk.ts";
 import type { Table } from "../../storage/table/table.ts";
 import { scrubTable } from "../../storage/table/table-scrub.ts";
 import type { Tree } from "../../storage/tree.ts";
-import type { Ledgers } from "../integrity/ledgers.ts";
 import type { Quarantine } from "./quarantine.ts";
 
 export interface ScrubOptions {
@@ -30,7 +29,15 @@ export interface ScrubOptions {
   readonly stepBytes: number;
 }
 
-/** A file of the pass, or a ledger, which has no path. The generator yields the number of bytes read, and throws damage. */
+/** The ledgers of the shard (shard/integrity/ledgers.ts). */
+interface Ledgers {
+  readonly buckets: ReadonlySet<number>;
+  scrub(bucket: number, log: Logger): Generator<number, void>;
+}
+
+/**
+ * A file of the pass, or a ledger, which has no path. The generator yields the number of bytes read, and throws damage.
+ */
 interface Item {
   readonly path: string;
   readonly isLive: () => boolean;
