@@ -1,3 +1,6 @@
+import { H as Head, P as Proof, V as VerifiedHead, T as Trust } from './proof.js';
+export { c as ProofError } from './proof.js';
+
 interface Codec<T> {
     /** The codec's name in error messages. */
     readonly name: string;
@@ -109,6 +112,28 @@ declare const TABLE: readonly [{
     readonly feature: 22;
     readonly isChangeable: false;
     readonly isCopiedToShards: false;
+}, {
+    readonly field: "integrity";
+    readonly name: "integrity";
+    readonly word: "integrity";
+    readonly label: "Integrity";
+    readonly description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.";
+    readonly type: SettingType<"none" | "ledger" | "state", "none" | "ledger" | "state", "none" | "ledger" | "state">;
+    readonly right: "admin";
+    readonly feature: 24;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: true;
+}, {
+    readonly field: "batch";
+    readonly name: "batch";
+    readonly word: "batch";
+    readonly label: "Batch";
+    readonly description: "The number of records in each block of a ledger.";
+    readonly type: SettingType<number, number, number>;
+    readonly right: "admin";
+    readonly feature: 24;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: true;
 }];
 type Row = (typeof TABLE)[number];
 /** The settings as replies show them, by field or by name. */
@@ -327,13 +352,13 @@ interface BucketOptions<T> {
     /** The default consistency of reads from this bucket. */
     readonly read?: ReadMode;
 }
-interface Bucket<T> {
+interface Bucket<T> extends BucketIntegrity<T> {
     readonly name: string;
-    get(key: Key, options?: ReadOptions): Promise<T | undefined>;
+    get(key: Key, options?: GetOptions): Promise<T | undefined>;
     /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
     getVersioned(key: Key, options?: CallOptions): Promise<Versioned<T> | undefined>;
     /** Returns the values in the order of the keys. Each key is read separately, so the result is not a snapshot. */
-    getMany(keys: readonly Key[], options?: ReadOptions): Promise<(T | undefined)[]>;
+    getMany(keys: readonly Key[], options?: GetOptions): Promise<(T | undefined)[]>;
     /** Like `getMany`, with the version of each value for a later `ifVersion`. The reads are always linearizable. */
     getManyVersioned(keys: readonly Key[], options?: CallOptions): Promise<(Versioned<T> | undefined)[]>;
     has(key: Key, options?: ReadOptions): Promise<boolean>;
@@ -451,7 +476,7 @@ interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
+interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call" | "add"> {
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
     /** Each page includes the writes that the transaction had made when the page was fetched. */
     scan(options: TransactionScanOptions & {
@@ -551,8 +576,10 @@ interface Buckets {
     create(name: string, options?: CreateOptions): Promise<void>;
     /** Changes the given settings. Rejects with NO_BUCKET if the bucket does not exist. */
     alter(name: string, options: AlterOptions): Promise<void>;
-    /** Deletes a bucket with all its keys. Rejects with NO_BUCKET if it does not exist. */
-    drop(name: string, options?: CallOptions): Promise<void>;
+    /** Deletes a bucket with all its keys. Rejects with NO_BUCKET if it does not exist. A ledger needs `force`. */
+    drop(name: string, options?: CallOptions & {
+        readonly force?: boolean;
+    }): Promise<void>;
     /** Removes all keys. */
     empty(name: string, options?: CallOptions): Promise<void>;
     /** Lists the buckets, sorted by name. */
@@ -560,7 +587,7 @@ interface Buckets {
     /** Counts the keys of a bucket by scanning all of them. Rejects with NO_BUCKET if it does not exist. */
     count(name: string, options?: CallOptions): Promise<number>;
 }
-interface Database extends AsyncDisposable {
+interface Database extends AsyncDisposable, DatabaseIntegrity {
     /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
     bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
     readonly buckets: Buckets;
@@ -592,6 +619,95 @@ interface MemberInfo {
     readonly isConnected: boolean;
 }
 
+interface TrustOptions {
+    /** The file that `envelopedb trust` prints: parsed, as text, or as bytes. Verified reads need it. */
+    readonly trust?: Trust | string | Uint8Array | undefined;
+    /** The entries of an earlier `db.heads`. Verified reads then continue from these heads. */
+    readonly heads?: Iterable<readonly [bucket: string, head: VerifiedHead]> | undefined;
+}
+interface VerifyOptions extends CallOptions {
+    /**
+     * Checks the node's answer against the trust file and the last verified head of the bucket, and rejects with
+     * ProofError unless it holds. The read is always linearizable.
+     */
+    readonly verify?: boolean | undefined;
+}
+interface GetOptions extends ReadOptions, VerifyOptions {
+}
+/** The calls of a bucket that was created with `integrity`. */
+interface BucketIntegrity<T> {
+    /**
+     * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
+     * exists. The record is added once, even if the request has to be sent again.
+     */
+    add(key: Key, value: T, options?: CallOptions): Promise<number>;
+    readonly ledger: Ledger<T>;
+    /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
+    root(options?: VerifyOptions): Promise<Head>;
+    /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
+    prove(key: Key, options?: VerifyOptions): Promise<Proof>;
+    /**
+     * Accepts the present origin of a bucket that has been restored. A ledger must still extend the last verified head.
+     * Otherwise this rejects with ProofError, and only `db.heads.delete(name)` gives up that head.
+     */
+    acceptOrigin(options?: CallOptions): Promise<VerifiedHead>;
+}
+interface DatabaseIntegrity {
+    /** Asks a node for the trust file. That node could lie, so keep a copy from a time when you trust it. */
+    trust(options?: CallOptions): Promise<Trust>;
+    /** The last verified head of each bucket. Save `JSON.stringify([...db.heads])` for the option `heads`. */
+    readonly heads: Map<string, VerifiedHead>;
+}
+/** The contents of a ledger, as a node reports them without proofs. Hashes are SHA-256 in base64. */
+interface Ledger<T> {
+    info(options?: CallOptions): Promise<LedgerInfo>;
+    /** Returns undefined until the block is complete. */
+    block(number: number, options?: CallOptions): Promise<LedgerBlock | undefined>;
+    records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T>>;
+    /** Lists complete blocks. */
+    blocks(options?: LedgerOptions): AsyncIterableIterator<LedgerBlock>;
+}
+/** `timeoutMs` applies to each page. `signal` ends the loop with CancelledError. */
+interface LedgerOptions extends CallOptions {
+    /** The first number (default: 0). */
+    readonly from?: number | undefined;
+    readonly limit?: number | undefined;
+    /** Waits for new ones, across failovers and lost connections. Closing the database ends the loop. */
+    readonly follow?: boolean | undefined;
+}
+interface LedgerInfo {
+    readonly records: number;
+    /** The number of complete blocks. */
+    readonly blocks: number;
+    readonly batch: number;
+    readonly root: string;
+    /** Null before the first block. */
+    readonly lastBlockHash: string | null;
+    /** The present origin, then those that a restored ledger had before. */
+    readonly origins: readonly string[];
+}
+interface LedgerRecord<T> {
+    readonly number: number;
+    /** The leader's clock at the write. It need not rise from one record to the next. */
+    readonly time: Date;
+    readonly key: string;
+    readonly keyBytes: Uint8Array;
+    readonly value: T;
+    readonly valueHash: string;
+}
+interface LedgerBlock {
+    readonly number: number;
+    /** The block has `count` records from the number `first` on. */
+    readonly first: number;
+    readonly count: number;
+    readonly time: Date;
+    /** The hash of the block before. */
+    readonly previous: string;
+    /** The root of the ledger up to the end of this block. */
+    readonly root: string;
+    readonly hash: string;
+}
+
 interface TlsOptions {
     /** The trusted certificate authorities, as PEM (default: those of the system). */
     readonly ca?: string;
@@ -601,7 +717,7 @@ interface TlsOptions {
     /** The name that the server's certificate must contain; default: the host of the address. */
     readonly serverName?: string;
 }
-interface ConnectOptions {
+interface ConnectOptions extends TrustOptions {
     /** The `host:port` of one or more nodes. The client learns the others from them. */
     readonly nodes: readonly string[];
     readonly user?: string;
@@ -733,6 +849,12 @@ declare const ERRORS: {
         readonly word: "CONFLICT";
         readonly http: 409;
         readonly grpc: "Aborted";
+    };
+    readonly APPEND_ONLY: {
+        readonly retry: "never";
+        readonly word: "APPENDONLY";
+        readonly http: 409;
+        readonly grpc: "FailedPrecondition";
     };
     readonly DEADLOCK: {
         readonly retry: "decide";
@@ -1021,6 +1143,10 @@ declare class ConflictError extends ConflictError_base {
     readonly step: number | null;
     constructor(message: string, retry?: Retry, cause?: unknown, key?: string | null, step?: number | null);
 }
+declare const AppendOnlyError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"APPEND_ONLY">;
+/** The write would change, delete or expire a record of a ledger. Nothing was done. */
+declare class AppendOnlyError extends AppendOnlyError_base {
+}
 declare const DeadlockError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"DEADLOCK">;
 declare class DeadlockError extends DeadlockError_base {
 }
@@ -1057,5 +1183,5 @@ declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?
  */
 declare function structured<T>(): Codec<T>;
 
-export { AbortedError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, bytes, connect, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketInfo, BucketOptions, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, Key, KeyEntry, KeyVersion, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };
+export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, bytes, connect, errorOf, json, structured, text };
+export type { AlterOptions, Batch, Bucket, BucketInfo, BucketIntegrity, BucketOptions, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, GetOptions, Key, KeyEntry, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };

@@ -1829,6 +1829,7 @@ var ERRORS = {
   BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
+  APPEND_ONLY: { retry: "never", word: "APPENDONLY", http: 409, grpc: "FailedPrecondition" },
   DEADLOCK: { retry: "decide", word: "DEADLOCK", http: 409, grpc: "Aborted" },
   ABORTED: { retry: "decide", word: "ABORTED", http: 409, grpc: "Aborted" },
   HISTORY_GONE: { retry: "never", word: "ERR", http: 410, grpc: "OutOfRange" },
@@ -1878,6 +1879,13 @@ function isErrorCode(code) {
 }
 function messageOf(cause) {
   return cause instanceof Error ? cause.message : String(cause);
+}
+// src/proofs/proof.ts
+class ProofError extends Error {
+  name = "ProofError";
+  static [Symbol.hasInstance](value) {
+    return value instanceof Error && value.name === "ProofError";
+  }
 }
 
 // src/client/errors.ts
@@ -2005,6 +2013,9 @@ class ConflictError extends withCode("CONFLICT") {
   }
 }
 
+class AppendOnlyError extends withCode("APPEND_ONLY") {
+}
+
 class DeadlockError extends withCode("DEADLOCK") {
 }
 
@@ -2064,6 +2075,7 @@ var CLASSES = {
   QUOTA_EXCEEDED: QuotaExceededError,
   CROSS_SHARD: CrossShardError,
   CONFLICT: ConflictError,
+  APPEND_ONLY: AppendOnlyError,
   DEADLOCK: DeadlockError,
   ABORTED: AbortedError,
   NOT_A_FLOAT: NotAFloatError,
@@ -2721,7 +2733,7 @@ class Patience {
 var FINAL = new Set(["CONFLICT", "DISKFULL", "QUOTA_EXCEEDED"]);
 var OF_COMMAND = new Set([
   ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
-  ...["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD"]
+  ...["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY"]
 ]);
 var TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
 function judge(outcome, isRepeatable) {
@@ -3055,6 +3067,131 @@ function parseByteSize(text) {
 }
 var TIMER_MS_MAX = 2 ** 31 - 1;
 
+// src/proofs/note-format.ts
+var NOTE_CHARS_MAX = 256 * 1024;
+var ED25519 = 1;
+var HEAD = /^([^\s/]+\/([^\s/]+)\/[^\s/]+)\n(?:(0|[1-9]\d{0,14})\n(\S{44})|state (0|[1-9]\d{0,19})\n(\S{44})\n(\S{44}))\n$/;
+var KEY_LIST = /^(\S+)\nkeys ([1-9]\d{0,8}) ([1-9]\d{0,8})\n(.+)\n$/s;
+function check(holds, reason) {
+  if (!holds)
+    throw new ProofError(reason);
+}
+function toBase64(bytes) {
+  let binary = "";
+  for (let at = 0;at < bytes.length; at += 4096)
+    binary += String.fromCharCode(...bytes.subarray(at, at + 4096));
+  return btoa(binary);
+}
+function fromBase64(text, what, length) {
+  const reason = `${what} is not ${length === undefined ? "" : `${length} bytes in `}base64`;
+  check(typeof text === "string" && text.length % 4 === 0 && !/[^A-Za-z0-9+/=]|=[^=]|===/.test(text), reason);
+  const binary = atob(text);
+  check(btoa(binary) === text && binary.length === (length ?? binary.length), reason);
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0;at < bytes.length; at++)
+    bytes[at] = binary.charCodeAt(at);
+  return bytes;
+}
+function parseNote(note) {
+  check(typeof note === "string", "a note is missing");
+  check(note.length <= NOTE_CHARS_MAX, "a note is too large");
+  const end = note.lastIndexOf(`
+
+`) + 1;
+  const lines = note.slice(end + 1).split(`
+`);
+  check(end > 0 && lines.pop() === "", "a note is cut or malformed");
+  const signatures = lines.map((line) => {
+    const [, name, signed] = /^\u2014 ([^\s+]+) (\S+)$/.exec(line) ?? [];
+    check(name, "a note has a malformed signature");
+    return { name, signed: fromBase64(signed, "a signature") };
+  });
+  return { text: note.slice(0, end), signatures };
+}
+function parseHeadText(text) {
+  const [, origin, escaped = "", size, ledgerRoot, stamp = "0", stateRoot, noncesHash] = HEAD.exec(text) ?? [];
+  check(origin, "the note is neither a checkpoint nor a state");
+  const root = toBase64(fromBase64(ledgerRoot ?? stateRoot, "the root", 32));
+  const integrity = size === undefined ? "state" : "ledger";
+  const timeMs = Number(BigInt(stamp) >> 16n);
+  return { head: { integrity, bucket: unescaped(escaped), origin, root, size: Number(size ?? 0), timeMs }, noncesHash };
+}
+function unescaped(bucket) {
+  try {
+    return decodeURIComponent(bucket);
+  } catch (cause) {
+    throw new ProofError("the origin is malformed", { cause });
+  }
+}
+function parseKeyList(text) {
+  const [, cluster, number, threshold, keys = ""] = KEY_LIST.exec(text) ?? [];
+  check(cluster, "a list of keys is malformed");
+  return { version: 1, cluster, number: Number(number), threshold: Number(threshold), keys: keys.split(`
+`) };
+}
+function parseKey(key) {
+  const [, name, hash, encoded] = typeof key === "string" && /^([^\s+]+)\+([0-9a-f]{8})\+(\S+)$/.exec(key) || [];
+  check(name && hash, "a trusted key is malformed");
+  const bytes = fromBase64(encoded, "a trusted key", 33);
+  check(bytes[0] === ED25519, "a trusted key is not an Ed25519 key");
+  return { name, hash, publicKey: bytes.subarray(1) };
+}
+function keyHashOf(bytes) {
+  return Array.from(bytes.subarray(0, 4), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+// src/proofs/trust-file.ts
+function readTrust(given) {
+  const text = given instanceof Uint8Array ? decoded(given) : given;
+  const trust = typeof text === "string" ? parsed(text) : text;
+  check(trust?.version === 1, "it is no document of version 1");
+  const { cluster, number, threshold, keys } = trust;
+  const isWhole = typeof cluster === "string" && Number.isSafeInteger(number) && Array.isArray(keys);
+  check(isWhole, "it lacks its cluster, number or keys");
+  const isReachable = Number.isInteger(threshold) && threshold >= 1 && threshold <= keys.length;
+  check(isReachable, "its threshold is not between 1 and the number of its keys");
+  for (const key of keys)
+    parseKey(key);
+  return { version: 1, cluster, number, threshold, keys: [...keys] };
+}
+function decoded(bytes) {
+  if (bytes[0] !== 255 && bytes[0] !== 254)
+    return new TextDecoder().decode(bytes);
+  return new TextDecoder(bytes[0] === 255 ? "utf-16le" : "utf-16be").decode(bytes);
+}
+function parsed(text) {
+  try {
+    return JSON.parse(text.trim());
+  } catch (cause) {
+    throw new ProofError("it is not JSON", { cause });
+  }
+}
+
+// src/client/trust.ts
+function trustStateOf({ trust, heads = [] }) {
+  return { keys: trust === undefined ? null : checkedTrust(trust), heads: checkedHeads(heads), advancing: new Map };
+}
+function checkedTrust(given) {
+  try {
+    return readTrust(given);
+  } catch (cause) {
+    if (!(cause instanceof ProofError))
+      throw cause;
+    throw new InvalidArgumentError(`trust must be the content of the file that "envelopedb trust" prints, but ${cause.message}`);
+  }
+}
+function checkedHeads(given) {
+  const isEntry = (entry) => {
+    const { bucket, origin, root, size, timeMs, integrity } = entry?.[1] ?? {};
+    const hasTexts = [bucket, origin, root, integrity].every((text) => typeof text === "string");
+    return hasTexts && bucket === entry[0] && Number.isSafeInteger(size) && Number.isFinite(timeMs);
+  };
+  const entries = typeof given?.[Symbol.iterator] === "function" ? [...given] : null;
+  if (entries?.every(isEntry))
+    return new Map(entries);
+  throw new InvalidArgumentError("heads must be the entries of an earlier db.heads: [[bucket, head], …]");
+}
+
 // src/client/settings.ts
 var DEFAULTS = {
   clientName: "envelopedb-client",
@@ -3072,7 +3209,8 @@ var DEFAULTS = {
 };
 function settingsOf(options) {
   const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
-  const settings = { ...DEFAULTS, ...hasOwnLimit ? { waitingMax: 0 } : {}, ...options };
+  const trust = trustStateOf(options);
+  const settings = { ...DEFAULTS, ...hasOwnLimit ? { waitingMax: 0 } : {}, ...options, trust };
   if (settings.nodes.length === 0)
     throw new InvalidArgumentError("at least one node is needed");
   if (settings.token !== undefined && settings.user !== undefined) {
@@ -3113,6 +3251,7 @@ class RetryingCaller {
   sessions;
   admission;
   #retrying;
+  #closing = new AbortController;
   #isClosed = false;
   constructor(settings, open, retrying) {
     this.#retrying = retrying;
@@ -3134,6 +3273,9 @@ class RetryingCaller {
   }
   get isClosed() {
     return this.#isClosed;
+  }
+  get closing() {
+    return this.#closing.signal;
   }
   patience({ timeoutMs, signal, traceparent }) {
     if (timeoutMs !== undefined)
@@ -3167,6 +3309,7 @@ class RetryingCaller {
     if (this.#isClosed)
       return;
     this.#isClosed = true;
+    this.#closing.abort();
     await this.admission.drained();
     await this.sessions.close();
     this.nodes.close();
@@ -3348,6 +3491,8 @@ function showCount(count, one, many = `${one}s`) {
 // src/core/bucket-settings.ts
 var HISTORY_FEATURE = 11;
 var PLACEMENT_FEATURE = 22;
+var INTEGRITY_FEATURE = 24;
+var DEFAULT_BATCH = 1000;
 var DAY_MS = 86400000;
 var RETENTION_MS_MAX = 36500 * DAY_MS;
 var COUNT_MAX = 10 ** 15 - 1;
@@ -3385,15 +3530,21 @@ var DURABILITY = {
   show: durabilityText,
   display: String
 };
-var PLACEMENT = {
-  form: "text",
-  unset: "spread",
-  unsetText: "spread",
-  syntax: "spread or single",
-  parse: (text) => ["spread", "single"].find((word) => word === text.toLowerCase()) ?? null,
-  show: (value) => value,
-  display: String
+var BATCH = {
+  ...limit(1e6, (count) => showCount(count, "record")),
+  syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
 };
+function choice(words) {
+  return {
+    form: "text",
+    unset: words[0],
+    unsetText: words[0],
+    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
+    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
+    show: (value) => value,
+    display: String
+  };
+}
 var TABLE = [
   {
     field: "durability",
@@ -3473,11 +3624,35 @@ var TABLE = [
     word: "placement",
     label: "Placement",
     description: "Whether the keys are spread over all shards, or lie in a single one.",
-    type: PLACEMENT,
+    type: choice(["spread", "single"]),
     right: "admin",
     feature: PLACEMENT_FEATURE,
     isChangeable: false,
     isCopiedToShards: false
+  },
+  {
+    field: "integrity",
+    name: "integrity",
+    word: "integrity",
+    label: "Integrity",
+    description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
+    type: choice(["none", "ledger", "state"]),
+    right: "admin",
+    feature: INTEGRITY_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: true
+  },
+  {
+    field: "batch",
+    name: "batch",
+    word: "batch",
+    label: "Batch",
+    description: "The number of records in each block of a ledger.",
+    type: BATCH,
+    right: "admin",
+    feature: INTEGRITY_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: true
   }
 ];
 var BUCKET_SETTINGS = TABLE;
@@ -3549,11 +3724,16 @@ var CONNECT = {
   sessionTtlMs: true,
   pendingMax: true,
   pendingBytesMax: true,
-  waitingMax: true
+  waitingMax: true,
+  trust: true,
+  heads: true
 };
 var OPTIONS = {
   call: CALL,
   read: READ,
+  get: { ...READ, verify: true },
+  prove: { ...CALL, verify: true },
+  ledger: { ...CALL, from: true, limit: true, follow: true },
   put: PUT,
   putMany: { ...CALL, ...EXPIRY },
   update: { ...CALL, ...EXPIRY },
@@ -3579,6 +3759,7 @@ var OPTIONS = {
   bucket: { codec: true, schema: true, read: true },
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
+  "buckets.drop": { ...CALL, force: true },
   connect: CONNECT,
   tls: TLS
 };
@@ -3589,9 +3770,18 @@ function checkOptions(of, options) {
     throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
   }
   const known = OPTIONS[of];
-  for (const name in options)
-    if (!Object.hasOwn(known, name))
+  for (const name in options) {
+    if (Object.hasOwn(known, name))
+      continue;
+    if (name === "verify")
+      refuseVerify(options);
+    else
       warnOfUnknown(of, name);
+  }
+}
+function refuseVerify(options) {
+  if (options?.verify)
+    throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
 }
 function warnIfUndefined(condition) {
   if (condition.ifVersion === undefined && "ifVersion" in condition) {
@@ -3910,6 +4100,447 @@ function byKey(operations) {
   return keys.values();
 }
 
+// src/wire/ledger-pages.ts
+var LEDGER_WAIT_MS = 5000;
+async function* ledgerPages(walk, ask) {
+  const common = { deadlineMs: 0, bucket: walk.bucket };
+  const type = walk.type === "records" ? "ledgerRecords" : "ledgerBlocks";
+  let { from } = walk;
+  let end = walk.limit === 0 ? Number.MAX_SAFE_INTEGER : Math.min(from + walk.limit, Number.MAX_SAFE_INTEGER);
+  for (let size = 0;; ) {
+    const page = await ask({ type, ...common, from, limit: Math.max(1, end - from) });
+    if (page.type !== "records" && page.type !== "blocks" || page.type !== walk.type)
+      throw new EnvelopeError("PROTOCOL", `the node answers with ${page.type}, where it should be ${walk.type}`);
+    if (page.size < size)
+      throw new EnvelopeError("HISTORY_GONE", "the ledger was replaced by a shorter one");
+    size = page.size;
+    const [batch, { length }] = page.type === "records" ? [1, page.records] : [page.batch, page.blocks];
+    const present = Math.floor(size / batch);
+    yield page;
+    from += length;
+    if (!walk.follow)
+      end = Math.min(end, present);
+    if (from >= end)
+      return;
+    if (from < present && length === 0)
+      throw new EnvelopeError("PROTOCOL", "the node leaves out a part of the ledger");
+    const wanted = Math.min((from + 1) * batch, Number.MAX_SAFE_INTEGER);
+    if (from >= present)
+      await ask({ type: "ledgerWait", ...common, size: wanted, waitMs: LEDGER_WAIT_MS });
+  }
+}
+
+// src/client/integrity/ledger.ts
+var PAUSE_MS = 200;
+
+class BucketLedger {
+  #calls;
+  #values;
+  constructor(calls, values) {
+    this.#calls = calls;
+    this.#values = values;
+  }
+  async info(options = {}) {
+    checkOptions("call", options);
+    const request = { type: "ledgerInfo", bucket: this.#calls.bucket };
+    const { type: _, root, lastBlockHash, ...info } = await this.#calls.readIntegrity(request, options, "ledger");
+    return { ...info, root: toBase64(root), lastBlockHash: lastBlockHash && toBase64(lastBlockHash) };
+  }
+  async block(number, options = {}) {
+    checkOptions("call", options);
+    const request = {
+      type: "ledgerBlocks",
+      bucket: this.#calls.bucket,
+      from: whole("the number", number),
+      limit: 1
+    };
+    return (await this.#calls.readIntegrity(request, options, "blocks")).blocks.map(blockOf)[0];
+  }
+  async* records(options = {}) {
+    for await (const { records } of this.#pages("records", options)) {
+      for (const { number, timeMs, key, value: stored, valueHash } of records) {
+        refuseAborted(options);
+        const value = await this.#values.decode(stored);
+        const named = { key: keyText(key), keyBytes: key.slice() };
+        yield { number, time: new Date(timeMs), ...named, value, valueHash: toBase64(valueHash) };
+      }
+    }
+  }
+  async* blocks(options = {}) {
+    for await (const { blocks } of this.#pages("blocks", options)) {
+      for (const block of blocks) {
+        refuseAborted(options);
+        yield blockOf(block);
+      }
+    }
+  }
+  async* #pages(type, options) {
+    checkOptions("ledger", options);
+    const { caller, bucket } = this.#calls;
+    const { from = 0, limit, follow = false } = options;
+    const walk = { type, bucket, from: whole("from", from), limit: whole("limit", limit ?? 0), follow };
+    if (limit === 0)
+      return;
+    caller.patience(options).release();
+    let hasBegun = false;
+    const ask = (request) => follow && hasBegun ? this.#insist(request, options) : this.#calls.readIntegrity(request, options, type);
+    try {
+      for await (const page of ledgerPages(walk, ask)) {
+        hasBegun = true;
+        yield page;
+      }
+    } catch (cause) {
+      refuseAborted(options);
+      if (follow && hasBegun && caller.isClosed)
+        return;
+      throw cause instanceof EnvelopeError && cause.name === "EnvelopeError" ? errorOf(cause.code, cause.message) : cause;
+    }
+  }
+  async#insist(request, { signal: given, traceparent }) {
+    const { caller } = this.#calls;
+    const ending = new AbortController;
+    const signals = given ? [given, caller.closing] : [caller.closing];
+    const stops = signals.map((signal) => onAbort(signal, () => ending.abort()));
+    if (signals.some(({ aborted }) => aborted))
+      ending.abort();
+    const options = { signal: ending.signal, timeoutMs: 2 * LEDGER_WAIT_MS, traceparent };
+    try {
+      for (;; ) {
+        try {
+          return await this.#calls.readIntegrity(request, options, "done", "records", "blocks");
+        } catch (cause) {
+          if (ending.signal.aborted || !(cause instanceof EnvelopeError) || cause.retry === "never")
+            throw cause;
+        }
+        const pause = caller.patience(options);
+        await pause.sleep(PAUSE_MS).finally(() => pause.release());
+      }
+    } finally {
+      for (const stop of stops)
+        stop();
+    }
+  }
+}
+function blockOf({ number, first, count, timeMs, previous, root, hash }) {
+  const hashes = { previous: toBase64(previous), root: toBase64(root), hash: toBase64(hash) };
+  return { number, first, count, time: new Date(timeMs), ...hashes };
+}
+function whole(name, value) {
+  if (Number.isSafeInteger(value) && value >= 0)
+    return value;
+  throw new InvalidArgumentError(`${name} is a whole number from 0, not ${String(value)}`);
+}
+function refuseAborted({ signal }) {
+  if (signal?.aborted === true)
+    throw new CancelledError("the walk through the ledger was aborted", "safe", signal.reason);
+}
+
+// src/proofs/paths.ts
+var LEAF = Uint8Array.of(0);
+var NODE = Uint8Array.of(1);
+var EMPTY = new Uint8Array(32);
+var PATH_LENGTH_MAX = 256;
+async function hashOf(...parts) {
+  const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    all.set(part, at);
+    at += part.length;
+  }
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", all));
+}
+function listOf(value, what, lengthMax) {
+  check(Array.isArray(value), `${what} is missing`);
+  check(value.length <= lengthMax, `${what} is too large`);
+  return Array.from(value);
+}
+function whole2(value, what) {
+  check(typeof value === "number" && Number.isSafeInteger(value) && value >= 0, `${what} is not a whole number`);
+  return value;
+}
+function u64(value, what) {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigUint64(0, BigInt(whole2(value, what)));
+  return bytes;
+}
+function hashes(path, what, hasGaps = false) {
+  const hashAt = (hash) => hasGaps && hash === null ? EMPTY : fromBase64(hash, `a hash of ${what}`, 32);
+  return listOf(path, what, PATH_LENGTH_MAX).map(hashAt);
+}
+function sidesOf(index, last) {
+  const sides = [];
+  for (let at = index, end = last;end > 0; at = Math.floor(at / 2), end = Math.floor(end / 2)) {
+    if (at % 2 === 1 || at < end)
+      sides.push(at % 2 === 1);
+  }
+  return sides;
+}
+async function leadsTo(root, leaf, path, sides) {
+  let hash = leaf;
+  for (const [at, sibling] of path.entries()) {
+    hash = await (sides[at] ? hashOf(NODE, sibling, hash) : hashOf(NODE, hash, sibling));
+  }
+  return path.length === sides.length && toBase64(hash) === root;
+}
+async function checkRecord(proof, key, value, head) {
+  check(whole2(proof.number, "the number") < head.size, "the record lies beyond the signed ledger");
+  const leaf = await hashOf(LEAF, u64(proof.timeMs, "the time"), await hashOf(value), key);
+  const holds = await leadsTo(head.root, leaf, hashes(proof.path, "the path"), sidesOf(proof.number, head.size - 1));
+  check(holds, "the record and its path do not lead to the signed root");
+}
+async function isPrefix(earlier, head, consistency) {
+  const path = hashes(consistency, "the consistency path");
+  let [index, last] = [earlier.size - 1, head.size - 1];
+  while (index % 2 === 1)
+    [index, last] = [Math.floor(index / 2), Math.floor(last / 2)];
+  const start = index === 0 ? fromBase64(earlier.root, "the earlier root", 32) : path.shift() ?? EMPTY;
+  const sides = sidesOf(index, last);
+  const left = path.filter((_, at) => sides[at]);
+  const hasEarlier = await leadsTo(earlier.root, start, left, sides.filter(Boolean));
+  return hasEarlier && await leadsTo(head.root, start, path, sides);
+}
+async function checkEntry(proof, key, value, head) {
+  const { neighbour, expiryMs } = proof;
+  const keyHash = await hashOf(key);
+  let leaf = EMPTY;
+  if (value !== null) {
+    leaf = await hashOf(LEAF, keyHash, await hashOf(u64(expiryMs, "the expiry"), value));
+    check(expiryMs === 0 || expiryMs > head.timeMs, "the key had expired at the time of the head");
+  } else if (neighbour) {
+    const otherHash = fromBase64(neighbour.keyHash, "the neighbour's key hash", 32);
+    check(neighbour.keyHash !== toBase64(keyHash), "the neighbour of the absent key is the key itself");
+    leaf = await hashOf(LEAF, otherHash, fromBase64(neighbour.valueHash, "the neighbour's value hash", 32));
+  }
+  const path = hashes(proof.path, "the path", true);
+  const sides = path.map((_, depth) => (keyHash[depth >> 3] << (depth & 7) & 128) !== 0).reverse();
+  check(await leadsTo(head.root, leaf, path, sides), "the value and its path do not lead to the signed root");
+}
+
+// src/proofs/verifier.ts
+var DOCUMENT_CHARS_MAX = 96 * 1024 * 1024;
+var KEYS_MAX = 1024;
+var KEY_LISTS_MAX = 256;
+var NONCES_MAX = 4096;
+var utf82 = (text) => new TextEncoder().encode(text);
+async function verifyHead(head, trust, expected = {}) {
+  const document = parsed2(head, "the head");
+  const first = parsed2(trust, "the trust file");
+  const { text, signatures } = parseNote(document.note);
+  const { head: claimed, noncesHash } = parseHeadText(text);
+  const { origin, bucket, integrity } = claimed;
+  check(typeof first.cluster === "string", "the trust file names no cluster");
+  check(origin.startsWith(`${first.cluster}/`), "the head is of another cluster than the trust file");
+  const present = await presentKeys(first, document.keyLists);
+  await checkSigners({ text, signatures }, present, present.threshold, "the head");
+  check(document.bucket === bucket && document.integrity === integrity, "the head differs from its signed note");
+  check(bucket === (expected.bucket ?? bucket), `the head is of another bucket, ${JSON.stringify(bucket)}`);
+  const { after, nonce, maxAgeMs, nowMs = Date.now() } = expected;
+  const isSameBucket = !after || after.origin === origin && after.integrity === integrity;
+  check(isSameBucket, "the head has another origin than the earlier one: the bucket was replaced");
+  if (document.integrity === "state") {
+    const nonces = listOf(document.nonces, "the list of nonces", NONCES_MAX);
+    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", 16)));
+    check(toBase64(hash) === noncesHash, "the nonces are not the signed ones");
+    check(nonce === undefined || nonces.includes(nonce), "the head lacks the nonce of the request, so it may be old");
+    const ageMs = nowMs - claimed.timeMs;
+    check(maxAgeMs === undefined || ageMs <= maxAgeMs, `the head is too old: ${ageMs} ms, of ${maxAgeMs} allowed`);
+    check(!after || claimed.timeMs >= after.timeMs, "the head is older than the earlier one");
+  } else if (after && whole2(after.size, "the earlier size") > 0) {
+    check(claimed.size >= after.size, `the ledger has ${claimed.size} records, but it had ${after.size} before`);
+    const { from, path } = document.consistency ?? {};
+    const isSameSize = claimed.size === after.size;
+    check(isSameSize || from === after.size, `the head has no consistency path from ${after.size} records`);
+    const holds = isSameSize ? claimed.root === after.root : await isPrefix(after, claimed, path);
+    check(holds, "the ledger is inconsistent with the earlier head");
+  }
+  return claimed;
+}
+async function verifyProof(proof, trust, expected = {}) {
+  const document = parsed2(proof, "the proof");
+  const head = await verifyHead(document, trust, expected);
+  const isTooLarge = (text) => typeof text === "string" && text.length > DOCUMENT_CHARS_MAX;
+  check(![document.key, document.value].some(isTooLarge), "the proof is too large");
+  const key = fromBase64(document.key, "the key");
+  const wanted = typeof expected.key === "string" ? utf82(expected.key) : expected.key;
+  check(wanted === undefined || toBase64(wanted) === document.key, "the proof is of another key");
+  if (document.integrity === "ledger") {
+    const value = fromBase64(document.value, "the value");
+    await checkRecord(document, key, value, head);
+    return { head, key, value, number: document.number, timeMs: document.timeMs };
+  }
+  const value = document.value === null ? null : fromBase64(document.value, "the value");
+  await checkEntry(document, key, value, head);
+  return value === null ? { head, key, value } : { head, key, value, expiryMs: document.expiryMs };
+}
+function parsed2(given, what) {
+  let document = given;
+  if (typeof given === "string") {
+    check(given.length <= DOCUMENT_CHARS_MAX, `${what} is too large`);
+    try {
+      document = JSON.parse(given.trimStart());
+    } catch (cause) {
+      throw new ProofError(`${what} is cut, or is not JSON`, { cause });
+    }
+  }
+  check(typeof document === "object" && document?.version === 1, `${what} is not a document of version 1`);
+  return document;
+}
+async function presentKeys(first, keyLists) {
+  let present = first;
+  whole2(first.number, "the number of the trust file");
+  for (const signed of listOf(keyLists, "the chain of key lists", KEY_LISTS_MAX)) {
+    const note = parseNote(signed);
+    const next = parseKeyList(note.text);
+    check(next.cluster === first.cluster, "a list of keys is of another cluster");
+    if (next.number <= first.number)
+      continue;
+    check(next.number === present.number + 1, `no signed list of keys follows list ${present.number}`);
+    const majority = Math.floor(listOf(present.keys, "the list of keys", KEYS_MAX).length / 2) + 1;
+    await checkSigners(note, present, majority, `list ${next.number} of keys`);
+    present = next;
+  }
+  return present;
+}
+async function checkSigners({ text, signatures }, trust, needed, what) {
+  const keys = listOf(trust.keys, "the list of keys", KEYS_MAX).map(parseKey);
+  check(new Set(keys.map(({ publicKey }) => toBase64(publicKey))).size === keys.length, "a trusted key is repeated");
+  check(whole2(needed, "the threshold") > 0, "the threshold is 0");
+  let signers = 0;
+  for (const { name, hash, publicKey } of keys) {
+    const own = signatures.filter((one) => one.name === name && keyHashOf(one.signed) === hash);
+    if (own[0] === undefined)
+      continue;
+    check(own.length === 1, `${what} repeats the signer ${name}`);
+    check(await isSigned(text, publicKey, own[0].signed.subarray(4)), `${what} has a wrong signature of ${name}`);
+    signers += 1;
+  }
+  check(signers >= needed, `${what} has too few trusted signers: ${signers} of ${needed}`);
+}
+async function isSigned(text, key, signature) {
+  check(globalThis.crypto?.subtle, "WebCrypto is missing; a browser has it only on HTTPS and localhost");
+  try {
+    const imported = await crypto.subtle.importKey("raw", key, "Ed25519", false, ["verify"]);
+    return signature.length === 64 && await crypto.subtle.verify("Ed25519", imported, signature, utf82(text));
+  } catch (cause) {
+    throw new ProofError(`an Ed25519 signature cannot be checked: ${cause}`, { cause });
+  }
+}
+
+// src/client/integrity/proof-calls.ts
+var NONCE_BYTES = 16;
+var LOSSES_MAX = 2;
+function wantsVerification({ verify = false, read }) {
+  if (typeof verify !== "boolean")
+    throw new InvalidArgumentError(`verify is true or false, not ${String(verify)}`);
+  if (verify && typeof read === "object")
+    throw new InvalidArgumentError("a stale read cannot be verified");
+  return verify;
+}
+async function fetchTrust(caller, options) {
+  return parsed3((await caller.perform(plainCall("read", { type: "trust" }), options, ["document"])).json);
+}
+async function documentOf(calls, key, options) {
+  checkOptions("prove", options);
+  if (wantsVerification(options))
+    return (await fetchVerified(calls, key, options)).document;
+  return fetchDocument(calls, key, options, { nonce: null, since: 0 });
+}
+async function fetchDocument(calls, key, options, challenge) {
+  const common = { bucket: calls.bucket, ...challenge };
+  const request = key === null ? { type: "root", ...common } : { type: "prove", key, ...common };
+  try {
+    return parsed3((await calls.readIntegrity(request, options, "document")).json);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError))
+      throw cause;
+    if (cause.code === "NO_KEY")
+      throw new ProofError("the node says that the ledger lacks this key, and nothing can prove that", { cause });
+    if (cause.code !== "INVALID_ARGUMENT" || challenge.since === 0)
+      throw cause;
+    throw new ProofError(`the ledger had ${challenge.since} records, but the node says: ${cause.message}`, { cause });
+  }
+}
+async function fetchVerified(calls, key, options, takesNewOrigin = false) {
+  calls.requirePresent();
+  const { caller, bucket } = calls;
+  const { heads, advancing } = caller.settings.trust;
+  const patience = caller.patience(options);
+  try {
+    for (let losses = takesNewOrigin ? LOSSES_MAX : 0;; losses++) {
+      while (losses >= LOSSES_MAX && advancing.has(bucket))
+        await endOf(advancing.get(bucket), patience);
+      const after = heads.get(bucket);
+      const asked = attempt(calls, key, { ...options, timeoutMs: patience.remainingMs }, after, takesNewOrigin);
+      if (!advancing.has(bucket))
+        return await advance(calls, asked);
+      const verified = await asked;
+      if (isSame(verified.head, after) || isSame(verified.head, heads.get(bucket)))
+        return verified;
+      await endOf(advancing.get(bucket), patience);
+      if (isSame(verified.head, heads.get(bucket)))
+        return verified;
+    }
+  } finally {
+    patience.release();
+  }
+}
+async function advance({ caller, bucket }, asked) {
+  const { heads, advancing } = caller.settings.trust;
+  let end = () => {
+    return;
+  };
+  advancing.set(bucket, new Promise((resolve) => end = resolve));
+  try {
+    const verified = await asked;
+    heads.set(bucket, verified.head);
+    return verified;
+  } finally {
+    advancing.delete(bucket);
+    end();
+  }
+}
+async function attempt(calls, key, options, last, takesNewOrigin) {
+  const state = calls.caller.settings.trust;
+  if (state.keys === null)
+    throw new InvalidArgumentError("a verified read needs connect({ trust }), with the output of `envelopedb trust`");
+  const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
+  const document = await fetchDocument(calls, key, options, { nonce, since: last?.size ?? 0 });
+  if (state.keys === "own")
+    state.keys = await fetchTrust(calls.caller, options);
+  const origin = takesNewOrigin ? parseHeadText(parseNote(document.note).text).head.origin : null;
+  const after = last && origin !== null ? { ...last, origin, timeMs: 0 } : last;
+  const expected = { bucket: calls.bucket, nonce: toBase64(nonce), ...after && { after } };
+  if (key === null)
+    return { document, head: await verifyHead(document, state.keys, expected), value: null };
+  return { document, ...await verifyProof(document, state.keys, { ...expected, key }) };
+}
+function isSame(head, accepted) {
+  if (head.origin !== accepted?.origin || head.integrity !== accepted.integrity)
+    return false;
+  if (head.integrity === "state")
+    return true;
+  if (head.size === accepted.size && head.root !== accepted.root)
+    throw new ProofError(`the ledger has two different signed heads of ${head.size} records`);
+  return head.size === accepted.size;
+}
+async function endOf(advancing, patience) {
+  if (advancing !== undefined)
+    await patience.race(advancing);
+  if (patience.over !== null)
+    throw impatienceError(patience, false, null);
+}
+function parsed3(json) {
+  try {
+    const document = JSON.parse(new TextDecoder().decode(json));
+    if (typeof document === "object" && document !== null)
+      return document;
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError))
+      throw cause;
+  }
+  throw new ProofError("the node's answer is cut, or is no JSON document");
+}
+
 // src/client/key-calls.ts
 class KeyCalls {
   bucket;
@@ -3978,6 +4609,12 @@ class KeyCalls {
       }
     };
     return (await this.caller.perform(call, options, ["results"])).results;
+  }
+  requirePresent() {}
+  readIntegrity(request, options, ...types) {
+    this.requirePresent();
+    const call = { ...plainCall("read", request), leader: () => this.leaderOf(EMPTY_BYTES) };
+    return this.caller.perform(call, options, types);
   }
   leaderOf(key) {
     return this.caller.routes.leaderOf(this.bucket, key);
@@ -4461,6 +5098,9 @@ class PastCalls extends KeyCalls {
     super(caller, bucket, undefined);
     this.#point = point;
   }
+  requirePresent() {
+    throw new InvalidArgumentError("a read of a snapshot or of history cannot be verified: proofs show the present");
+  }
   async read(operation, options, ...types) {
     const [reply] = await this.batch([operation], false, options);
     if (reply === undefined)
@@ -4856,7 +5496,11 @@ class TypedBucket {
     return this.calls.bucket;
   }
   async get(key, options = {}) {
-    checkOptions("read", options);
+    checkOptions("get", options);
+    if (wantsVerification(options)) {
+      const { value } = await fetchVerified(this.calls, copiedKey(key), options);
+      return value === null ? undefined : this.values.decode(value, true);
+    }
     const operation = { type: "get", key: keyBytes(key), versioned: false };
     const reply = await this.calls.read(operation, options, "value", "absent");
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
@@ -4867,8 +5511,15 @@ class TypedBucket {
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
     return reply.type === "absent" ? undefined : this.#versioned(reply);
   }
-  getMany(keys, options = {}) {
-    return this.#getMany(keys, "read", options, ({ value }) => this.values.decode(value));
+  async getMany(keys, options = {}) {
+    checkOptions("get", options);
+    if (!wantsVerification(options))
+      return this.#getMany(keys, "get", options, ({ value }) => this.values.decode(value));
+    const values = [];
+    await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
+      values[i] = await this.get(key, options);
+    });
+    return values;
   }
   getManyVersioned(keys, options = {}) {
     return this.#getMany(keys, "call", options, (reply) => this.#versioned(reply));
@@ -4940,6 +5591,26 @@ class TypedBucket {
   }
   pages(options) {
     return scanPages(this.calls.caller, wireScan(this.name, options), options);
+  }
+  get ledger() {
+    return new BucketLedger(this.calls, this.values);
+  }
+  root(options = {}) {
+    return documentOf(this.calls, null, options);
+  }
+  async prove(key, options = {}) {
+    return await documentOf(this.calls, copiedKey(key), options);
+  }
+  async acceptOrigin(options = {}) {
+    checkOptions("prove", options);
+    return (await fetchVerified(this.calls, null, options, true)).head;
+  }
+  async add(key, value, options = {}) {
+    checkOptions("call", options);
+    const call = { type: "call", key: keyBytes(key), name: "add" };
+    const encoded = this.values.encode(value);
+    const stored = encoded instanceof Uint8Array ? encoded : await encoded;
+    return Number((await this.calls.write({ ...call, arguments: [stored] }, options, "integer")).value);
   }
   async put(key, value, options = {}) {
     return (await this.#put(key, value, options, false, "done")).version;
@@ -5340,6 +6011,9 @@ class AttemptCalls extends KeyCalls {
       throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
     return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
   }
+  requirePresent() {
+    throw new InvalidArgumentError("a transaction has no verified reads, proofs or lists of records");
+  }
   leaderOf() {
     return null;
   }
@@ -5507,6 +6181,7 @@ function tooLate({ over, signal, timeoutMs }, last) {
 // src/client/channel-database.ts
 class ChannelDatabase {
   buckets;
+  heads;
   #caller;
   #transactions;
   #snapshots = new Set;
@@ -5514,6 +6189,7 @@ class ChannelDatabase {
     this.#caller = caller;
     this.#transactions = new Transactions(caller);
     this.buckets = new ChannelBuckets(caller);
+    this.heads = caller.settings.trust.heads;
   }
   bucket(name, options = {}) {
     const values = new Values(options);
@@ -5538,6 +6214,10 @@ class ChannelDatabase {
       leaders: leaders.map((place) => members[place]?.name ?? null),
       figures: new Map(status.figures)
     };
+  }
+  async trust(options = {}) {
+    checkOptions("call", options);
+    return fetchTrust(this.#caller, options);
   }
   transaction(work, options = {}) {
     return this.#transactions.run(work, options);
@@ -5574,7 +6254,9 @@ class ChannelBuckets {
     await this.#caller.perform(plainCall("admin", request), options, ["done"]);
   }
   async drop(name, options = {}) {
-    await ask(this.#caller, "admin", { type: "dropBucket", bucket: checkedText(name) }, options, "done");
+    checkOptions("buckets.drop", options);
+    const type = options.force === true ? "forceDropBucket" : "dropBucket";
+    await this.#caller.perform(plainCall("admin", { type, bucket: checkedText(name) }), options, ["done"]);
   }
   async empty(name, options = {}) {
     await ask(this.#caller, "admin", { type: "emptyBucket", bucket: checkedText(name) }, options, "done");
@@ -6139,7 +6821,7 @@ function orNil(field) {
     read: (from) => from.nil() ? null : field.read(from)
   };
 }
-function listOf(field, ownMax) {
+function listOf2(field, ownMax) {
   return {
     write(into, values) {
       packArray(into, values.length);
@@ -6222,7 +6904,7 @@ var PATH_BYTES_MAX = 64 * 1024;
 var NAME_BYTES_MAX = 1024;
 var ARGUMENTS_MAX = 65536;
 var SEQUENCE_MAX = 4294967295;
-var ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
+var ARGUMENTS = listOf2(bytes2, ARGUMENTS_MAX);
 var ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
 var NO_EXPIRY = { kind: "none" };
 var KEEP_EXPIRY = { kind: "keep" };
@@ -6461,7 +7143,7 @@ var bucket = name;
 var mode = oneOf(["linearizable", "lease", "follower", "stale"]);
 var once = { write: encodeOnce, read: decodeOnce };
 var operation = { write: encodeOperation, read: decodeOperation };
-var operations = listOf(operation);
+var operations = listOf2(operation);
 var settingText = text3(SETTING_BYTES_MAX);
 var bound = struct({ key: bytes2, isInclusive: bool });
 var point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
@@ -6496,20 +7178,20 @@ var credentials = {
     return value;
   }
 };
-var names = listOf(name, FIELDS_MAX);
+var names = listOf2(name, FIELDS_MAX);
 var compressions = {
   write: names.write,
   read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate")
 };
 var setting = {
-  write: listOf(settingText).write,
+  write: listOf2(settingText).write,
   read(from) {
     if (from.array(2) !== 2)
       throw from.invalid("a setting without a name and a value");
     return [settingText.read(from), settingText.read(from)];
   }
 };
-var settingTexts2 = listOf(setting, FIELDS_MAX);
+var settingTexts2 = listOf2(setting, FIELDS_MAX);
 var OPERATION = {
   write(into, request) {
     packHead(into, 6, request);
@@ -6530,7 +7212,7 @@ var OPERATION = {
     });
   }
 };
-var BATCH = {
+var BATCH2 = {
   write(into, request) {
     packHead(into, 7, request);
     packBoolean(into, request.isAtomic);
@@ -6567,9 +7249,9 @@ function closeRequest(from, extra, request) {
 }
 var TRANSACTION_REQUESTS = {
   begin: [17, { deadlineMs, transaction, timeoutMs: count }],
-  step: [18, { deadlineMs, transaction, bucket, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+  step: [18, { deadlineMs, transaction, bucket, operations: listOf2(operation, STEP_OPERATIONS_MAX) }],
   range: [19, { deadlineMs, transaction, bucket, ...SCAN2 }],
-  lock: [20, { deadlineMs, transaction, bucket, isShared: bool, keys: listOf(bytes2) }],
+  lock: [20, { deadlineMs, transaction, bucket, isShared: bool, keys: listOf2(bytes2) }],
   commit: [21, { deadlineMs, transaction, once }],
   rollback: [22, { deadlineMs, transaction }],
   settle: [23, { deadlineMs, once: requiredOnce }]
@@ -6584,6 +7266,7 @@ var PAST_REQUESTS = {
 var BUCKET_REQUESTS = {
   createBucket: [8, { deadlineMs, bucket, durability: settingText }],
   dropBucket: [9, { deadlineMs, bucket }],
+  forceDropBucket: [50, { deadlineMs, bucket }],
   emptyBucket: [10, { deadlineMs, bucket }],
   listBuckets: [11, { deadlineMs }],
   describeBucket: [12, { deadlineMs, bucket, countKeys: bool }],
@@ -6592,6 +7275,17 @@ var BUCKET_REQUESTS = {
     { deadlineMs, bucket, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
   ],
   setBucket: [42, { deadlineMs, bucket, creates: bool, settings: settingTexts2 }]
+};
+var CHALLENGE = { nonce: orNil(bytes2), since: count };
+var LEDGER_PAGE = { from: count, limit: count };
+var INTEGRITY_REQUESTS = {
+  trust: [43, { deadlineMs }],
+  root: [44, { deadlineMs, bucket, ...CHALLENGE }],
+  prove: [45, { deadlineMs, bucket, key: bytes2, ...CHALLENGE }],
+  ledgerInfo: [46, { deadlineMs, bucket }],
+  ledgerRecords: [47, { deadlineMs, bucket, ...LEDGER_PAGE }],
+  ledgerBlocks: [48, { deadlineMs, bucket, ...LEDGER_PAGE }],
+  ledgerWait: [49, { deadlineMs, bucket, size: count, waitMs: count32 }]
 };
 var REQUESTS = {
   hello: [
@@ -6608,7 +7302,7 @@ var REQUESTS = {
   ],
   ping: [2, { deadlineMs }],
   operation: [3, OPERATION],
-  batch: [4, BATCH],
+  batch: [4, BATCH2],
   scan: [5, { deadlineMs, bucket, ...SCAN2, ...PAGES }],
   credit: [6, { target, credits }],
   cancel: [7, { target }],
@@ -6633,7 +7327,8 @@ var REQUESTS = {
   trace: [39, { target, traceparent: text3(TRACE_BYTES_MAX), tracestate: text3(TRACE_BYTES_MAX) }],
   ...TRANSACTION_REQUESTS,
   ...PAST_REQUESTS,
-  ...BUCKET_REQUESTS
+  ...BUCKET_REQUESTS,
+  ...INTEGRITY_REQUESTS
 };
 var CODEC = messages(REQUESTS);
 var RequestType = CODEC.numbers;
@@ -6701,7 +7396,7 @@ var ERROR = {
   }
 };
 function operationReplies(depth) {
-  const items = depth < LIST_DEPTH_MAX ? listOf(resultAt(depth + 1)) : TOO_DEEP;
+  const items = depth < LIST_DEPTH_MAX ? listOf2(resultAt(depth + 1)) : TOO_DEEP;
   return {
     done: [131, DONE],
     absent: [132, {}],
@@ -6740,8 +7435,8 @@ function resultAt(depth) {
     }
   };
 }
-var results = listOf(resultAt(0));
-var entries = listOf({
+var results = listOf2(resultAt(0));
+var entries = listOf2({
   write(into, { key, expiryMs, value, version, change = null }) {
     packArray(into, version === undefined ? 3 : 5);
     packBytes(into, key);
@@ -6820,8 +7515,8 @@ var topology = struct({
   version: count,
   shardCount,
   pointsPerShard: count32,
-  members: listOf(member),
-  leaders: listOf(integer2)
+  members: listOf2(member),
+  leaders: listOf2(integer2)
 });
 var TOPOLOGY = {
   write: (into, reply) => topology.write(into, reply.topology),
@@ -6843,6 +7538,17 @@ var change = struct({
   version: unsigned64,
   token: words
 });
+var record = struct({ number: count, timeMs: count, key: bytes2, value: bytes2, valueHash: bytes2 });
+var block = struct({ number: count, first: count, count, timeMs: count, previous: bytes2, root: bytes2, hash: bytes2 });
+var INTEGRITY_REPLIES = {
+  document: [161, { json: bytes2 }],
+  ledger: [
+    162,
+    { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf2(words) }
+  ],
+  records: [163, { size: count, records: listOf2(record) }],
+  blocks: [164, { size: count, batch: count, blocks: listOf2(block) }]
+};
 var REPLIES = {
   welcome: [
     129,
@@ -6851,14 +7557,15 @@ var REPLIES = {
   pong: [130, {}],
   results: [137, { results }],
   page: [138, { isLast: bool, entries }],
-  buckets: [139, { buckets: listOf(bucket2) }],
+  buckets: [139, { buckets: listOf2(bucket2) }],
   session: [140, { session: count }],
   topology: [141, TOPOLOGY],
-  status: [142, { node: words, figures: listOf(figure) }],
+  status: [142, { node: words, figures: listOf2(figure) }],
   entries: [143, { isCut: bool, entries }],
   snapshot: [148, { version: unsigned64, id: count, node: words }],
   versions: [149, { isLast: bool, entries }],
-  changes: [153, { token: words, changes: listOf(change) }],
+  changes: [153, { token: words, changes: listOf2(change) }],
+  ...INTEGRITY_REPLIES,
   ...operationReplies(0)
 };
 var CODEC2 = messages(REPLIES);
@@ -7326,6 +8033,7 @@ function lossOf(value) {
 }
 export {
   AbortedError,
+  AppendOnlyError,
   BadCredentialsError,
   BucketExistsError,
   CancelledError,
@@ -7356,6 +8064,7 @@ export {
   NotJsonError,
   OverflowError,
   OverloadedError,
+  ProofError,
   ProtocolError,
   QuotaExceededError,
   RateLimitedError,

@@ -1,5 +1,6 @@
 import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
-export { AbortedError, AlterOptions, BadCredentialsError, Batch, BucketExistsError, BucketInfo, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, KeyVersion, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
+export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketExistsError, BucketInfo, BucketIntegrity, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseIntegrity, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, GetOptions, HistoryGoneError, InvalidArgumentError, IoError, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
+export { H as Head, P as Proof, c as ProofError, T as Trust, V as VerifiedHead } from './proof.js';
 
 /**
  * All access of a node to the world outside its memory. The real node and the simulator implement the same interface.
@@ -25,7 +26,7 @@ interface Logger {
  * The options of `open`. New options belong here, because programs may list all of OpenOptions
  * (`Required<OpenOptions>`).
  */
-interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"> {
+interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax" | "trust" | "heads"> {
     /**
      * First closes the database that this program has open on the directory, if there is one, after its open calls have
      * finished. Use it with `bun --hot`, which runs the program again in the same process.
@@ -56,6 +57,10 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
      * "sync").
      */
     readonly durability?: string;
+    /** The integrity of buckets that are created without one (default: "none"). */
+    readonly defaultIntegrity?: "none" | "state";
+    /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
+    readonly stateBytes?: number;
     /** The longest key (default: 64 KiB). */
     readonly keyBytesMax?: number;
     /** The longest value (default: 16 MiB). */

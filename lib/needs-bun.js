@@ -3,6 +3,7 @@ if (typeof Bun === "undefined") {
 }
 export const {
   AbortedError,
+  AppendOnlyError,
   BadCredentialsError,
   BucketExistsError,
   CancelledError,
@@ -33,6 +34,7 @@ export const {
   NotJsonError,
   OverflowError,
   OverloadedError,
+  ProofError,
   ProtocolError,
   QuotaExceededError,
   RateLimitedError,

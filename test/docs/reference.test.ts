@@ -132,7 +132,7 @@ test("every subcommand and option of the command line is explained", async () =>
     const isNode = name === "node";
     const missing = options.filter((option) => !(isNode ? isSettingFlag(option) : false) && !page.includes(option));
     expect({ name, missing }).toEqual({ name, missing: [] });
-    if (["cluster", "audit"].includes(name))
+    if (["cluster", "audit", "ledger"].includes(name))
       paths.push(...(await offered(path, "")).filter((sub) => sub !== "help").map((sub) => [name, sub]));
   }
 });
@@ -157,7 +157,7 @@ test("commands in examples have the options that they are given", async () => {
   expect(own.length).toBeGreaterThan(20);
   for (const line of own) {
     const [name = "", sub = ""] = line.split(" ");
-    const path = ["backup", "cluster", "audit"].includes(name) && /^[a-z]+$/.test(sub) ? [name, sub] : [name];
+    const path = ["backup", "cluster", "audit", "ledger"].includes(name) && /^[a-z]+$/.test(sub) ? [name, sub] : [name];
     const options = known.get(path.join(" ")) ?? (await offered(path, "-"));
     known.set(path.join(" "), options);
     const given = line.replace(/#.*/, "").match(/(?<= )--[a-z-]+/g) ?? [];

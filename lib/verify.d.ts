@@ -1,0 +1,11 @@
+import { T as Trust, V as VerifiedHead, H as Head, E as Expectations, P as Proof, a as VerifiedProof } from './proof.js';
+export { L as LedgerHead, b as LedgerProof, c as ProofError, S as StateHead, d as StateProof } from './proof.js';
+
+/** Checks that a majority signed this head of a bucket. */
+declare function verifyHead(head: Head | string, trust: Trust | string, expected?: Expectations): Promise<VerifiedHead>;
+/** Checks the head of a proof, and that it has this value for the key, or lacks the key. */
+declare function verifyProof(proof: Proof | string, trust: Trust | string, expected?: Expectations): Promise<VerifiedProof>;
+/** Checks a bare C2SP checkpoint. It has no lists of keys, so the trust file itself must name its signers. */
+declare function verifyCheckpoint(note: string, trust: Trust | string): Promise<VerifiedHead>;
+
+export { Expectations, Head, Proof, Trust, VerifiedHead, VerifiedProof, verifyCheckpoint, verifyHead, verifyProof };
