@@ -1,8 +1,9 @@
 /**
  * The hashes of one state bucket in a shard: its trie, the scan that rebuilds it, and its last heads.
  *
- * The trie is never saved. The scan reads the newest version of each key in steps, and writes reach the trie directly
- * from the first step on. Both put the present state of a key, so their order does not matter.
+ * The trie is never saved. A rebuild scans the bucket in steps and queues the newest version of each key, and then it
+ * links the queued keys. Writes reach the trie directly from the first step on, and win over a queued key. For that, a
+ * delete during the rebuild leaves a key that has expired, and no expired key is removed before the end.
  *
  * The trie may hold keys that have expired, and replicas differ in which. A `prove` removes all that have expired by
  * its stamp. Keys that have expired by the last applied stamp may go earlier, because every later `prove` has a later
@@ -26,6 +27,7 @@ const EXPIRED_MAX = 1024;
 const KEY_STEP_BYTES = 64;
 const HEADS_MAX = 256;
 const COMPARED_HEADS_MAX = 8;
+const LONG_AGO_MS = 1;
 const EXPIRY_BYTES = 8;
 
 /** Room for an expiry and a short value, with a view of each length. */
@@ -45,6 +47,7 @@ export class StateBucket {
   /** The key at which the scan continues; null after its end. */
   #next: Uint8Array | null = EMPTY_BYTES;
 
+  #isBuilt = false;
   /** The keys of the trie before the scan. */
   #earlierCount = 0;
   readonly #slots: TrieSlots;
@@ -65,6 +68,7 @@ export class StateBucket {
     this.trie?.drop();
     this.trie = null;
     this.#next = EMPTY_BYTES;
+    this.#isBuilt = false;
     this.isChanged = true;
     this.heads = [];
     this.comparedHeads = [];
@@ -76,24 +80,30 @@ export class StateBucket {
     if (trie === null) return;
     this.isChanged = true;
     // A new key takes the room of an expired one, so the trie is never larger than the bucket has been.
-    trie.removeExpired(nowMs, 1);
-    if (version.kind === VersionKind.tombstone) trie.delete(version.key());
-    else {
+    if (this.#isBuilt) trie.removeExpired(nowMs, 1);
+    if (version.kind !== VersionKind.tombstone) {
       const stored = storedFor(version.expiryMs, version.valueEnd - version.valueStart);
       version.copyValueTo(stored, EXPIRY_BYTES);
       trie.put(version.key(), stored, version.expiryMs);
-    }
-    if (trie.staleCount > STALE_MAX && this.#next === null) trie.hashSome();
+    } else if (this.#isBuilt) trie.delete(version.key());
+    else trie.put(version.key(), EMPTY_BYTES, LONG_AGO_MS);
+    if (trie.staleCount > STALE_MAX && this.#isBuilt) trie.hashSome();
   }
 
   /** Does a bounded part of the work before a root. True if the root at this time is cheap now. Throws CORRUPTION. */
   step(store: VersionStore, nowMs: number, stepBytes: number): boolean {
     this.trie ??= new StateTrie(this.#slots);
     const { trie } = this;
+    const keyCount = stepBytes / KEY_STEP_BYTES;
     if (this.#next !== null) this.#next = this.#scan(store, this.#next, nowMs, stepBytes);
-    if (this.#next !== null || !trie.removeExpired(nowMs, EXPIRED_MAX)) return false;
+    for (let linked = 0; this.#next === null && !this.#isBuilt && linked < keyCount; ) {
+      const count = trie.linkQueued();
+      linked += count;
+      this.#isBuilt = count === 0;
+    }
+    if (!this.#isBuilt || !trie.removeExpired(nowMs, EXPIRED_MAX)) return false;
     // Writes keep the count near the limit, so only twice the limit is a backlog.
-    const goal = Math.max(2 * STALE_MAX, trie.staleCount - stepBytes / KEY_STEP_BYTES);
+    const goal = Math.max(2 * STALE_MAX, trie.staleCount - keyCount);
     while (trie.staleCount > goal) trie.hashSome();
     return trie.staleCount <= 2 * STALE_MAX;
   }
@@ -115,12 +125,13 @@ export class StateBucket {
       if (bytesLeft <= 0) return isOlder ? successorOf(key) : key.slice();
       bytesLeft -= KEY_STEP_BYTES + key.length;
       if (isOlder) continue;
-      last = key.slice();
+      if (last === null || last.length !== key.length) last = new Uint8Array(key.length);
+      last.set(key);
       if (!isVisible(kind, expiryMs, nowMs)) continue;
       const value = kind === VersionKind.pointer ? this.#separateValue(store, last) : cursor.value;
       const stored = storedFor(expiryMs, value.length);
-      copyBytes(value, 0, value.length, stored, EXPIRY_BYTES);
-      this.trie!.put(last, stored, expiryMs);
+      stored.set(value, EXPIRY_BYTES);
+      this.trie!.queue(last, stored, expiryMs);
       bytesLeft -= value.length;
     }
     return null;

@@ -12,7 +12,7 @@
  */
 import { HASH_BYTES, sha256 } from "../../core/bytes/sha256.ts";
 import type { StateEntry } from "../../record/system/prove-format.ts";
-import { IN_PAGE, LINKS, NONE, PAGE_SHIFT, type TrieSlots, WORDS } from "./trie-slots.ts";
+import { BRANCH_WORDS, IN_PAGE, LINKS, NONE, PAGE_SHIFT, type TrieSlots, WORDS } from "./trie-slots.ts";
 
 const BITS = 8 * HASH_BYTES;
 /** The last word of a branch has the bit at which its children differ, and the mark STALE. */
@@ -20,6 +20,7 @@ const DEPTH = 0xff;
 const STALE = 0x100;
 /** `hashSome` takes a subtree of about 2 to the power of this many keys. */
 const PART_SHIFT = 8;
+const QUEUE_DEPTH = 10;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The input of a hash: the prefix byte, and two hashes that are aligned to words. */
@@ -38,6 +39,7 @@ const TRAIL = new Int32Array(BITS);
 const LEFTS = new Int32Array(BITS * WORDS);
 
 export class StateTrie {
+  /** The number of keys, with the queued ones. */
   count = 0;
   /** The number of branches that `root` would have to hash. */
   staleCount = 0;
@@ -45,6 +47,8 @@ export class StateTrie {
   #root = NONE;
   #trailLength = 0;
   #nextPart = 0;
+  /** The leaves that are not linked yet, by the first bits of their keys. */
+  readonly #queues = new Map<number, number[]>();
 
   constructor(slots: TrieSlots) {
     this.#slots = slots;
@@ -59,23 +63,55 @@ export class StateTrie {
   put(key: Uint8Array, stored: Uint8Array, expiryMs: number): void {
     sha256(key, GIVEN_KEY);
     sha256(stored, GIVEN_VALUE);
+    const hasExpiries = expiryMs !== 0 || this.earliestExpiryMs !== NEVER;
     const nearest = this.#descend();
-    const depth = nearest === NONE ? 0 : this.#firstDifference(nearest);
-    const leaf = depth === BITS ? nearest : this.#insert(depth);
-    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT]!;
-    const place = ~leaf & IN_PAGE;
-    const expiry = expiryMs === 0 ? NEVER : expiryMs;
-    const isSameExpiry = depth === BITS && this.#slots.expiryOf(leaf) === expiry;
-    for (let i = 0; i < 2 * WORDS; i++) leaves[2 * WORDS * place + i] = GIVEN[i]!;
-    this.#slots.setExpiry(leaf, expiry);
+    const depth = this.#firstDifference(nearest);
+    if (depth < BITS) this.#insert(this.#newLeaf(expiryMs), depth);
+    else {
+      this.#slots.setHashes(nearest, GIVEN);
+      // Without expiries, an overwrite avoids the cache miss.
+      if (hasExpiries) this.#slots.setExpiry(nearest, expiryMs || NEVER);
+    }
     this.#markTrail();
-    if (!isSameExpiry && (expiryMs !== 0 || this.earliestExpiryMs !== NEVER)) this.#raiseExpiry();
+    if (hasExpiries) this.#raiseExpiry();
+  }
+
+  /**
+   * Keeps a key for `linkQueued`, which sorts it into the trie several times as fast as `put`, because it builds one
+   * subtree at a time in the processor's cache. Each key may be queued once, and any `put` of it wins.
+   */
+  queue(key: Uint8Array, stored: Uint8Array, expiryMs: number): void {
+    sha256(key, GIVEN_KEY);
+    sha256(stored, GIVEN_VALUE);
+    const part = ((GIVEN_KEY[0]! << 8) | GIVEN_KEY[1]!) >>> (16 - QUEUE_DEPTH);
+    this.#queues.getOrInsertComputed(part, newQueue).push(this.#newLeaf(expiryMs));
+  }
+
+  /** Links and hashes the queued keys of one subtree. Returns their number, which is 0 when none is left. */
+  linkQueued(): number {
+    const slots = this.#slots;
+    const [part, leaves] = this.#queues.entries().next().value ?? [0, []];
+    this.#queues.delete(part);
+    // These reads are independent, so the processor waits for their cache misses together.
+    for (const leaf of leaves) LEFTS[0] = slots.touch(leaf) + slots.expiryOf(leaf);
+    for (const leaf of leaves) {
+      copyHash(slots.pages[~leaf >>> PAGE_SHIFT]!.leaves, 2 * WORDS * (~leaf & IN_PAGE), GIVEN, 0);
+      const depth = this.#firstDifference(this.#descend());
+      if (depth === BITS) this.#freeLeaf(leaf);
+      else {
+        this.#insert(leaf, depth);
+        this.#markTrail();
+        if (slots.expiryOf(leaf) !== NEVER) this.#raiseExpiry();
+      }
+    }
+    this.#hashPart(this.#root, 0, part, QUEUE_DEPTH);
+    return leaves.length;
   }
 
   delete(key: Uint8Array): void {
     sha256(key, GIVEN_KEY);
     const nearest = this.#descend();
-    if (nearest !== NONE && this.#firstDifference(nearest) === BITS) this.#remove(nearest);
+    if (this.#firstDifference(nearest) === BITS) this.#remove(nearest);
   }
 
   /** Removes at most `countMax` keys that have expired by this time. True if no such key is left. */
@@ -93,6 +129,7 @@ export class StateTrie {
 
   /** Frees all nodes. The trie is not used afterwards. */
   drop(): void {
+    for (const leaves of this.#queues.values()) for (const leaf of leaves) this.#freeLeaf(leaf);
     this.#slots.drop(this.#root, this.count);
   }
 
@@ -140,16 +177,17 @@ export class StateTrie {
     let length = 0;
     while (node > 0) {
       TRAIL[length++] = node;
-      const { links } = pages[node >>> PAGE_SHIFT]!;
-      const at = LINKS * (node & IN_PAGE);
-      node = links[at + bitAt(GIVEN, 0, links[at + 2]! & DEPTH)]!;
+      const { branches } = pages[node >>> PAGE_SHIFT]!;
+      const at = BRANCH_WORDS * (node & IN_PAGE);
+      node = branches[at + bitAt(GIVEN, 0, branches[at + 2]! & DEPTH)]!;
     }
     this.#trailLength = length;
     return node;
   }
 
-  /** The first bit in which the given key differs from that of a leaf, or BITS. */
+  /** The first bit in which the given key differs from that of a leaf, or BITS. It is 0 without a leaf. */
   #firstDifference(leaf: number): number {
+    if (leaf === NONE) return 0;
     const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT]!;
     for (let i = 0; i < WORDS; i++) {
       const x = leaves[2 * WORDS * (~leaf & IN_PAGE) + i]! ^ GIVEN[i]!;
@@ -158,13 +196,25 @@ export class StateTrie {
     return BITS;
   }
 
-  /** Adds a leaf for the given key, below a new branch at this depth. The trail then ends with that branch. */
-  #insert(depth: number): number {
+  /** A leaf with the given hashes. */
+  #newLeaf(expiryMs: number): number {
     const leaf = this.#slots.takeLeaf();
+    this.#slots.setHashes(leaf, GIVEN);
+    this.#slots.setExpiry(leaf, expiryMs || NEVER);
     this.count += 1;
+    return leaf;
+  }
+
+  #freeLeaf(leaf: number): void {
+    this.#slots.free(leaf);
+    this.count -= 1;
+  }
+
+  /** Links the leaf of the given key, below a new branch at this depth. The trail then ends with that branch. */
+  #insert(leaf: number, depth: number): void {
     if (this.#root === NONE) {
       this.#root = leaf;
-      return leaf;
+      return;
     }
     while (this.#trailLength > 0 && this.#depthOf(TRAIL[this.#trailLength - 1]!) > depth) this.#trailLength -= 1;
     const parent = this.#trailLength === 0 ? NONE : TRAIL[this.#trailLength - 1]!;
@@ -174,17 +224,15 @@ export class StateTrie {
     this.#slots.setLink(branch, side, leaf);
     this.#slots.setLink(branch, 1 - side, sibling);
     this.#slots.setLink(branch, 2, depth);
-    this.#slots.setExpiry(branch, this.#slots.expiryOf(sibling));
+    this.#slots.setExpiry(branch, this.earliestExpiryMs === NEVER ? NEVER : this.#slots.expiryOf(sibling));
     this.#replaceChild(parent, sibling, branch);
     this.#mark(sibling);
     TRAIL[this.#trailLength++] = branch;
-    return leaf;
   }
 
   /** Removes the leaf at the end of the trail, and the branch above it. */
   #remove(leaf: number): void {
-    this.#slots.free(leaf);
-    this.count -= 1;
+    this.#freeLeaf(leaf);
     if (this.#trailLength === 0) {
       this.#root = NONE;
       return;
@@ -263,10 +311,11 @@ export class StateTrie {
       const at = 2 * WORDS * (~node & IN_PAGE);
       return hashPair(0, leaves, at, leaves, at + WORDS);
     }
-    const { hashes } = this.#slots.pages[node >>> PAGE_SHIFT]!;
-    if (!this.#isStale(node)) return copyHash(hashes, WORDS * (node & IN_PAGE), OUTPUT, 0);
+    const { branches } = this.#slots.pages[node >>> PAGE_SHIFT]!;
+    const at = BRANCH_WORDS * (node & IN_PAGE) + LINKS;
+    if (!this.#isStale(node)) return copyHash(branches, at, OUTPUT, 0);
     this.#hashBranch(node, top);
-    copyHash(OUTPUT, 0, hashes, WORDS * (node & IN_PAGE));
+    copyHash(OUTPUT, 0, branches, at);
     this.#slots.setLink(node, 2, this.#depthOf(node));
     this.staleCount -= 1;
   }
@@ -274,6 +323,7 @@ export class StateTrie {
   /** Puts the hash of the subtree at the depth `top` that contains only this branch into OUTPUT. */
   #hashBranch(branch: number, top: number): void {
     const depth = this.#depthOf(branch);
+    LEFTS[WORDS * depth] = this.#slots.touch(this.#slots.link(branch, 1));
     this.#hash(this.#slots.link(branch, 0), depth + 1);
     copyHash(OUTPUT, 0, LEFTS, WORDS * depth);
     this.#hash(this.#slots.link(branch, 1), depth + 1);
@@ -287,6 +337,10 @@ export class StateTrie {
       else hashPair(1, ZEROS, 0, OUTPUT, 0);
     }
   }
+}
+
+function newQueue(): number[] {
+  return [];
 }
 
 /** The bits of a hash count from the highest one of its first byte. The words are little-endian. */

@@ -10,16 +10,16 @@ import { HASH_BYTES } from "../../core/bytes/sha256.ts";
 export const NONE = 0;
 /** Hashes are handled as 32-bit words. */
 export const WORDS = HASH_BYTES / 4;
-/** The words of a branch: its two children, and its depth. */
+/** A branch has its two children, its depth, and then its hash. Together they usually need one read from memory. */
 export const LINKS = 3;
+export const BRANCH_WORDS = LINKS + WORDS;
 export const PAGE_SHIFT = 12;
 const PAGE_SLOTS = 1 << PAGE_SHIFT;
 export const IN_PAGE = PAGE_SLOTS - 1;
-export const SLOT_BYTES = 4 * (LINKS + 3 * WORDS) + 16;
+export const SLOT_BYTES = 4 * (BRANCH_WORDS + 2 * WORDS) + 16;
 
 interface Page {
-  readonly links: Int32Array;
-  readonly hashes: Int32Array;
+  readonly branches: Int32Array;
   /** The hashes of the key and of the value. The first word of a free leaf is the next free one. */
   readonly leaves: Int32Array;
   /** The expiry of the leaf, and the earliest one below the branch. */
@@ -73,12 +73,24 @@ export class TrieSlots {
     this.#freeBranch = NONE;
   }
 
+  /** Reads a word of the node, to bring it into the cache. The caller stores the word, so that the read is kept. */
+  touch(node: number): number {
+    if (node === NONE) return 0;
+    return node > 0 ? this.link(node, 2) : this.pages[~node >>> PAGE_SHIFT]!.leaves[2 * WORDS * (~node & IN_PAGE)]!;
+  }
+
   link(branch: number, word: number): number {
-    return this.pages[branch >>> PAGE_SHIFT]!.links[LINKS * (branch & IN_PAGE) + word]!;
+    return this.pages[branch >>> PAGE_SHIFT]!.branches[BRANCH_WORDS * (branch & IN_PAGE) + word]!;
   }
 
   setLink(branch: number, word: number, value: number): void {
-    this.pages[branch >>> PAGE_SHIFT]!.links[LINKS * (branch & IN_PAGE) + word] = value;
+    this.pages[branch >>> PAGE_SHIFT]!.branches[BRANCH_WORDS * (branch & IN_PAGE) + word] = value;
+  }
+
+  /** `hashes` has those of the key and of the value. */
+  setHashes(leaf: number, hashes: Int32Array): void {
+    const { leaves } = this.pages[~leaf >>> PAGE_SHIFT]!;
+    for (let i = 0; i < 2 * WORDS; i++) leaves[2 * WORDS * (~leaf & IN_PAGE) + i] = hashes[i]!;
   }
 
   expiryOf(node: number): number {
@@ -100,8 +112,7 @@ export class TrieSlots {
     }
     const slot = this.#unused++;
     this.pages[slot >>> PAGE_SHIFT] ??= {
-      links: new Int32Array(LINKS * PAGE_SLOTS),
-      hashes: new Int32Array(WORDS * PAGE_SLOTS),
+      branches: new Int32Array(BRANCH_WORDS * PAGE_SLOTS),
       leaves: new Int32Array(2 * WORDS * PAGE_SLOTS),
       expiries: new Float64Array(2 * PAGE_SLOTS),
     };

@@ -58,6 +58,30 @@ test("hashing in parts takes bounded steps, and ends with the model's root", () 
   expect(trie.root()).toEqual(model.root());
 });
 
+test("queued keys give the model's root, and a put wins whether it comes before or after", () => {
+  const slots = new TrieSlots();
+  const trie = new StateTrie(slots);
+  const model = new StateModel();
+  const put = (key, value) => {
+    trie.put(utf8(key), storedOf(value), 0);
+    model.set(key, { value, expiryMs: 0 });
+  };
+  put("k0", "before");
+  for (let i = 0; i < 3000; i++) {
+    const expiryMs = i % 2 === 0 ? 0 : 100 + i;
+    trie.queue(utf8(`k${i}`), storedOf("queued", expiryMs), expiryMs);
+    if (i > 0) model.set(`k${i}`, { value: "queued", expiryMs });
+  }
+  for (let i = 2; trie.linkQueued() > 0; i++) put(`k${i}`, "after");
+  expect(trie.earliestExpiryMs).toBe(101);
+  trie.removeExpired(2000, 3000);
+  expect(trie.root()).toEqual(model.expire(2000).root());
+  trie.queue(utf8("unlinked"), storedOf("v"), 0);
+  expect(slots.keyCount).toBe(model.size + 1);
+  trie.drop();
+  expect(slots.keyCount).toBe(0);
+});
+
 test("a key takes at most 130 bytes, also after overwrites, deletes and a dropped trie", () => {
   const count = 3 * 4096 - 10;
   const slots = new TrieSlots();
