@@ -10,7 +10,8 @@ let node, proxy, client;
 let bucketCount = 0;
 
 beforeAll(async () => {
-  node = await open({ path: ":memory:", shards: 2 });
+  // A wait that is not woken by its record then outlasts the test.
+  node = await open({ path: ":memory:", shards: 2, requestTimeoutMs: 60_000 });
   proxy = await lyingProxy((await node.serve({ client: "127.0.0.1:0" })).client);
   client = await connect({ nodes: [proxy.address] });
 });

@@ -119,6 +119,12 @@ test("bad input gets an error that names its cause", async () => {
     expect([path, (await served.ask(`GET ${path}`)).outcome]).toEqual([path, outcome]);
 });
 
+test("REST drops a ledger only with force", async () => {
+  await served.ask("PUT /v1/buckets/old", { integrity: "ledger" });
+  expect((await served.ask("DELETE /v1/buckets/old")).outcome).toBe("409 APPEND_ONLY");
+  expect((await served.ask("DELETE /v1/buckets/old?force=true")).status).toBe(204);
+});
+
 test("a user who may read only a prefix gets the trust file, and no hashes", async () => {
   await say("USER ADD root PASSWORD correct-horse ROLES admin,cluster");
   redis.close();

@@ -116,7 +116,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   get expectedBytes(): number {
-    return this.#output.unsentBytes + this.session.keys.expectedBytes;
+    return this.#output.unsentBytes + this.session.keys.expectedBytes + this.session.integrity.expectedBytes;
   }
 
   protected get keptBytes(): number {

@@ -65,7 +65,7 @@ export class BinarySession {
   readonly #guard: Guard;
   readonly #pending: PendingRequests;
   readonly #past: PastRequests;
-  readonly #integrity: IntegrityRequests;
+  readonly integrity: IntegrityRequests;
   readonly keys: KeyRequests;
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
@@ -83,7 +83,7 @@ export class BinarySession {
     this.transactions = new TransactionRequests(parts);
     this.watches = new ClientWatches(parts);
     this.#past = new PastRequests(parts);
-    this.#integrity = new IntegrityRequests(parts);
+    this.integrity = new IntegrityRequests(parts);
     this.keys = new KeyRequests(parts);
     this.scans = new ClientScans(parts);
   }
@@ -209,7 +209,7 @@ export class BinarySession {
       default:
         if (isIn(BUCKET_REQUESTS, request)) return this.#bucketRequest(id, request, deadlineMs);
         if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
-        if (isIn(INTEGRITY_REQUESTS, request)) return this.#integrity.handle(id, request, deadlineMs);
+        if (isIn(INTEGRITY_REQUESTS, request)) return this.integrity.handle(id, request, deadlineMs);
         return this.transactions.handle(id, request, deadlineMs);
     }
   }

@@ -3,6 +3,7 @@ import { type ErrorResult, isError } from "../../record/result.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { IntegrityRequest } from "../../wire/binary-request-format.ts";
 import { answerIntegrity } from "../integrity/integrity-answers.ts";
+import { bytesIn, ReadEstimate } from "../port/read-estimate.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { problemWith } from "./key-commands.ts";
 import type { SessionParts } from "./pending-requests.ts";
@@ -10,9 +11,15 @@ import { failure, readRetry } from "./replies.ts";
 
 export class IntegrityRequests {
   readonly #session: SessionParts;
+  readonly #reads = new ReadEstimate();
 
   constructor(session: SessionParts) {
     this.#session = session;
+  }
+
+  /** The expected size of the answers to open requests. */
+  get expectedBytes(): number {
+    return this.#reads.bytes;
   }
 
   handle(id: number, request: IntegrityRequest, deadlineMs: number): void {
@@ -32,9 +39,15 @@ export class IntegrityRequests {
       );
     }
     // The bytes of a request are valid only during this call.
-    const own = { ...request, ...("nonce" in request && { nonce: request.nonce?.slice() ?? null }) };
-    const question = own.type === "prove" ? { ...own, key: own.key.slice() } : own;
-    pending.afterWrites(() => answerIntegrity(coordinator, question, done));
+    const own = { ...request, ...("nonce" in request && { nonce: request.nonce && new Uint8Array(request.nonce) }) };
+    const question = own.type === "prove" ? { ...own, key: new Uint8Array(own.key) } : own;
+    this.#reads.opened();
+    pending.afterWrites(() =>
+      answerIntegrity(coordinator, question, (outcome) => {
+        this.#reads.answered(bytesIn(outcome));
+        done(outcome);
+      }),
+    );
   }
 
   #problem(request: IntegrityRequest): BinaryReply | null {

@@ -2,8 +2,7 @@
  * Answers the requests for the trust file, heads, proofs and the contents of ledgers, for every port. A port checks
  * `INTEGRITY_RIGHTS` first, and gives the reply its own shape. Main thread only.
  */
-import type { BucketRef } from "../../cluster/api/request.ts";
-import { waiterOf } from "../../cluster/api/request.ts";
+import { type BucketRef, waiterOf } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Outcome } from "../../cluster/integrity/integrity.ts";
 import { unreachable } from "../../core/assert.ts";
@@ -32,7 +31,7 @@ export function nonceFrom(text: string): Uint8Array {
   return NONCE_TEXT.test(text) ? Uint8Array.fromBase64(text.replaceAll("-", "+").replaceAll("_", "/")) : EMPTY_BYTES;
 }
 
-/** The bytes of the request are copied, and the reply owns its own. */
+/** The caller must not change the bytes of the request afterwards. The reply owns its bytes. */
 export function answerIntegrity(coordinator: Coordinator, request: IntegrityQuestion, done: Outcome<IntegrityReply>) {
   const { integrity, buckets } = coordinator;
   const asDocument = then<object>(done, (value) => done({ type: "document", json: utf8(JSON.stringify(value)) }));
@@ -40,9 +39,9 @@ export function answerIntegrity(coordinator: Coordinator, request: IntegrityQues
   const bucket = buckets.ref(request.bucket);
   if (request.type === "root" || request.type === "prove") {
     if (request.nonce !== null && request.nonce.length !== NONCE_BYTES) return done(INVALID_NONCE);
-    const challenge = { nonce: request.nonce && new Uint8Array(request.nonce), since: request.since };
+    const challenge = { nonce: request.nonce, since: request.since };
     if (request.type === "root") return integrity.head(bucket, challenge, asDocument);
-    return integrity.prove(bucket, new Uint8Array(request.key), challenge, asDocument);
+    return integrity.prove(bucket, request.key, challenge, asDocument);
   }
   const isLedger = (): boolean => bucket.id !== 0 && bucket.settings.integrity === "ledger";
   if (isLedger()) return readLedger(coordinator, bucket, request, done);

@@ -1,5 +1,6 @@
 /** Small requests that ask for very much work or memory, on a node with four shards. */
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { NodeIntegrity } from "../../../src/cluster/integrity/node-integrity.ts";
 import { RoutedView } from "../../../src/cluster/moments/routed-view.ts";
 import { Router } from "../../../src/cluster/router.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
@@ -68,4 +69,22 @@ test("MGET of the past stops reading when its reply is too large", async () => {
 test("the limit on channels holds in scripts", async () => {
   using peer = new RespPeer(port);
   expect(await peer.ask("EVAL return(redis.call('publish',('c'):rep(5000),'m')) 0")).toContain("too large");
+});
+
+test("pipelined requests for long records are taken a few at a time", async () => {
+  await db.buckets.create("audit", { integrity: "ledger" });
+  await db.bucket("audit").add("long", "x".repeat(200_000));
+  let [openCount, most] = [0, 0];
+  const { read } = NodeIntegrity.prototype;
+  using _ = spyOn(NodeIntegrity.prototype, "read").mockImplementation(function (bucket, query, done) {
+    most = Math.max(most, ++openCount);
+    read.call(this, bucket, query, (answer) => {
+      openCount -= 1;
+      done(answer);
+    });
+  });
+  const request = { type: "ledgerRecords", deadlineMs: 0, bucket: "audit", from: 0, limit: 1 } as const;
+  const ids = Array.from({ length: 60 }, () => binary.send(request));
+  for (const id of ids) expect((await binary.reply(id)).type).toBe("records");
+  expect(most).toBeWithin(1, 40);
 });

@@ -49,7 +49,7 @@ function rootOrProof(client: ConnectedClient, request: RequestArguments): void {
     else asked.since = numberAt(request, i + 1);
   }
   if (asked.since < 0) return client.replyError("ERR SINCE takes the number of records of an earlier head");
-  ask(client, isProof ? { type: "prove", ...asked, key: request.view(1) } : { type: "root", ...asked });
+  ask(client, isProof ? { type: "prove", ...asked, key: request.copy(1) } : { type: "root", ...asked });
 }
 
 function info(client: ConnectedClient): void {
