@@ -230,7 +230,9 @@ export class TypedBucket<T> implements Bucket<T> {
     const call = { type: "call", key: keyBytes(key), name: "add" } as const;
     const encoded = this.values.encode(value);
     const stored = encoded instanceof Uint8Array ? encoded : await encoded;
-    return Number((await this.calls.write({ ...call, arguments: [stored] }, options, "integer")).value);
+    const reply = await this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+    // Only a transaction gets `done`, and `TransactionBucket` promises no number.
+    return (reply.type === "integer" ? Number(reply.value) : undefined) as number;
   }
 
   // ---- writes ----------------------------------------------------------------------------------------------------

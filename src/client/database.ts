@@ -318,7 +318,9 @@ export interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
 export interface TransactionBucket<T>
   extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">,
-    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call" | "add"> {
+    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
+  /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
+  add(key: Key, value: T): Promise<unknown>;
   put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
   /** Each page includes the writes that the transaction had made when the page was fetched. */
   scan(options: TransactionScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;

@@ -67,6 +67,21 @@ describe.each([
     await expect(database().bucket("0").ledger.info()).rejects.toThrow("INTEGRITY ledger");
   });
 
+  test("a transaction adds a record together with other writes", async () => {
+    const bucket = await newLedger(database(), 1);
+    const add = () =>
+      database().transaction(async (tx) => {
+        await tx.bucket("0").increment(bucket.name);
+        return tx.bucket(bucket).add("t", 1);
+      });
+    expect(await add()).toBeUndefined();
+    await expect(add()).rejects.toBeInstanceOf(AppendOnlyError);
+    expect([await database().bucket("0").get(bucket.name), await numbers(bucket.ledger.records())]).toEqual([
+      1,
+      [0, 1],
+    ]);
+  });
+
   test("a ledger is dropped only with force", async () => {
     const { buckets } = database();
     const { name } = await newLedger(database(), 1);

@@ -55,11 +55,17 @@ describe.each(["ledger", "state"])("a %s", (integrity) => {
     expect(ProofError).toBe(verifier.ProofError);
   });
 
-  test("a verified read follows a write that is not awaited", async () => {
+  test("a verified read follows a write that is not awaited, even if that waits for a lock", async () => {
     const own = await filled(integrity);
     await using remote = await behindProxy(own.name, { exactlyOnce: false });
     for (const [key, bucket] of Object.entries({ own, remote: remote.bucket })) {
-      const [, value] = await Promise.all([bucket.put(key, "new"), bucket.get(key, VERIFY)]);
+      const locked = Promise.withResolvers();
+      const holder = node.transaction(async (tx) => {
+        locked.resolve(await tx.lock([key], { bucket: own, shared: true }));
+        await Bun.sleep(30);
+      });
+      await locked.promise;
+      const [, value] = await Promise.all([bucket.put(key, "new"), bucket.get(key, VERIFY), holder]);
       expect(value).toBe("new");
     }
   });
