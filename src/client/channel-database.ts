@@ -37,7 +37,7 @@ import type {
   Snapshot,
   Transaction,
 } from "./database.ts";
-import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
+import { BucketExistsError, InvalidArgumentError, ProtocolError } from "./errors.ts";
 import { fetchTrust } from "./integrity/proof-calls.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
@@ -113,14 +113,17 @@ class ChannelBuckets implements Buckets {
 
   async create(name: string, given: CreateOptions = {}): Promise<void> {
     checkOptions("buckets.create", given);
-    // Defaults are not sent, so that an older node accepts the request. A limit of 0 is sent, because it lifts the
+    const settings = settingsIn(given, BUCKET_SETTINGS);
+    // Most defaults are not sent, so that an older node accepts the request. A limit of 0 is sent, because it lifts the
     // limit of a dropped bucket.
-    const settings = settingsWhere(
-      settingsIn(given, BUCKET_SETTINGS),
-      (row, value) => isSet(row, value) || isLimit(row),
-    );
+    const needed = settingsWhere(settings, (row, value) => isSet(row, value) || isLimit(row));
+    // These defaults override the node's `defaultIntegrity`. A node that refuses them has no such setting.
+    const isPlain = settings.integrity === "none" || settings.placement === "spread";
     try {
-      await this.#set(name, true, settings, given);
+      await this.#set(name, true, isPlain ? settings : needed, given).catch((cause: unknown) => {
+        if (!isPlain || !(cause instanceof ProtocolError)) throw cause;
+        return this.#set(name, true, needed, given);
+      });
     } catch (cause) {
       if (given.ifAbsent !== true || !(cause instanceof BucketExistsError)) throw cause;
     }

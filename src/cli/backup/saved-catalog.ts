@@ -71,7 +71,12 @@ export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucke
     await link.change(null, ["BUCKET", "DROP", name, ...force], async () => !(await exists()));
   }
   const fixed = settingsWhere(profile, (row, value) => !row.isChangeable && isSet(row, value));
-  await link.change(null, ["BUCKET", "CREATE", name, ...optionWords(fixed)], exists);
+  const create = (settings: Partial<BucketSettings>) =>
+    link.change(null, ["BUCKET", "CREATE", name, ...optionWords(settings)], exists);
+  // The server's default integrity must not apply. An older server has none, and refuses the option.
+  const outcome = await outcomeOf(create({ integrity: "none", ...fixed }));
+  if (outcome instanceof EnvelopeError && outcome.code === "IO") await create(fixed);
+  else if (outcome instanceof EnvelopeError) throw outcome;
 }
 
 export function applySettings(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
