@@ -15,7 +15,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { sha256 } from "../../core/bytes/sha256.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { compareStamps, type Stamp, stampMilliseconds, stampOf } from "../../core/stamp.ts";
+import { compareStamps, type Stamp, stampMilliseconds, stampMs, stampOf } from "../../core/stamp.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import { NOT_BUILT, PROVE, PROVED, type StateEntry, type StateTop } from "../../record/system/prove-format.ts";
 import { rangesOverlap } from "../../storage/compaction/older-ranges.ts";
@@ -35,6 +35,8 @@ const SLACK = 1.25;
 /** The intervals at which all buckets are checked for expired keys, and at which a trie that was too large is tried. */
 const SWEEP_MS = 1000;
 const RETRY_MS = 10_000;
+/** A head is signed at once or never. Forgetting it bounds the memory of many buckets. */
+const HEAD_AGE_MS = 10_000;
 const KEY_COUNT_MAX = 2 ** 30;
 
 const TOO_LARGE = errorResult("QUOTA_EXCEEDED", "the hashes of the bucket do not fit into stateBytes on this node");
@@ -181,13 +183,15 @@ export class ShardStates {
     this.#tooLarge.set(bucket, this.#nowMs + RETRY_MS);
   }
 
-  /** Finds the buckets that have expired keys, and those that are due for another attempt. */
+  /** Finds the buckets that have expired keys, and those that are due for another attempt. Forgets old heads. */
   #sweep(): void {
     const nowMs = this.#nowMs;
     this.#nextSweepMs = nowMs + SWEEP_MS;
     for (const [bucket, retryMs] of this.#tooLarge) if (retryMs <= nowMs) this.#rebuild(bucket);
-    for (const bucket of this.#buckets.values())
+    for (const bucket of this.#buckets.values()) {
       if (bucket.trie !== null && bucket.trie.earliestExpiryMs <= nowMs) this.#behind.add(bucket);
+      while (bucket.heads.length > 0 && stampMs(bucket.heads[0]!.stamp) < nowMs - HEAD_AGE_MS) bucket.heads.shift();
+    }
   }
 
   /** A `prove` without a bucket: the leader is short of room. */

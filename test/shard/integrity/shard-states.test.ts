@@ -121,6 +121,11 @@ test("a replica remembers its last heads, and those for the comparison apart fro
   shard.run(...Array.from({ length: 256 }, () => prove()));
   expect([headAt(first), headAt(compared)]).toEqual([null, compared]);
   expect(statusOf(shard).isChanged).toBe(true);
+  const last = proved(shard).head;
+  shard.stamps.pass(10_001);
+  shard.run(put("k", "later"));
+  shard.settle();
+  expect([headAt(last), headAt(compared)]).toEqual([null, compared]);
 });
 
 test("the entries of a result end when their values are long", () => {
