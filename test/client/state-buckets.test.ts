@@ -3,6 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { open, text } from "../../src/embedded.ts";
 import { verifyHead, verifyProof } from "../../src/proofs/verifier.ts";
 import { SLOT_BYTES } from "../../src/shard/integrity/trie-slots.ts";
+import { temporaryDirectory } from "../cli/run-main.ts";
 import { StateModel } from "../shard/integrity/state-model.ts";
 
 setDefaultTimeout(60_000);
@@ -35,6 +36,29 @@ test.each([{}, { changes: "1h", history: "1h" }])("the root follows every way to
   await expectRootOf(db, state, {});
   await state.put("new", "1");
   await expectRootOf(db, state, { new: "1" });
+});
+
+test("after a start the paths are as before", async () => {
+  using place = temporaryDirectory();
+  const entries = Array.from({ length: 5000 }, (_, i) => [`k${i}`, "v"]);
+  const before = await open({ path: place.path });
+  await (await stateIn(before, "state")).putMany(entries);
+  const { path } = await before.bucket("state").prove("k1");
+  await before.close();
+  await using db = await open({ path: place.path });
+  const state = db.bucket("state", { codec: text });
+  await state.put("k1", "new");
+  expect(await state.prove("k1")).toMatchObject({ value: btoa("new"), path });
+});
+
+test("a proof waits while thousands of expired keys are removed", async () => {
+  await using db = await open({ path: ":memory:" });
+  const state = await stateIn(db, "state");
+  await state.root();
+  const entries = Array.from({ length: 4000 }, (_, i) => [`k${i}`, "v"]);
+  await state.putMany(entries, { ttlMs: 300 });
+  await Bun.sleep(320);
+  await expectRootOf(db, state, {});
 });
 
 test("proofs that are asked together share their heads, also with long values", async () => {

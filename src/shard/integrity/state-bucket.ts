@@ -11,7 +11,6 @@
  */
 import type { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { copyBytes, EMPTY_BYTES, equalBytes, viewOf } from "../../core/bytes/bytes.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { StateTop } from "../../record/system/prove-format.ts";
 import { isVisible, VersionKind } from "../../record/version.ts";
 import { successorOf } from "../store/key-range.ts";
@@ -128,18 +127,13 @@ export class StateBucket {
       if (last === null || last.length !== key.length) last = new Uint8Array(key.length);
       last.set(key);
       if (!isVisible(kind, expiryMs, nowMs)) continue;
-      const value = kind === VersionKind.pointer ? this.#separateValue(store, last) : cursor.value;
+      const { value } = cursor;
       const stored = storedFor(expiryMs, value.length);
       stored.set(value, EXPIRY_BYTES);
       this.trie!.queue(last, stored, expiryMs);
       bytesLeft -= value.length;
     }
     return null;
-  }
-
-  #separateValue(store: VersionStore, key: Uint8Array): Uint8Array {
-    store.find(this.id, key, 0, key.length, murmur3(key, 0, key.length, this.id));
-    return store.valueBytes.subarray(store.valueStart, store.valueEnd);
   }
 }
 
