@@ -75,6 +75,7 @@ export class Generation {
       stepBytes: options.stepBytes,
     });
     const provenCommit = (): LogIndex => this.machine.provenCommit;
+    parts.applier.integrity.pages.commitIndex = provenCommit;
     this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
     this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
     this.#publishDamage();

@@ -136,7 +136,6 @@ export function continueWith(
   const configurations = configuration.index === 0 ? [] : [configuration];
   const parts = { store, state, context, applier, pending, tree, log, commitIndex };
   const appliedTerm = replay(env, options, parts, configurations);
-  applier.integrity.pages.isReplaying = false;
   // After the replay, which makes tables of its own when a memtable is not enough.
   if (tree.tableCount > 0) state.noteTables();
   const appliedIndex = commitIndex;

@@ -11,6 +11,7 @@
  *
  *   - the invariants of Raft's Figure 3 (raft-rules.ts), and the durability of every disk (node-log.ts)
  *   - replicas that have applied the same entries have the same state (state-watch.ts)
+ *   - the comparison of replicas raises no false alarm (divergence.ts)
  *   - neither term, commit index nor applied index of a node falls, and applied never passes commit (node-checker.ts)
  *   - no operation is answered twice, only planned disk faults throw, and no event loop runs for ever
  *
@@ -20,6 +21,7 @@
 import { hasCommitRecords, openBank } from "./bank/bank.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
+import { DIVERGING_BUCKET, Divergence } from "./faults/divergence.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
 import { Hunt } from "./faults/hunt.ts";
@@ -107,6 +109,7 @@ class ClusterSim {
   readonly #history = new History(() => this.#scheduler.nowMs);
   readonly #rules = new RaftRules();
   readonly #states = new StateWatch(this.#rules);
+  readonly #divergence: Divergence;
   readonly #misfortunes: Misfortunes;
   readonly #nodes: SimNode[];
   readonly #clients: readonly SimClient[];
@@ -127,6 +130,7 @@ class ClusterSim {
     this.#seed = seed;
     this.#scheduler = new Scheduler(seed);
     this.#trace = new Trace(this.#scheduler, listener);
+    this.#divergence = new Divergence(this.#trace);
     const { random } = this.#scheduler;
     const scenario = scenarioOf(weather, random);
     this.#troubledMs = Math.min(SCENARIOS[scenario].troubledMs, shortening.troubledMsMax);
@@ -152,6 +156,7 @@ class ClusterSim {
     const { watched } = this.#rules.writes;
     this.#watchClients = new WatchClients(seed, scenario === "clocks", this.#scheduler, this.#nodes, watched);
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
+    this.#observers.push(this.#divergence);
     this.#misfortunes = new Misfortunes(seed, shortening);
     this.#nemesis = this.#newNemesis(scenario, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
@@ -166,6 +171,10 @@ class ClusterSim {
     if (scenario === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
     else if (this.#seed % 5 === 4) tasks.start(new Chronicle(tasks).tasks());
     if (this.#seed % 5 === 1) tasks.start([load(tasks)]);
+    if (scenario === "divergence") {
+      this.#states.ignored = DIVERGING_BUCKET;
+      tasks.start([this.#divergence.task(tasks, tasks.random.pick(this.#nodes))]);
+    }
     return tasks;
   }
 
@@ -281,6 +290,7 @@ class ClusterSim {
       this.#violations.push(`the cluster did not come to rest: ${JSON.stringify(state)}`);
       return 0;
     }
+    if (this.#scenario === "divergence") this.#awaitAgreement(patienceMs);
     this.#awaitWatches(patienceMs);
     this.#readAllKeys(patienceMs);
     this.#advance(patienceMs, () => this.#isSeenAtRest());
@@ -304,6 +314,14 @@ class ClusterSim {
   /** The nodes without permanent damage. */
   get #staying(): readonly SimNode[] {
     return this.#nodes.filter((node) => !node.isRetired);
+  }
+
+  #awaitAgreement(patienceMs: number): void {
+    const isOver = (): boolean =>
+      this.#isAtRest() && this.#divergence.isOver(this.#staying, this.#shape.shardCount, this.#rules);
+    for (let ms = 0; ms < patienceMs && !isOver(); ms += this.#shape.electionMs)
+      this.#advance(this.#shape.electionMs, () => false);
+    if (this.#violations.length === 0 && !isOver()) this.#violations.push("a replica still has a different value");
   }
 
   #awaitWatches(patienceMs: number): void {

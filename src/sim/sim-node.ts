@@ -48,6 +48,8 @@ const LIMITS = {
   inflightCountMax: 16,
   tailBytesMax: 32 * KIB,
 };
+/** A leader compares its shards four times a second. */
+const COMPARE_BYTES_PER_SECOND = 2 * KIB ** 3;
 const LEAVE_POLL_MS = 5;
 /** Number of values that a setting takes over a node's lives. */
 const SETTINGS_COUNT = 3;
@@ -261,6 +263,7 @@ export class SimNode {
     const node = new ClusterNode(env, options, identity, openShard);
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
+    node.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND;
     life.node = node;
     node.start();
   }

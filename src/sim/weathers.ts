@@ -17,6 +17,7 @@
  *   transfers  three shards and many transactions over them (bank/), with the ordinary faults
  *   expiries   three shards and exact clocks; keys are kept alive at the last moment while messages are late
  *              (expiring-keys.ts)
+ *   divergence the ordinary faults, and one replica gets a different value with valid checksums (divergence.ts)
  */
 export const WEATHERS = [
   "mixed",
@@ -30,6 +31,7 @@ export const WEATHERS = [
   "full",
   "transfers",
   "expiries",
+  "divergence",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 

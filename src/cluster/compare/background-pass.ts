@@ -1,7 +1,4 @@
-/**
- * Compares the shards that this node leads, one after another, at a set rate. A shard waits while one of its voters is
- * unreachable, because that replica would have to hash all the pages when it catches up. Main thread only.
- */
+/** Compares the shards that this node leads, one after another, at a set rate. Main thread only. */
 import type { NodeId } from "../../core/ids.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { isError } from "../../record/result.ts";
@@ -78,7 +75,7 @@ export class BackgroundPass {
 
   #needsPass({ shard, accepting, configuration: { voters }, commitIndex }: ShardGroup): boolean {
     const { health, time } = this.#node;
-    if (!accepting || voters.length < 2 || !voters.every((voter) => health.isConnected(voter))) return false;
+    if (!accepting || voters.filter((voter) => health.isConnected(voter)).length < 2) return false;
     const last = this.#progress.get(shard);
     return last?.index !== commitIndex || time.monotonicMs() - last.endedMs >= UNCHANGED_MS;
   }

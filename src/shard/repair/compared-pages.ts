@@ -41,6 +41,8 @@ const MOVES_MAX = 8192;
 /** Versions of one key that are passed one by one before the cursor seeks past them. A seek counts as so many moves. */
 const NEIGHBOURS_MAX = 8;
 const KEPT_PAGES_MAX = 16;
+/** A replica that is further behind skips the page, which has no reader any more and would delay it. */
+const BEHIND_ENTRIES_MAX = 256;
 
 const INVALID = errorResult("INVALID_ARGUMENT", "this is no page of a comparison");
 const DIFFERENT = "keys between these differ from those of the majority of the replicas";
@@ -49,8 +51,8 @@ const hashed = new ByteWriter();
 const hash = new Uint8Array(HASH_BYTES);
 
 export class ComparedPages {
-  /** Set until the start has replayed the log. The pages of old commands have no reader and would only delay it. */
-  isReplaying = true;
+  /** The last committed entry. It is infinite while a start replays the log. */
+  commitIndex: () => number = () => Number.POSITIVE_INFINITY;
   readonly #context: CommandContext;
   readonly #companions: CompanionWrites;
   readonly #damage: DamageRecords;
@@ -73,7 +75,8 @@ export class ComparedPages {
     const { store } = context;
     const asked = decodeWhole(HASH_PAGE, context.command.value());
     if (asked === null) return INVALID;
-    if (this.isReplaying || store.tree.hasDamage || store.undecided.any) return integerResult(index);
+    const isOld = this.commitIndex() - index > BEHIND_ENTRIES_MAX;
+    if (isOld || store.tree.hasDamage || store.undecided.any) return integerResult(index);
     const page = caught(() => hashPage(context, asked));
     if (page instanceof EnvelopeError) context.onReadDamage(page);
     else this.#kept = [...this.#kept.slice(1 - KEPT_PAGES_MAX), { index, id: asked.id, page }];

@@ -19,6 +19,8 @@ export class StateWatch {
   readonly #known = new Map<string, { readonly checksum: number; readonly by: string }>();
   /** Number of states that were compared with another one. */
   comparedCount = 0;
+  /** A bucket in which replicas may differ for a while. */
+  ignored: number | null = null;
 
   constructor(rules: RaftRules) {
     this.#rules = rules;
@@ -34,7 +36,7 @@ export class StateWatch {
     const stamp = this.#rules.writes.stampAt(shard, index);
     // A single voter applies an entry before it is reported as committed.
     if (stamp === null) return;
-    const state = node.state(shard, stamp, this.#rules.writes.bucketIds);
+    const state = node.state(shard, stamp, this.#rules.writes.bucketIds.difference(new Set([this.ignored])));
     if (state === null) return;
     const checksum = crc32(utf8(JSON.stringify([...state])), 0);
     const key = `${shard}/${index}`;

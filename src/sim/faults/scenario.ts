@@ -48,6 +48,7 @@ const ORDINARY = {
 
 export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = {
   ordinary: ORDINARY,
+  divergence: { ...ORDINARY, nodeCounts: [3, 3, 5] },
   renewals: {
     ...ORDINARY,
     nodeCounts: [5],

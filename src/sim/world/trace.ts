@@ -16,6 +16,8 @@ export class Trace {
   readonly #scheduler: Scheduler;
   readonly #lines: string[] = [];
   readonly #listener: TraceListener;
+  /** Gets the warnings and errors of all nodes. */
+  onProblem: (node: string, message: string) => void = () => undefined;
   #checksum = 0;
   #lineCount = 0;
 
@@ -44,8 +46,10 @@ export class Trace {
 
   /** The log of a simulated node. */
   logger(node: string): Logger {
-    const line = (level: string) => (message: string, fields?: Record<string, unknown>) =>
+    const line = (level: string) => (message: string, fields?: Record<string, unknown>) => {
+      if (level === "warn" || level === "error") this.onProblem(node, message);
       this.note(`${node} ${level} ${message}${fields === undefined ? "" : ` ${JSON.stringify(fields)}`}`);
+    };
     return { debug: line("debug"), info: line("info"), warn: line("warn"), error: line("error") };
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { Weather } from "../../../src/sim/weathers.ts";
 import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
+import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
 import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 
@@ -53,6 +54,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   ...PLANTED_PAST_BUGS,
   ...PLANTED_EXPIRY_BUGS,
+  ...PLANTED_COMPARE_BUGS,
   "count a commit for an entry of an earlier term": {
     changes: [
       {

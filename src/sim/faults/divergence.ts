@@ -1,0 +1,75 @@
+/**
+ * Tests the comparison of replicas (cluster/compare/). In every weather, a node that reports a difference fails the
+ * run, because healthy replicas must never raise an alarm. The weather `divergence` changes one value in the tables of
+ * one node and keeps their checksums valid. All replicas must then come to have the same value again.
+ */
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { decodeBucketEntry } from "../../record/system/catalog-format.ts";
+import type { RaftRules } from "../checks/raft-rules.ts";
+import { write, writing } from "../requests.ts";
+import type { SimNode } from "../sim-node.ts";
+import type { Task, Tasks } from "../tasks.ts";
+import type { Trace } from "../world/trace.ts";
+
+/** No other client of the simulation uses it. */
+const BUCKET = "9";
+export const DIVERGING_BUCKET = decodeBucketEntry(BUCKET, null)!.id;
+const VALUE = "a value that one replica will lose";
+/** The generator polynomial of CRC-32. Adding it to any five bytes of a message leaves the checksum unchanged. */
+const POLYNOMIAL = [0x41, 0x06, 0x71, 0xdb, 0x01];
+
+export class Divergence {
+  readonly violations: string[] = [];
+  readonly #trace: Trace;
+  #hasDiverged = false;
+
+  constructor(trace: Trace) {
+    this.#trace = trace;
+    trace.onProblem = (node, message) => {
+      if (!this.#hasDiverged && /replica.* differ/.test(message)) this.violations.push(`${node} reports: ${message}`);
+    };
+  }
+
+  /** Its later writes go to the same shard. They make a table, and a shard that has not changed is rarely compared. */
+  *task(tasks: Tasks, victim: SimNode): Task {
+    const put = (key: string, value: string) => write(BUCKET, writing(CommandType.put, utf8(key), utf8(value)));
+    // The checks of the log expect that no two writes have the same value.
+    let count = 0;
+    while ((yield put("{d}lost", `${VALUE} ${count++}`)).kind === "error");
+    while (!tasks.isClosing && !this.#tamper(victim)) yield put("{d}other", String(count++).padEnd(500));
+    while ((yield put("{d}other", String(count++))).kind === "error");
+  }
+
+  /** Whether all replicas have the same value. Call it when the cluster is at rest. */
+  isOver(nodes: readonly SimNode[], shardCount: number, { writes }: RaftRules): boolean {
+    return Array.from({ length: shardCount }).every((_, shard) => {
+      const values = nodes.map((node) => {
+        const stamp = writes.stampAt(shard, node.logOf(shard).appliedIndex);
+        if (stamp === null || node.coordinator?.status.shards()[shard]?.quarantined !== 0) return null;
+        const state = node.state(shard, stamp, new Set([DIVERGING_BUCKET]));
+        return state && (state.get(`${DIVERGING_BUCKET}/{d}lost`) ?? "");
+      });
+      // A lost member may leave the others without a majority. Then an alarm is all that they can give.
+      const hasAlarm = nodes.every(
+        (node) => node.coordinator?.status.shards()[shard]?.differing.length === nodes.length,
+      );
+      if (hasAlarm && nodes.length % 2 === 0) return true;
+      return values.every((value) => value !== null && value === values[0]);
+    });
+  }
+
+  /** False if no table has the value yet. */
+  #tamper({ disk, name }: SimNode): boolean {
+    for (const path of disk.isDead ? [] : disk.files().filter((file) => file.endsWith(".sst"))) {
+      const offset = Buffer.from(disk.spare(() => disk.readWhole(path))).indexOf(VALUE);
+      if (offset < 0) continue;
+      for (const [place, byte] of POLYNOMIAL.entries())
+        for (let bit = 0; bit < 8; bit++) if ((byte >> bit) & 1) disk.flipBit(path, offset + place, bit);
+      this.#trace.note(`${name}: a value in ${path} is changed, with valid checksums`);
+      this.#hasDiverged = true;
+      return true;
+    }
+    return false;
+  }
+}
