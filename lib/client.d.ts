@@ -1,5 +1,5 @@
-import { H as Head, P as Proof, V as VerifiedHead, T as Trust } from './proof.js';
-export { c as ProofError } from './proof.js';
+import { Head, Proof, VerifiedHead, Trust } from './proof.js';
+export { ProofError } from './proof.js';
 
 interface Codec<T> {
     /** The codec's name in error messages. */
@@ -476,7 +476,9 @@ interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call" | "add"> {
+interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
+    /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
+    add(key: Key, value: T): Promise<unknown>;
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
     /** Each page includes the writes that the transaction had made when the page was fetched. */
     scan(options: TransactionScanOptions & {

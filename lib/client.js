@@ -5610,7 +5610,8 @@ class TypedBucket {
     const call = { type: "call", key: keyBytes(key), name: "add" };
     const encoded = this.values.encode(value);
     const stored = encoded instanceof Uint8Array ? encoded : await encoded;
-    return Number((await this.calls.write({ ...call, arguments: [stored] }, options, "integer")).value);
+    const reply = await this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+    return reply.type === "integer" ? Number(reply.value) : undefined;
   }
   async put(key, value, options = {}) {
     return (await this.#put(key, value, options, false, "done")).version;
@@ -6237,9 +6238,15 @@ class ChannelBuckets {
   }
   async create(name, given = {}) {
     checkOptions("buckets.create", given);
-    const settings = settingsWhere(settingsIn(given, BUCKET_SETTINGS), (row, value) => isSet(row, value) || isLimit(row));
+    const settings = settingsIn(given, BUCKET_SETTINGS);
+    const needed = settingsWhere(settings, (row, value) => isSet(row, value) || isLimit(row));
+    const isPlain = settings.integrity === "none" || settings.placement === "spread";
     try {
-      await this.#set(name, true, settings, given);
+      await this.#set(name, true, isPlain ? settings : needed, given).catch((cause) => {
+        if (!isPlain || !(cause instanceof ProtocolError))
+          throw cause;
+        return this.#set(name, true, needed, given);
+      });
     } catch (cause) {
       if (given.ifAbsent !== true || !(cause instanceof BucketExistsError))
         throw cause;

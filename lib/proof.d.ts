@@ -101,5 +101,5 @@ declare class ProofError extends Error {
     static [Symbol.hasInstance](value: unknown): boolean;
 }
 
-export { ProofError as c };
-export type { Expectations as E, Head as H, LedgerHead as L, Proof as P, StateHead as S, Trust as T, VerifiedHead as V, VerifiedProof as a, LedgerProof as b, StateProof as d };
+export { ProofError };
+export type { Expectations, Head, LedgerHead, LedgerProof, Proof, StateHead, StateProof, Trust, VerifiedHead, VerifiedProof };

@@ -1,5 +1,5 @@
-import { T as Trust, V as VerifiedHead, H as Head, E as Expectations, P as Proof, a as VerifiedProof } from './proof.js';
-export { L as LedgerHead, b as LedgerProof, c as ProofError, S as StateHead, d as StateProof } from './proof.js';
+import { Trust, VerifiedHead, Head, Expectations, Proof, VerifiedProof } from './proof.js';
+export { LedgerHead, LedgerProof, ProofError, StateHead, StateProof } from './proof.js';
 
 /** Checks that a majority signed this head of a bucket. */
 declare function verifyHead(head: Head | string, trust: Trust | string, expected?: Expectations): Promise<VerifiedHead>;

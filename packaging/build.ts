@@ -93,7 +93,13 @@ async function declarations(out: string, entries: Readonly<Record<string, string
       throw new Error(message);
     },
   });
-  await built.write({ dir: out, format: "es", entryFileNames: "[name].d.ts", chunkFileNames: "[name].d.ts" });
+  await built.write({
+    dir: out,
+    format: "es",
+    entryFileNames: "[name].d.ts",
+    chunkFileNames: "[name].d.ts",
+    minifyInternalExports: false,
+  });
 }
 
 async function buildLib(out: string): Promise<void> {

@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createAuthority } from "../../../src/cli/security/certificate-authority.ts";
+import { verifyHead, verifyProof } from "../../../src/verify.ts";
 import { basic, figure, type Served, serve, until } from "../../server/http/served.ts";
 import { grpcClient, outcomeOf, PROTO_FILE } from "./grpc-client.ts";
 
@@ -210,4 +211,33 @@ test.skipIf(Bun.which("protoc") === null)("the generated code is that of the .pr
       readFileSync(join(directory, name), "utf8"),
     );
   }
+});
+
+test("a ledger is written, proved and followed", async () => {
+  const audit = { bucket: "audit" };
+  const more = [
+    { name: "integrity", value: "ledger" },
+    { name: "batch", value: "2" },
+  ];
+  await client.call("CreateBucket", { ...audit, more });
+  const add = (key: string) => client.call("Add", { ...audit, key: b(key), value: b(key.repeat(100_000)) });
+  await add("a");
+  const [records, blocks] = ["LedgerRecords", "LedgerBlocks"].map((method) =>
+    Array.fromAsync(client.stream(method, { ...audit, start: 1, limit: 1, follow: true })),
+  );
+  for (const [i, key] of ["b", "c", "d"].entries()) expect(await add(key)).toMatchObject({ number: String(i + 1) });
+  expect(await add("a")).toBe("FAILED_PRECONDITION APPEND_ONLY never");
+  expect((await records).at(-1).records).toMatchObject([{ number: "1", key: b("b"), value: b("b".repeat(100_000)) }]);
+  const [block] = (await blocks).at(-1).blocks;
+  const info = await client.call("GetLedger", audit);
+  expect(info).toMatchObject({ records: "4", blocks: "2", root: block.root, lastBlockHash: block.hash });
+  const { json: trust } = await client.call("GetTrust", {});
+  const after = await verifyHead((await client.call("GetRoot", audit)).json, trust);
+  await add("e");
+  const { json } = await client.call("Prove", { ...audit, key: b("e"), since: 4 });
+  expect(await verifyProof(json, trust, { key: "e", after })).toMatchObject({ number: 4 });
+  expect(await client.call("GetRoot", { ...audit, nonce: b("short") })).toBe("INVALID_ARGUMENT INVALID_ARGUMENT never");
+  expect(await client.call("GetRoot", { ...audit, since: "18446744073709551615" })).toStartWith("INVALID_ARGUMENT");
+  expect(await client.call("DropBucket", audit)).toBe("FAILED_PRECONDITION APPEND_ONLY never");
+  expect(await client.call("DropBucket", { ...audit, force: true })).toEqual({});
 });
