@@ -3,7 +3,7 @@
  * against the same limits as other calls and use the channel's session, so they keep their order with requests. A write
  * that is invalid, has to wait or has to be repeated becomes an ordinary request. Main thread.
  */
-import type { RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
+import type { PlainRequest, RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
 import type { CallOptions, ReadMode } from "../client/database.ts";
 import { bytesOf, isConditional, KeyCalls } from "../client/key-calls.ts";
 import type { Patience } from "../client/transport/patience.ts";
@@ -14,6 +14,7 @@ import type { NodeCore } from "../node/node-core.ts";
 import { isWrite, problemWith, type WriteOperation } from "../server/binary/key-commands.ts";
 import { detachedResult, formOf, operationReply } from "../server/binary/replies.ts";
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
+import type { BinaryReply } from "../wire/binary-reply-format.ts";
 import type { EmbeddedChannel } from "./embedded-channel.ts";
 import { GATE_CLOSED, reportDefect } from "./failures.ts";
 import type { OpenWrites } from "./open-writes.ts";
@@ -63,6 +64,21 @@ export class DirectCalls extends KeyCalls {
     const reply = isPlain && isWrite(operation) ? this.#writer.write(this, operation, tellsVersion) : null;
     return (reply as Promise<ReplyOf<Type>> | null) ?? super.send(operation, tellsVersion, options, types);
   }
+
+  /** The session lets such a read follow the writes that came as requests, but it does not see the direct ones. */
+  override async readIntegrity<Type extends BinaryReply["type"]>(
+    request: PlainRequest,
+    options: CallOptions,
+    ...types: readonly Type[]
+  ): Promise<ReplyOf<Type>> {
+    const writes = this.#writer.endOfOpenWrites();
+    if (writes === null) return super.readIntegrity(request, options, ...types);
+    const patience = this.caller.patience(options);
+    await patience.race(writes);
+    patience.release();
+    if (patience.over !== null) throw impatienceError(patience, false, null);
+    return super.readIntegrity(request, { ...options, timeoutMs: patience.remainingMs }, ...types);
+  }
 }
 
 export class DirectWriter {
@@ -97,6 +113,13 @@ export class DirectWriter {
     return promise;
   }
 
+  /** Resolves when the writes that are open now have ended; null if there are none. */
+  endOfOpenWrites(): Promise<unknown> | null {
+    if (this.#groups.size === 0) return null;
+    this.#newest = null;
+    return Promise.all([...this.#groups].map((group) => group.whenEnded()));
+  }
+
   #group(): WriteGroup {
     const nowMs = this.host.core.environment.clock.monotonicMs();
     if (this.#newest !== null && this.#newest.openCount > 0 && nowMs - this.#newestSinceMs < GROUP_MS)
@@ -117,6 +140,7 @@ class WriteGroup {
   readonly #ended: () => void;
   /** By tag; null after the write has ended. */
   readonly #writes: (OpenWrite | null)[] = [];
+  #awaited: PromiseWithResolvers<void> | null = null;
 
   constructor(host: DirectHost, ended: () => void) {
     this.#host = host;
@@ -129,6 +153,11 @@ class WriteGroup {
   add(write: OpenWrite): number {
     this.openCount += 1;
     return this.#writes.push(write) - 1;
+  }
+
+  whenEnded(): Promise<void> {
+    this.#awaited ??= Promise.withResolvers();
+    return this.#awaited.promise;
   }
 
   /** Takes the coordinator's result. */
@@ -158,6 +187,7 @@ class WriteGroup {
     if (this.openCount === 0) {
       this.#patience.release();
       this.#ended();
+      this.#awaited?.resolve();
     }
     return write;
   }
