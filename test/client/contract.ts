@@ -198,7 +198,9 @@ function singleKeys(newBucket: NewBucket, db: Current): void {
   test("a call that is wrong says why, and changes nothing", async () => {
     const bucket = db().bucket(await newBucket(), { codec: text });
     await bucket.put("k", "text");
-    await expect(bucket.call("reverse!", "k")).rejects.toThrow(/unknown command "reverse!"; this node knows append, /);
+    await expect(bucket.call("reverse!", "k")).rejects.toThrow(
+      /unknown command "reverse!"; this node knows add, append, /,
+    );
     await expect(bucket.call("setbit", "k", [1])).rejects.toThrow("the syntax is setbit <key> <offset> 0|1");
     await expect(bucket.call("setbit", "k", [1, 2])).rejects.toBeInstanceOf(InvalidArgumentError);
     await expect(bucket.call("append", "k", [{} as string])).rejects.toBeInstanceOf(InvalidArgumentError);

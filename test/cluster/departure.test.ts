@@ -12,6 +12,11 @@ function start(hasSuccessor = true) {
     isHandingOver: false,
     pendingCount: 1,
     attempts: 0,
+    ledgers: { any: false },
+    flushes: [],
+    maintain(kind, done) {
+      if (kind === "flush") this.flushes.push(done);
+    },
     leave() {
       this.attempts += 1;
       this.isHandingOver = hasSuccessor;
@@ -65,4 +70,15 @@ test("without a successor, or without peers, there is less to wait for", () => {
   const last = start(false);
   last.group.pendingCount = 0;
   expect([last.isOverAfter(50), last.isOverAfter(50)]).toEqual([false, true]);
+});
+
+test("it flushes a shard with a ledger once, and waits for that a limited time", () => {
+  for (const doesFinish of [true, false]) {
+    const { group, isOverAfter, succeeded } = start();
+    Object.assign(group, { pendingCount: 0, ledgers: { any: true } });
+    succeeded();
+    expect([isOverAfter(200), isOverAfter(200), group.flushes.length]).toEqual([false, false, 1]);
+    if (doesFinish) group.flushes[0]();
+    expect(isOverAfter(doesFinish ? 0 : 60_000)).toBe(true);
+  }
 });

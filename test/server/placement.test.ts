@@ -22,7 +22,7 @@ afterAll(async () => {
 });
 
 async function shardOf(name: string): Promise<number> {
-  return Number(/ placement single shard (\d)$/.exec(await resp.ask(`BUCKET INFO ${name}`))[1]);
+  return Number(/ placement single .* shard (\d)$/.exec(await resp.ask(`BUCKET INFO ${name}`))[1]);
 }
 
 /** Creates and selects a single bucket, and returns its shard. */
@@ -50,7 +50,7 @@ test("new single buckets go to the shards that have the fewest, also when they a
     placement: "single",
     shard: await shardOf("k3"),
   });
-  expect(await resp.ask("BUCKET INFO 0")).toEndWith("placement spread");
+  expect(await resp.ask("BUCKET INFO 0")).toMatch(/ placement spread (?!.*shard)/);
 });
 
 test("MSET, MULTI and a script are one entry in one shard, also after FLUSHDB", async () => {

@@ -32,7 +32,8 @@ async function fill(): Promise<void> {
 async function expectKeys(node: number, places: readonly [string, string]): Promise<void> {
   for (const [at, database] of [0, 5].entries()) {
     expect(await ask(node, `SELECT ${database}`, `MGET ${KEYS.join(" ")}`)).toBe(KEYS.join(" "));
-    expect(await ask(node, `BUCKET INFO ${database}`)).toEndWith(`placement ${places[at]}`);
+    const info = await ask(node, `BUCKET INFO ${database}`);
+    expect(info.replace(" integrity none batch 0", "")).toEndWith(`placement ${places[at]}`);
   }
 }
 
