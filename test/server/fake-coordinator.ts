@@ -367,6 +367,7 @@ export class FakeCoordinator implements Coordinator {
         commitIndex: 1,
         appliedIndex: 1,
         quarantined: 0,
+        differing: [],
       },
     ];
   }

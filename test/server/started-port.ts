@@ -151,6 +151,12 @@ export class RawClient {
     return this.text();
   }
 
+  /** Throws after the server has closed, because a loop around it would spin and block the test's timeout. */
+  async untilMore(): Promise<void> {
+    if (this.closed) throw new Error(`the server closed the connection after: ${this.text().slice(-200)}`);
+    await this.untilBytes(this.received.length + 1);
+  }
+
   /** All that came before the server closed. */
   async untilClosed(): Promise<string> {
     while (!this.closed) await this.#change();

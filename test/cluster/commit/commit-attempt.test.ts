@@ -73,7 +73,7 @@ test("an attempt is repeated only if it certainly did nothing, and keeps its loc
 });
 
 test("work under the lock of a bucket locks no key if the bucket was dropped meanwhile", () => {
-  const ref = { name: "shop", id: 20, seed: 20 };
+  const ref = { name: "shop", id: 20, seed: 20, settings: { integrity: "none" } };
   const node = {
     catalog: { ref: () => ref },
     tokens: { shardOf: () => 0 },

@@ -228,7 +228,7 @@ test("a renewed token goes on with the sessions of the one before, one with othe
   const withToken = async (limits: string): Promise<{ client: BinaryClient; token: string }> => {
     const before = root.text().length;
     root.send(`TOKEN ISSUE ann 60${limits}\r\nECHO done\r\n`);
-    while (!root.text().slice(before).includes("done\r\n")) await root.untilBytes(root.received.length + 1);
+    while (!root.text().slice(before).includes("done\r\n")) await root.untilMore();
     const token = /ey[\w-]+\.[\w-]+\.[\w-]+/.exec(root.text().slice(before))?.[0] ?? "";
     const client = await open(node.port);
     expect(said(await client.call({ ...HELLO, credentials: { kind: "token", token } }))).toBe("welcome");

@@ -24,7 +24,7 @@ function closedPort(settings: { loginTimeoutMs?: number } = {}): Closed {
 async function say(client: RawClient, ...lines: string[]): Promise<string> {
   const before = client.text().length;
   client.send(`${[...lines, "ECHO end"].join("\r\n")}\r\n`);
-  while (!/(?:\$3\r\nend\r\n)$/.test(client.text().slice(before))) await client.untilBytes(client.received.length + 1);
+  while (!/(?:\$3\r\nend\r\n)$/.test(client.text().slice(before))) await client.untilMore();
   return client
     .text()
     .slice(before)

@@ -86,7 +86,7 @@ async function connected(rights: number): Promise<Both & { readonly root: Both["
     const send = async (line: string): Promise<string> => {
       const before = raw.received.length;
       raw.send(command(...line.split(" "))).send(command("ECHO", "the-end"));
-      while (!raw.text().slice(before).endsWith("$7\r\nthe-end\r\n")) await raw.untilBytes(raw.received.length + 1);
+      while (!raw.text().slice(before).endsWith("$7\r\nthe-end\r\n")) await raw.untilMore();
       return raw.text().slice(before, -"$7\r\nthe-end\r\n".length);
     };
     await send(`AUTH ${user} ${user}-secret`);
