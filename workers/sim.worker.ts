@@ -2,4 +2,4 @@
 import { parentPort } from "node:worker_threads";
 import { type RunOrder, runOrder } from "../src/sim/run.ts";
 
-parentPort?.on("message", (order: RunOrder) => parentPort?.postMessage(runOrder(order)));
+parentPort?.on("message", async (order: RunOrder) => parentPort?.postMessage(await runOrder(order)));

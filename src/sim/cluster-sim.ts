@@ -6,6 +6,7 @@
  *   - every replica of a shard shows the same state, having applied the same entries
  *   - with clocks that were set, keys live as long as requested (lifetimes.ts)
  *   - the logs hold every write once, in the order in which its connection sent it (see committed-writes.ts)
+ *   - heads and proofs agree with the acknowledged writes (ledger-clients.ts, state-clients.ts, witness.ts)
  *
  * and during the whole run:
  *
@@ -21,7 +22,11 @@
 import { hasCommitRecords, openBank } from "./bank/bank.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
-import { DIVERGING_BUCKET, Divergence } from "./faults/divergence.ts";
+import { Divergence } from "./faults/divergence.ts";
+import { Auditor } from "./clients/auditor.ts";
+import { LedgerClients } from "./clients/ledger-clients.ts";
+import { StateClients } from "./clients/state-clients.ts";
+import { Witness } from "./checks/witness.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
 import { Hunt } from "./faults/hunt.ts";
@@ -35,7 +40,9 @@ import { isAtRest } from "./faults/rest.ts";
 import { Scheduler } from "./world/scheduler.ts";
 import { Schism } from "./faults/schism.ts";
 import {
+  clientCountOf,
   clientOf,
+  hasProofs,
   isHunted,
   SCENARIOS,
   type Scenario,
@@ -93,16 +100,19 @@ export interface ClusterRun {
 }
 
 /** `listener` gets every line of the trace. */
-export function runClusterSim(
+export async function runClusterSim(
   seed: number,
   weather: Weather,
   shortening: Shortening = WHOLE,
   listener: TraceListener = null,
-): ClusterRun {
-  return new ClusterSim(seed, weather, shortening, listener).run();
+): Promise<ClusterRun> {
+  const sim = new ClusterSim(seed, weather, shortening, listener);
+  const run = sim.run();
+  return { ...run, violations: [...run.violations, ...(await sim.witness.judge())] };
 }
 
 class ClusterSim {
+  readonly witness: Witness;
   readonly #seed: number;
   readonly #scheduler: Scheduler;
   readonly #trace: Trace;
@@ -130,7 +140,7 @@ class ClusterSim {
     this.#seed = seed;
     this.#scheduler = new Scheduler(seed);
     this.#trace = new Trace(this.#scheduler, listener);
-    this.#divergence = new Divergence(this.#trace);
+    this.#divergence = new Divergence(this.#trace, this.#states);
     const { random } = this.#scheduler;
     const scenario = scenarioOf(weather, random);
     this.#troubledMs = Math.min(SCENARIOS[scenario].troubledMs, shortening.troubledMsMax);
@@ -151,8 +161,12 @@ class ClusterSim {
     for (const node of this.#nodes) node.start();
     const usedCount = SCENARIOS[scenario].usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
-    this.#clients = this.#newClients(scenario, usedNodes, shortening.clientsMax);
+    this.#clients = this.#newClients(weather, usedNodes, shortening.clientsMax);
     this.#tasks = this.#newTasks(scenario);
+    this.witness = new Witness(scenario === "members" ? 1 : this.#nodes.length);
+    if (hasProofs(seed, weather)) this.#startProofs();
+    else if (scenario === "divergence")
+      this.#tasks.start([this.#divergence.inPlainBucket(this.#tasks, random.pick(this.#nodes))]);
     const { watched } = this.#rules.writes;
     this.#watchClients = new WatchClients(seed, scenario === "clocks", this.#scheduler, this.#nodes, watched);
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
@@ -171,11 +185,15 @@ class ClusterSim {
     if (scenario === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
     else if (this.#seed % 5 === 4) tasks.start(new Chronicle(tasks).tasks());
     if (this.#seed % 5 === 1) tasks.start([load(tasks)]);
-    if (scenario === "divergence") {
-      this.#states.ignored = DIVERGING_BUCKET;
-      tasks.start([this.#divergence.task(tasks, tasks.random.pick(this.#nodes))]);
-    }
     return tasks;
+  }
+
+  #startProofs(): void {
+    const auditor = new Auditor(this.#tasks, this.witness);
+    const tasks = [...new LedgerClients(auditor).tasks(), ...new StateClients(auditor).tasks()];
+    if (this.#scenario === "divergence")
+      tasks.push(this.#divergence.inStateBucket(auditor, this.#tasks.random.pick(this.#nodes)));
+    this.#tasks.start(tasks, auditor.pace);
   }
 
   #newNemesis(scenario: Scenario, stage: Stage): Nemesis {
@@ -190,12 +208,13 @@ class ClusterSim {
     return nemesis;
   }
 
-  #newClients(scenario: Scenario, nodes: readonly SimNode[], countMax: number): readonly SimClient[] {
+  #newClients(weather: Weather, nodes: readonly SimNode[], countMax: number): readonly SimClient[] {
+    const scenario = this.#scenario;
     const { random } = this.#scheduler;
     const ofWorkload = workloadOf(random, scenario, this.#shape.shardCount);
     const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };
     const keys = new KeySpace();
-    return Array.from({ length: Math.min(countMax, random.between(3, 6)) }, (_, i) => {
+    return Array.from({ length: Math.min(countMax, clientCountOf(random, weather)) }, (_, i) => {
       const options = clientOf(random, scenario);
       const workload = new Workload(`c${i}`, random, keys, ofWorkload);
       return new SimClient(`c${i}`, world, workload, options);

@@ -23,13 +23,13 @@ export interface RunReport {
   readonly least: (Least & { readonly trace: readonly string[] }) | null;
 }
 
-export function runOrder(order: RunOrder): RunReport {
+export async function runOrder(order: RunOrder): Promise<RunReport> {
   const { seed, weather, shortening, triesMax } = order;
-  const run = runClusterSim(seed, weather, shortening);
+  const run = await runClusterSim(seed, weather, shortening);
   if (run.violations.length === 0 || triesMax === 0) return { order, run, least: null };
-  const least = shrink((shorter) => runClusterSim(seed, weather, shorter), shortening, run, triesMax);
+  const least = await shrink((shorter) => runClusterSim(seed, weather, shorter), shortening, run, triesMax);
   const trace: string[] = [];
-  runClusterSim(seed, weather, least.shortening, (line) => trace.push(line));
+  await runClusterSim(seed, weather, least.shortening, (line) => trace.push(line));
   return { order, run, least: { ...least, trace } };
 }
 

@@ -39,6 +39,15 @@ export class Tasks {
     return this.#workingCount === 0;
   }
 
+  get nowMs(): number {
+    return this.#scheduler.nowMs;
+  }
+
+  /** Whether this node, or without a name any node, is gone for good. It may still be a member. */
+  isRetired(name?: string): boolean {
+    return this.#nodes.some((node) => node.isRetired && (name === undefined || node.name === name));
+  }
+
   start(tasks: readonly Task[], pace = briskPace(this.random)): void {
     this.#workingCount += tasks.length;
     for (const task of tasks) this.#continue(task, pace, NIL);

@@ -18,6 +18,7 @@
  *   expiries   three shards and exact clocks; keys are kept alive at the last moment while messages are late
  *              (expiring-keys.ts)
  *   divergence the ordinary faults, and one replica gets a different value with valid checksums (divergence.ts)
+ *   proofs     a ledger and a state bucket are written and proved, under the faults of one of several other weathers
  */
 export const WEATHERS = [
   "mixed",
@@ -32,6 +33,7 @@ export const WEATHERS = [
   "transfers",
   "expiries",
   "divergence",
+  "proofs",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 

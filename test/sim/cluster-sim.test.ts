@@ -8,20 +8,20 @@ setDefaultTimeout(300_000);
 const SEED_COUNT = 25;
 const RENEWALS_SEED_COUNT = 8;
 
-function runSeeds(weather, seedCount) {
+async function runSeeds(weather, seedCount) {
   const tally = new Tally();
-  for (let i = 0; i < seedCount; i++) tally.add(runClusterSim(1001 + i, weather));
+  for (let i = 0; i < seedCount; i++) tally.add(await runClusterSim(1001 + i, weather));
   return tally;
 }
 
-test("a seed replays the same run, another seed is another run", () => {
-  const first = runClusterSim(3, "mixed");
-  expect(runClusterSim(3, "mixed").fingerprint).toBe(first.fingerprint);
-  expect(runClusterSim(4, "mixed").fingerprint).not.toBe(first.fingerprint);
+test("a seed replays the same run, another seed is another run", async () => {
+  const first = await runClusterSim(3, "mixed");
+  expect((await runClusterSim(3, "mixed")).fingerprint).toBe(first.fingerprint);
+  expect((await runClusterSim(4, "mixed")).fingerprint).not.toBe(first.fingerprint);
 });
 
-test("crashes, partitions and lost messages break no promise", () => {
-  const result = runSeeds("mixed", SEED_COUNT);
+test("crashes, partitions and lost messages break no promise", async () => {
+  const result = await runSeeds("mixed", SEED_COUNT);
   expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
   expect(result.callCount).toBeGreaterThan(SEED_COUNT * 50);
   expect(result.restartCount).toBeGreaterThan(SEED_COUNT);
@@ -29,8 +29,8 @@ test("crashes, partitions and lost messages break no promise", () => {
   expect(result.undecidedCount).toBe(0);
 });
 
-test("a bucket that is emptied again and again while leaders change keeps the order of every connection", () => {
-  const result = runSeeds("renewals", RENEWALS_SEED_COUNT);
+test("a bucket that is emptied again and again while leaders change keeps the order of every connection", async () => {
+  const result = await runSeeds("renewals", RENEWALS_SEED_COUNT);
   expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
   expect(result.renewalCount).toBeGreaterThan(RENEWALS_SEED_COUNT);
   expect(result.undecidedCount).toBe(0);

@@ -50,8 +50,7 @@ export async function runClusterSim(options: ClusterSimOptions): Promise<number>
     });
   } else {
     for (let order = campaign.next(); order !== null; order = campaign.next()) {
-      campaign.report(runOrder(order));
-      await Promise.resolve();
+      campaign.report(await runOrder(order));
     }
   }
   return campaign.finish((performance.now() - startedAt) / 1000);

@@ -10,7 +10,7 @@ import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
-export type Scenario = "ordinary" | Exclude<Weather, "mixed">;
+export type Scenario = "ordinary" | Exclude<Weather, "mixed" | "proofs">;
 
 /** Shares of the runs in mixed weather. */
 const SHARES: readonly (readonly [number, Scenario])[] = [
@@ -24,6 +24,15 @@ const SHARES: readonly (readonly [number, Scenario])[] = [
   [0.05, "full"],
   [0.05, "expiries"],
   [0.2, "ordinary"],
+];
+
+/** The weather `proofs` has all scenarios, but more of those with restarts and repairs. */
+const PROOF_SHARES: typeof SHARES = [
+  [0.3, "divergence"],
+  [0.4, "rot"],
+  [0.1, "transfers"],
+  [0.2, "ordinary"],
+  ...SHARES,
 ];
 
 const PADDING_BYTES = 6000;
@@ -92,8 +101,8 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
 
 /** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
 export function scenarioOf(weather: Weather, random: Random): Scenario {
-  const scenario = random.weighted(SHARES);
-  return weather === "mixed" ? scenario : weather;
+  const scenario = random.weighted(weather === "proofs" ? PROOF_SHARES : SHARES);
+  return weather === "mixed" || weather === "proofs" ? scenario : weather;
 }
 
 /** Whether faults occur at random times. Otherwise they follow from other events. */
@@ -165,6 +174,16 @@ function isRaftOnly(chunk: Uint8Array): boolean {
 export function tellerCountOf(seed: number, scenario: Scenario): number {
   if (scenario === "transfers") return 8;
   return seed % 3 === 0 ? 4 : 0;
+}
+
+/** A ledger and a state bucket are used in every eleventh run of every weather. */
+export function hasProofs(seed: number, weather: Weather): boolean {
+  return weather === "proofs" || seed % 11 === 0;
+}
+
+/** The weather `proofs` has few other clients, so that most flushes and most damage concern its two buckets. */
+export function clientCountOf(random: Random, weather: Weather): number {
+  return weather === "proofs" ? 1 : random.between(3, 6);
 }
 
 export function syncDelayOf(random: Random, scenario: Scenario): Range {

@@ -17,19 +17,19 @@ export interface Least {
 }
 
 /** `run` makes a run in a reduced form; `failed` is its result for `shortening`. At most `triesMax` runs are made. */
-export function shrink(
-  run: (shortening: Shortening) => ClusterRun,
+export async function shrink(
+  run: (shortening: Shortening) => Promise<ClusterRun>,
   shortening: Shortening,
   failed: ClusterRun,
   triesMax: number,
-): Least {
+): Promise<Least> {
   const least = { shortening, run: failed, tryCount: 0 };
   /** Keeps the reduction if the run still fails. */
-  const attempt = (reduction: Partial<Shortening>): boolean => {
+  const attempt = async (reduction: Partial<Shortening>): Promise<boolean> => {
     if (least.tryCount >= triesMax) return false;
     least.tryCount += 1;
     const shorter = { ...least.shortening, ...reduction };
-    const result = run(shorter);
+    const result = await run(shorter);
     if (result.violations.length === 0) return false;
     least.shortening = shorter;
     least.run = result;
@@ -37,12 +37,13 @@ export function shrink(
   };
   for (let before = -1; before !== sizeOf(least) && least.tryCount < triesMax; ) {
     before = sizeOf(least);
-    for (const share of TIME_SHARES) if (attempt({ troubledMsMax: Math.ceil(least.run.troubledMs * share) })) break;
+    for (const share of TIME_SHARES)
+      if (await attempt({ troubledMsMax: Math.ceil(least.run.troubledMs * share) })) break;
     for (const group of groupsOf(remainingFaults(least))) {
       const omitted = least.shortening.omitted.union(new Set(group));
-      if (omitted.size > least.shortening.omitted.size) attempt({ omitted });
+      if (omitted.size > least.shortening.omitted.size) await attempt({ omitted });
     }
-    for (let count = 1; count < least.run.clientCount; count++) if (attempt({ clientsMax: count })) break;
+    for (let count = 1; count < least.run.clientCount; count++) if (await attempt({ clientsMax: count })) break;
   }
   return least;
 }

@@ -26,7 +26,7 @@ test("threads come to the same as this one", async () => {
   });
   const found = new Map(reports.map(({ run }) => [run.seed, run.fingerprint]));
   expect(found.size).toBe(3);
-  for (const [seed, fingerprint] of found) expect(runClusterSim(seed, "hunt").fingerprint).toBe(fingerprint);
+  for (const [seed, fingerprint] of found) expect((await runClusterSim(seed, "hunt")).fingerprint).toBe(fingerprint);
 });
 
 test("a run that takes too long is lost, and the next ones are made", async () => {

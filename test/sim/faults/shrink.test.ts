@@ -6,7 +6,7 @@ import { shrink } from "../../../src/sim/faults/shrink.ts";
 
 setDefaultTimeout(300_000);
 
-const CALM = runClusterSim(1, "hunt", { omitted: new Set([1]), clientsMax: 1, troubledMsMax: 50 });
+const CALM = await runClusterSim(1, "hunt", { omitted: new Set([1]), clientsMax: 1, troubledMsMax: 50 });
 
 /** A cluster that fails if these faults happen within its time, and there are two clients. */
 function fragile(needed: readonly number[]) {
@@ -18,29 +18,34 @@ function fragile(needed: readonly number[]) {
   };
 }
 
-test.each([[[7]], [[3, 17]], [[1, 2, 19, 20]]])("only misfortunes %j are left", (needed) => {
+test.each([[[7]], [[3, 17]], [[1, 2, 19, 20]]])("only misfortunes %j are left", async (needed) => {
   const run = fragile(needed);
-  const least = shrink(run, WHOLE, run(WHOLE), 1000);
+  const least = await shrink(run, WHOLE, run(WHOLE), 1000);
   const left = Array.from({ length: 20 }, (_, i) => i + 1).filter((number) => !least.shortening.omitted.has(number));
   expect(left).toEqual(needed);
   expect(least.run).toMatchObject({ violations: ["broken"], clientCount: 2 });
   expect(least.run.troubledMs).toBeLessThan(1100);
 });
 
-test("it ends with what fails when its runs are used up", () => {
+test("it ends with what fails when its runs are used up", async () => {
   const run = fragile([3, 17]);
-  const least = shrink(run, WHOLE, run(WHOLE), 5);
+  const least = await shrink(run, WHOLE, run(WHOLE), 5);
   expect(least.tryCount).toBe(5);
   expect(run(least.shortening).violations).toEqual(["broken"]);
 });
 
-test("misfortunes that are left out do not change the others, and the rest of a run is shorter", () => {
+test("misfortunes that are left out do not change the others, and the rest of a run is shorter", async () => {
   const lines: string[] = [];
-  const short = runClusterSim(7, "clocks", { omitted: new Set([2]), clientsMax: 1, troubledMsMax: 900 }, (line) => {
-    lines.push(line);
-  });
+  const short = await runClusterSim(
+    7,
+    "clocks",
+    { omitted: new Set([2]), clientsMax: 1, troubledMsMax: 900 },
+    (line) => {
+      lines.push(line);
+    },
+  );
   const whole: string[] = [];
-  runClusterSim(7, "clocks", WHOLE, (line) => whole.push(line));
+  await runClusterSim(7, "clocks", WHOLE, (line) => whole.push(line));
   const struck = (trace: readonly string[], number: number) =>
     trace.map((line) => new RegExp(`nemesis: ${number} (\\w+)`).exec(line)?.[1]).find((found) => found !== undefined);
   expect(short).toMatchObject({ violations: [], clientCount: 1, troubledMs: 900 });

@@ -10,7 +10,7 @@ const weather = WEATHERS.find((one) => one === process.argv[3]) ?? "mixed";
 let caught: { seed: number; violation: string } | null = null;
 let simulatedMs = 0;
 for (let seed = 1; seed <= seedCount && caught === null; seed++) {
-  const run = runClusterSim(seed, weather);
+  const run = await runClusterSim(seed, weather);
   simulatedMs += run.simulatedMs;
   const [violation] = run.violations;
   if (violation !== undefined) caught = { seed, violation };

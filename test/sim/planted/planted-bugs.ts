@@ -7,6 +7,7 @@ import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
 import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
 import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
+import { PLANTED_PROOF_BUGS } from "./planted-proof-bugs.ts";
 
 export interface Change {
   readonly file: string;
@@ -24,6 +25,7 @@ export interface PlantedBug {
 
 export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_COMMIT_BUGS,
+  ...PLANTED_PROOF_BUGS,
   "a tool repeats a write without a session": {
     changes: [{ file: "src/sim/clients/loader.ts", text: "{ session, sequence: 1 }", replacement: "undefined" }],
     seedCount: 20,
