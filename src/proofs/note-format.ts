@@ -13,6 +13,7 @@
 import { ProofError, type Trust, type VerifiedHead } from "./proof.ts";
 
 const NOTE_CHARS_MAX = 256 * 1024;
+export const NONCE_BYTES = 16;
 /** The first byte of a public key in a note. */
 export const ED25519 = 1;
 
@@ -44,6 +45,11 @@ export function fromBase64(text: unknown, what: string, length?: number): Uint8A
 /** The name is escaped, because C2SP advises against spaces and plus signs in an origin. */
 export function originOf(cluster: string, bucket: string, id: number): string {
   return `${cluster}/${encodeURIComponent(bucket)}/${id}`;
+}
+
+/** The origins of a bucket in each of these clusters, and then those that it had before a restore. */
+export function originsOf(clusters: readonly string[], bucket: string, id: number, earlier: readonly string[] = []) {
+  return [...clusters.map((cluster) => originOf(cluster, bucket, id)), ...earlier];
 }
 
 export function checkpointText(origin: string, size: number, root: Uint8Array): string {

@@ -27,8 +27,10 @@ import { Pin } from "./pin.ts";
 import { orDamage } from "./repository.ts";
 import { outcomeOf } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn } from "./saved-catalog.ts";
+import { bucketOfRow, bucketsIn, clustersFor } from "./saved-catalog.ts";
 import { readCatalog, takeBackup } from "./take-backup.ts";
+
+type Content = Pick<Segment, "files" | "clusters">;
 
 export interface Archived {
   readonly segment: Segment;
@@ -72,25 +74,25 @@ export class Archive {
     if (this.#isEnding) throw new EnvelopeError("HISTORY_GONE", "there is no archive to stop");
     await using pin = await Pin.take(run.link, true);
     const backup = await takeBackup(run, pin, { id: newBackupId(), names: [], isFull: false });
-    return { backup, segment: await this.#commit(run, pin, pin, []) };
+    return { backup, segment: await this.#commit(run, pin, pin, { files: [] }) };
   }
 
   /** Null if the shards no longer keep the writes since `last`. */
   async #continue(run: Run, last: Segment): Promise<Segment | null> {
     await using since = new Pin(run.link, last.pin, this.#holdMs);
     await using pin = await Pin.take(run.link, true);
-    const files = await outcomeOf(writeFiles(run, pin, since));
-    if (files instanceof EnvelopeError) {
-      if (files.code === "HISTORY_GONE") return null;
-      throw files;
+    const content = await outcomeOf(writeFiles(run, pin, since));
+    if (content instanceof EnvelopeError) {
+      if (content.code === "HISTORY_GONE") return null;
+      throw content;
     }
-    const segment = await this.#commit(run, pin, since, files);
+    const segment = await this.#commit(run, pin, since, content);
     await since.release();
     return segment;
   }
 
-  async #commit(run: Run, pin: Pin, since: Pin, files: Segment["files"]): Promise<Segment> {
-    const segment = { ...spanBetween(run, since, pin), pin: pin.token, files };
+  async #commit(run: Run, pin: Pin, since: Pin, content: Content): Promise<Segment> {
+    const segment = { ...spanBetween(run, since, pin), pin: pin.token, ...content };
     if (!this.#isEnding) await pin.keep(this.#holdMs);
     await run.task.repository.location.write(segmentName(segment), encodeManifest(segment));
     run.momentMs = stampMs(pin.stamp);
@@ -109,7 +111,7 @@ async function lastSegment({ task: { repository, progress }, database }: Run): P
   return null;
 }
 
-async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Segment["files"]> {
+async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
   const changes = await readCatalog(pin, since);
   const buckets = [...bucketsIn(await readCatalog(since, null)), ...changes.flatMap((row) => bucketOfRow(row) ?? [])];
   const shards = await pin.shardsOf([...new Set(buckets.map(({ id }) => id))], since);
@@ -128,7 +130,7 @@ async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Segment["file
     run.storedBytes += file.bytes;
     return { ...file, bucket };
   });
-  return Array.fromAsync(files);
+  return { files: await Array.fromAsync(files), ...(await clustersFor(run.link, buckets)) };
 }
 
 function spanBetween({ database }: Run, since: Pin, pin: Pin): Span {

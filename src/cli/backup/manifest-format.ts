@@ -14,7 +14,7 @@ import { z } from "zod";
 import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 
-/** Only a backup with a ledger has format 2, because an older build would take its records for keys. */
+/** Only a manifest with a ledger has format 2, because an older build would take its records for keys. */
 const FORMAT = 2;
 export const Folder = { backups: "backups", files: "files", log: "log", locks: "locks" } as const;
 export const BACKUP_NAME = /^backups\/(\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4})\.json$/;
@@ -23,6 +23,8 @@ export const SHARED_NAME = /^files\/[0-9a-f]{64}\.zst/;
 const LOG_NAME = /^log\/([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{16})\./;
 
 const COUNT = z.int().min(0);
+/** Only with a ledger: the names of the cluster in the origins of its checkpoints. */
+const CLUSTERS = z.array(z.string()).optional();
 const HEX = z.string().regex(/^[0-9a-f]{16}$/);
 const SHA256 = z.string().regex(/^[0-9a-f]{64}$/);
 const FILE = z.object({ sha256: SHA256, bytes: COUNT });
@@ -48,17 +50,8 @@ export const BACKUP = z.object({
   isExtra: z.literal(true).optional(),
   /** Settings of buckets, users and roles. */
   catalog: z.array(PART),
-  buckets: z.array(
-    z.object({
-      name: z.string(),
-      id: COUNT,
-      keys: COUNT,
-      bytes: COUNT,
-      parts: z.array(PART),
-      /** Only in a ledger: the origins of its checkpoints. */
-      origins: z.array(z.string()).optional(),
-    }),
-  ),
+  buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART) })),
+  clusters: CLUSTERS,
 });
 
 export const SEGMENT = z.object({
@@ -70,6 +63,7 @@ export const SEGMENT = z.object({
   pin: z.string(),
   /** Bucket 0 is the catalog. Within a bucket the versions of a key are neighbours, newest first. */
   files: z.array(FILE.extend({ bucket: COUNT })),
+  clusters: CLUSTERS,
 });
 
 export type StoredFile = z.infer<typeof FILE>;
@@ -128,7 +122,7 @@ export function sha256Of(bytes: Uint8Array | string): string {
 
 export function encodeManifest(content: unknown): Uint8Array {
   const json = JSON.stringify(content);
-  const format = json.includes('"origins":[') ? FORMAT : 1;
+  const format = "clusters" in Object(content) ? FORMAT : 1;
   return utf8(`{"format":${format},"sha256":"${sha256Of(json)}","content":${json}}\n`);
 }
 

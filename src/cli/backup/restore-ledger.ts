@@ -4,28 +4,28 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
-import { originOf } from "../../proofs/note-format.ts";
-import type { Trust } from "../../proofs/proof.ts";
+import { originsOf } from "../../proofs/note-format.ts";
 import { decodeSaved, encodeSaved } from "../../record/ledger/ledger-format.ts";
 import type { Request } from "../resp/connection.ts";
-import { replyText, textsOf } from "../resp/reply.ts";
-import type { ClusterLink } from "../resp/cluster-link.ts";
+import { textsOf } from "../resp/reply.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import type { Run } from "./run.ts";
 import type { SavedBucket } from "./saved-catalog.ts";
 
 const ROUND_RECORDS_MAX = 1024;
 
-/** The origins of a ledger in the cluster, the present one first. */
-export async function originsOf(link: ClusterLink, { name, id, profile }: SavedBucket): Promise<string[]> {
-  const { cluster } = JSON.parse(replyText(await link.command("TRUST")) ?? "") as Trust;
-  return [originOf(cluster, name, id), ...(profile.earlierOrigins ?? [])];
+/** Lists the origins of the saved ledger as its earlier ones. They contain the name under which it was saved. */
+export function withOrigins(bucket: SavedBucket, { clusters }: RestorePoint): SavedBucket {
+  const { name, seed, profile } = bucket;
+  return {
+    ...bucket,
+    profile: { ...profile, earlierOrigins: originsOf(clusters, name, seed, profile.earlierOrigins) },
+  };
 }
 
 /** The ledger exists and is empty. */
 export async function loadLedger(run: Run, point: RestorePoint, { name, id, profile }: SavedBucket): Promise<void> {
-  // A ledger that was created after the backup is only in the archive, which does not have its origin.
-  const origins = point.backup.buckets.find((saved) => saved.id === id)?.origins ?? profile.earlierOrigins ?? [];
+  const origins = profile.earlierOrigins ?? [];
   if (origins.length > 0) await run.link.command("BACKUP", "ORIGINS", name, ...origins);
   let size = 0;
   for await (const rows of inOrder(point.writes(id))) {

@@ -54,6 +54,11 @@ export class RestorePoint {
     return new RestorePoint(repository, backup, segments, Math.min(toTime, stampMs(end)));
   }
 
+  /** The names that the cluster had in the origins of ledgers. */
+  get clusters(): readonly string[] {
+    return [this.backup, ...this.#segments].findLast(({ clusters }) => clusters !== undefined)?.clusters ?? [];
+  }
+
   async catalog(): Promise<Row[]> {
     const rows = (await Array.fromAsync(this.writes(SYSTEM_BUCKET))).flat();
     return [...new Map(rows.map((row) => [text(row.key), row])).values()].filter(({ value }) => value !== null);

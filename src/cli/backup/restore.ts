@@ -14,7 +14,7 @@ import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
 import { joinRows } from "./parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../resp/retries.ts";
-import { loadLedger } from "./restore-ledger.ts";
+import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
 import {
   applySettings,
@@ -55,7 +55,7 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const names = backup.isWhole || request.bucket.length > 0 ? request.bucket : backup.buckets.map(({ name }) => name);
   const isWhole = names.length === 0;
   const saved = bucketsIn(catalog, names, `the state of ${new Date(point.timeMs).toISOString()}`);
-  const buckets = saved.map((bucket) => ({ ...bucket, name: request.as ?? bucket.name }));
+  const buckets = saved.map((bucket) => ({ ...withOrigins(bucket, point), name: request.as ?? bucket.name }));
   await checkFiles(run, point, buckets);
   await refuseFilled(run, buckets, request);
   await explained(loadAll(run, point, buckets, isWhole), "The restore is incomplete: run it again with --replace");

@@ -19,7 +19,7 @@ import {
 } from "../../record/system/catalog-format.ts";
 import type { ClusterLink } from "../resp/cluster-link.ts";
 import { outcomeOf } from "../resp/retries.ts";
-import { textsOf } from "../resp/reply.ts";
+import { replyText, textsOf } from "../resp/reply.ts";
 
 export interface SavedBucket extends BucketEntry {
   readonly name: string;
@@ -45,6 +45,15 @@ export function bucketsIn(catalog: readonly Row[], names: readonly string[] = []
   const missing = names.find((name) => !buckets.has(name));
   if (missing !== undefined) throw new EnvelopeError("NO_BUCKET", `${where} has no bucket ${missing}`);
   return [...buckets.values()].filter(({ name }) => names.length === 0 || names.includes(name));
+}
+
+/** The field of a manifest from which a restore derives the origins of its ledgers. */
+export async function clustersFor(
+  link: ClusterLink,
+  buckets: readonly SavedBucket[],
+): Promise<{ clusters?: string[] }> {
+  if (!buckets.some(({ profile }) => profile.integrity === "ledger")) return {};
+  return { clusters: replyText(await link.command("BACKUP", "CLUSTERS"))!.split(" ") };
 }
 
 /** The bucket must exist. */

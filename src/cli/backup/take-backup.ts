@@ -8,9 +8,8 @@ import { PartWriter } from "./part-writer.ts";
 import { splitIntoParts } from "./parts.ts";
 import type { Pin } from "./pin.ts";
 import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
-import { originsOf } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, type SavedBucket } from "./saved-catalog.ts";
+import { bucketOfRow, bucketsIn, clustersFor, type SavedBucket } from "./saved-catalog.ts";
 import type { Schedule } from "./schedule.ts";
 import { textsOf } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
@@ -93,18 +92,11 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupReque
   for (const bucket of chosen) {
     const { keys, bytes } = run;
     const parts = await writer.write(partsOf(bucket.id), earlier.get(bucket.name) ?? []);
-    const ledger = bucket.profile.integrity === "ledger" && { origins: await originsOf(link, bucket) };
-    buckets.push({
-      name: bucket.name,
-      id: bucket.id,
-      keys: run.keys - keys,
-      bytes: run.bytes - bytes,
-      parts,
-      ...ledger,
-    });
+    buckets.push({ name: bucket.name, id: bucket.id, keys: run.keys - keys, bytes: run.bytes - bytes, parts });
     run.storedBytes = writer.storedBytes;
   }
-  return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets };
+  const ofLedgers = await clustersFor(link, chosen);
+  return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets, ...ofLedgers };
 }
 
 /**

@@ -17,6 +17,8 @@ export interface Challenge {
 
 export interface Integrity {
   trust(done: Outcome<Trust>): void;
+  /** The first parts of origins: the present one, then those from before recoveries and forks. */
+  clusters(done: Outcome<readonly string[]>): void;
   /** The origins of a bucket's heads: the present one, then those that a restored ledger had before. */
   origins(bucket: BucketRef, done: Outcome<readonly string[]>): void;
   /** The signed head, which includes every acknowledged write. */

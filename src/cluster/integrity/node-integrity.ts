@@ -7,7 +7,7 @@ import type { IntegrityAnswer, IntegrityQuery } from "../../bridge/integrity-rea
 import { nodeId } from "../../core/ids.ts";
 import { stampNumber } from "../../core/stamp.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
-import { checkpointText, originOf, stateText } from "../../proofs/note-format.ts";
+import { checkpointText, originOf, originsOf, stateText } from "../../proofs/note-format.ts";
 import type { Head, Proof, Trust } from "../../proofs/proof.ts";
 import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
 import type { KeyList } from "../../record/system/key-list-format.ts";
@@ -65,8 +65,17 @@ export class NodeIntegrity implements Integrity {
     this.keyLists.renewed((list) => done(isError(list) ? list : trustOf(list)));
   }
 
+  clusters(done: Outcome<readonly string[]>): void {
+    run(this.#clusters(done));
+  }
+
   origins(bucket: BucketRef, done: Outcome<readonly string[]>): void {
-    run(this.#origins(bucket, done));
+    shardWithIntegrity(this.#dispatcher, bucket, (shard) => {
+      if (isError(shard)) return done(shard);
+      this.clusters((all) =>
+        done(isError(all) ? all : originsOf(all, bucket.name, bucket.seed, bucket.earlierOrigins)),
+      );
+    });
   }
 
   head(bucket: BucketRef, challenge: Challenge, done: Outcome<Head>): void {
@@ -93,11 +102,9 @@ export class NodeIntegrity implements Integrity {
     return isError(shard) ? shard : yield* this.keyLists.forHead(isInDoubt);
   }
 
-  *#origins(bucket: BucketRef, done: Outcome<readonly string[]>): Waiting {
-    const list = yield* this.#listFor(bucket, false);
-    if (isError(list)) return done(list);
-    const own = [list.cluster, ...list.earlierClusters].map((cluster) => originOf(cluster, bucket.name, bucket.seed));
-    done([...own, ...bucket.earlierOrigins]);
+  *#clusters(done: Outcome<readonly string[]>): Waiting {
+    const list = yield* this.keyLists.forHead(false);
+    done(isError(list) ? list : [list.cluster, ...list.earlierClusters]);
   }
 
   *#request<Document>(

@@ -1,7 +1,7 @@
 /** A restored ledger has the same tree, so a checkpoint from before the backup is provable in another cluster. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
-import { serve, type Served } from "../../cli/import/served-database.ts";
+import { cli, serve, type Served } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { refusal, resultOf } from "./backup-kit.ts";
 
@@ -74,4 +74,38 @@ test("a point in time gives the ledger of that time, while transactions over sha
   await resultOf(server.cli, "backup", "archive", place.path, "--stop");
   await resultOf(server.cli, "restore", place.path, "--to-time", time, "--bucket", "audit", "--as", "copy");
   expect((await infoOf(server, "copy")).hashes).toEqual(hashes);
+});
+
+test("a backup leaves out the records that were added after its moment", async () => {
+  await using server = await serve({ shards: 1 });
+  await server.database.buckets.create("audit", { integrity: "ledger" });
+  await server.database.bucket("audit").add("before", 1);
+  const pin = await server.ask("BACKUP", "PIN", "10000");
+  await server.database.bucket("audit").add("after", 2);
+  const [, , , id] = await server.ask("BUCKET", "INFO", "audit");
+  expect((await server.ask("BACKUP", "READ", pin, "-", "0", id)).match(/before|after/g)).toEqual(["before"]);
+});
+
+test("a ledger that is only in the archive keeps its origins, also those from before a fork", async () => {
+  using place = temporaryDirectory();
+  const [path, archive, backups] = ["data", "archive", "backups"].map((name) => `${place.path}/${name}`);
+  const restored = async (server: Served, name: string, ...words: string[]) => {
+    await resultOf(server.cli, "restore", ...words, "--bucket", "audit", "--as", name);
+    return (await infoOf(server, name)).origins.slice(1);
+  };
+  {
+    await using server = await serve({ path, shards: 1 });
+    await resultOf(server.cli, "backup", "archive", archive);
+    await server.database.buckets.create("audit", { integrity: "ledger" });
+    await server.database.bucket("audit").add("a", 1);
+    await resultOf(server.cli, "backup", "archive", archive, "--stop");
+    const { origins } = await infoOf(server);
+    expect(await restored(server, "first", archive, "--to-time", "latest")).toEqual(origins);
+  }
+  expect(await cli("cluster", "fork", path, "copy")).toMatchObject({ code: 0 });
+  await using server = await serve({ path });
+  await resultOf(server.cli, "backup", backups);
+  const { origins } = await infoOf(server);
+  expect(origins).toHaveLength(2);
+  expect((await restored(server, "second", backups)).slice(1)).toEqual(origins);
 });

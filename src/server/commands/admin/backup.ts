@@ -6,12 +6,13 @@
 import { Feature } from "../../../cluster/api/features.ts";
 import { waiterOf } from "../../../cluster/api/request.ts";
 import type { Moment } from "../../../cluster/moments/moments.ts";
+import { utf8 } from "../../../core/bytes/bytes.ts";
 import type { Stamp } from "../../../core/stamp.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { stampDigits } from "../../../record/system/backup-runs-format.ts";
 import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
-import type { Result } from "../../../record/result.ts";
+import { isError, type Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
@@ -54,7 +55,8 @@ export const BACKUP_COMMANDS: readonly CommandEntry[] = [
       { rights: { kind: "everywhere", rights: Right.cluster | Right.read } }),
     subcommand("users KEEP|REPLACE <rows>", 4, "Enter the users and roles of a backup.", agreed(users),
       { audit: AUDITED }),
-    subcommand("origins <ledger> <origin> ...", -4, "List the earlier origins of a restored ledger.", origins,
+    subcommand("clusters", 2, "The names of this cluster in the origins of ledgers, the latest first.", clusters),
+    subcommand("origins <ledger> <origin> ...", -4, "Store the earlier origins of a restored ledger.", origins,
       { audit: AUDITED }),
   ]),
   keyCommand("restorerecord <key> <record>", 3, "Adds a record of a backup to a ledger, with its number and time",
@@ -138,6 +140,13 @@ function users(client: ConnectedClient, request: RequestArguments): void {
   const mode = request.word(2);
   if (mode !== "keep" && mode !== "replace") return client.replyError(SYNTAX);
   administer(client, restoreUsers, [request.copy(3), mode === "replace"], (written) => written);
+}
+
+function clusters(client: ConnectedClient): void {
+  const answer = answerer(client);
+  client.coordinator.integrity.clusters((names) =>
+    answer(isError(names) ? names : { kind: "bytes", bytes: utf8(names.join(" ")) }),
+  );
 }
 
 function origins(client: ConnectedClient, request: RequestArguments): void {
