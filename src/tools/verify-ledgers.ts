@@ -22,6 +22,8 @@ const READING: TreeOptions = {
   tableBytesMax: 2 ** 26,
 };
 
+export const AFTER_CRASH = "after a crash, start and stop the node once, so that its log reaches the tables";
+
 /** `isComplete`: the log has no entry that the tables lack. */
 export function verifyLedgers(check: Check, directory: string, identity: TreeIdentity, isComplete: boolean): void {
   check.attempt(directory, () => {
@@ -61,7 +63,7 @@ function verifyLedger(
     const { what, key } = step.value;
     return check.damage(directory, `${ledger}: ${what}${key === null ? "" : ` (key ${JSON.stringify(text(key))})`}`);
   }
-  const rest = isComplete ? "" : "; the log has later entries, which `ledger verify` checks on the running node";
+  const rest = isComplete ? "" : `; the log has later entries (${AFTER_CRASH})`;
   if (checkpoint !== null && root === null)
     check.damage(directory, `${ledger}: it ends after ${size} records, the checkpoint has ${checkpoint.size}${rest}`);
   else if (checkpoint !== null && root !== null && !equalBytes(root, checkpoint.root))

@@ -17,7 +17,7 @@ import { verifyLog } from "./verify-log.ts";
 import { currentGeneration, dataDirectory, isDirectoryName, rootDataFiles } from "../storage/shard-directories.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
 import { verifyTables } from "./verify-tables.ts";
-import { verifyLedgers } from "./verify-ledgers.ts";
+import { AFTER_CRASH, verifyLedgers } from "./verify-ledgers.ts";
 import { Check, decoded, type LedgerChecks, withFile } from "./check.ts";
 
 export interface VerifySummary {
@@ -60,7 +60,7 @@ export function verifyDirectory(
     : verifyNode(check, directory);
   const { checkpoint } = check.ledgers;
   if (checkpoint !== null && !check.hasMetCheckpoint)
-    check.damage(directory, `ledger ${checkpoint.bucket}: the tables here do not have it, or cannot be read`);
+    check.damage(directory, `ledger ${checkpoint.bucket}: the tables lack it or cannot be read (${AFTER_CRASH})`);
   const byteCount = files.reduce((sum, path) => sum + withFile(disk, path, (file) => file.size()), 0);
   return {
     shardCount,

@@ -1,6 +1,7 @@
 /** Changes in the files of a stopped node, with valid checksums, are found and named by `verify` and `ledger verify`. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { connect, ProofError } from "../../src/client.ts";
 import { checkpointOf } from "../../src/cli/ledger/checkpoint-file.ts";
 import { decodeIdentity } from "../../src/cluster/members/identity-format.ts";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
@@ -10,10 +11,11 @@ import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { blockKey, recordKey } from "../../src/record/ledger/ledger-format.ts";
 import { verifyDirectory } from "../../src/tools/verify.ts";
 import { serve } from "../cli/import/served-database.ts";
-import { temporaryDirectory } from "../cli/run-main.ts";
+import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { newSeed } from "../seed.ts";
 import { StoppedTables } from "../shard/stopped-tables.ts";
 import type { PlainVersion } from "../storage/support/versions.ts";
+import { tamper } from "./compare/tampering.ts";
 
 const SIZE = 75;
 const BATCH = 10;
@@ -110,4 +112,44 @@ test("ledger verify finds each kind of change on the running node", async () => 
     const { code, out } = await server.cli("ledger", "verify", "audit", "--against", checkpoint);
     expect([name, code, out]).toEqual([name, 1, expect.stringMatching(/^damaged: ledger audit: .*(record|block)/)]);
   }
+});
+
+test("a node whose files have another value is caught by the first verified read", async () => {
+  tables.write(changed(value(5), { value: utf8("forged") }));
+  await using server = await start();
+  await using db = await connect({ nodes: [server.address], trust: await server.ask("TRUST") });
+  const audit = db.bucket("audit", { codec: { encode: utf8, decode: text } });
+  expect(await audit.get(keyOf(5))).toBe("forged");
+  await expect(audit.get(keyOf(5), { verify: true })).rejects.toThrow(ProofError);
+  expect(await audit.get(keyOf(6), { verify: true })).toBe("value 6");
+});
+
+test("a change in the log of a crashed node gives a sound ledger, which only the checkpoint exposes", async () => {
+  const [live, crashed, head] = ["live", "crashed", "head.json"].map((name) => `${place.path}/${name}`);
+  const verify = () => runMain(["verify", crashed, "--against", head]);
+  {
+    await using server = await serve({ path: live, shards: 1 });
+    await server.database.buckets.create("audit", { integrity: "ledger" });
+    await server.database.bucket("audit").add("flushed", "a value");
+    await server.ask("FLUSH");
+    await server.database.bucket("audit").add("logged", "only in the log");
+    writeFileSync(head, (await server.cli("ledger", "checkpoint", "audit")).out);
+    cpSync(live, crashed, { recursive: true });
+  }
+  tamper(crashed, "only in the log");
+  expect(await verify()).toMatchObject({ code: 1, out: expect.stringMatching(/after 1 records.*start and stop/) });
+  const exposed = { code: 1, out: expect.stringContaining("its first 2 records are not those of the checkpoint") };
+  {
+    await using server = await serve({ path: crashed });
+    expect(await server.cli("ledger", "verify", "audit")).toMatchObject({ code: 0 });
+    expect(await server.cli("ledger", "verify", "audit", "--against", head)).toMatchObject(exposed);
+  }
+  expect(await verify()).toMatchObject(exposed);
+});
+
+test("a mistyped name creates no bucket", async () => {
+  await using server = await serve();
+  for (const command of ["verify", "checkpoint"])
+    expect((await server.cli("ledger", command, "adit")).err).toContain("there is no bucket adit");
+  expect(await server.ask("BUCKET", "LIST")).not.toContain("adit");
 });

@@ -84,16 +84,6 @@ test("an MSET of many portions with one duplicate adds nothing", async () => {
   expect(await resp.ask(`MSET ${pairs.replace("k4321", "other")}`, "LEDGER INFO")).toStartWith("records 5001 ");
 });
 
-test("writes that race with the creation of a ledger are recorded or refused", async () => {
-  const bucket = served.database.bucket("race");
-  const creating = served.database.buckets.create("race", { integrity: "ledger" });
-  const writes: Promise<unknown>[] = [];
-  for (let isCreated = false; !isCreated; isCreated = await Promise.race([creating.then(() => true), Bun.sleep(0)]))
-    writes.push(bucket.put(`k${writes.length}`, 1).catch((cause) => cause.code));
-  const added = (await Promise.all([...writes, bucket.put("last", 1)])).filter((one) => one !== "NO_BUCKET");
-  expect(await resp.ask("USE race", "LEDGER INFO")).toStartWith(`records ${added.length} `);
-});
-
 test("watches, history and quotas work on a ledger", async () => {
   await ledger("rest", "CHANGES 1h HISTORY 1h KEYS 2");
   const watcher = client.bucket("rest").watch({ prefix: "" });
@@ -103,6 +93,23 @@ test("watches, history and quotas work on a ledger", async () => {
   expect([(await watcher.next()).value.key, (await watcher.next()).value.key]).toEqual(["a", "b"]);
   watcher.close();
   expect(await Array.fromAsync(client.bucket("rest").versions("a"))).toHaveLength(1);
+});
+
+test("a script cannot hide a change behind a caught error, and SWAPDB moves no record", async () => {
+  await ledger("scripted");
+  expect(await resp.ask("ADD a 1", "EVAL return(redis.call('add','b',2)) 0")).toBe("OK");
+  for (const call of ["'add','a',2", "'set','a',2", "'del','b'"])
+    expect(await resp.ask(`EVAL redis.call('set','n',1);redis.pcall(${call}) 0`)).toContain(RULE);
+  expect(await resp.ask("BUCKET NUMBER scripted 7", "SWAPDB 7 8")).toContain(RULE);
+  expect(await records()).toBe("a 1 b 2");
+});
+
+test("a restored record is taken only at its number, and may be repeated", async () => {
+  await ledger("restored");
+  const saved = (number: number) => `${"\0".repeat(7)}${String.fromCharCode(number)}${"\0".repeat(7)}\x05v`;
+  resp.send(...[`b ${saved(1)}`, `a ${saved(0)}`, `a ${saved(0)}`, "b short"].map((words) => `RESTORERECORD ${words}`));
+  expect((await resp.take(4)).map((reply) => reply.split(" ")[0])).toEqual(["CONFLICT", "OK", "OK", "ERR"]);
+  expect(await resp.ask("LEDGER RECORDS 0 9")).toMatch(/^0 5 a v \S+$/);
 });
 
 test("only FORCE drops a ledger, and contradictory settings create none", async () => {

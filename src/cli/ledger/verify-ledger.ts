@@ -134,15 +134,19 @@ async function askerOf(
   onRetry: (reason: string) => void,
 ): Promise<Ask> {
   await client.connection();
-  return (...args) =>
+  const send = (...commands: string[][]): Promise<Reply> =>
     withRetries({ giveUpAfterMs: GIVE_UP_MS, signal, onRetry }, async () => {
       checkInterrupt(signal);
-      const replies = await (await client.connection()).pipeline([["USE", bucket], args]);
+      const replies = await client.pipeline(commands);
       const failed = replies.find((reply) => reply.kind === "error");
-      if (failed === undefined) return replies[1]!;
+      if (failed === undefined) return replies.at(-1)!;
       const code = mayPass(failed) ? "UNAVAILABLE" : CODES[failed.code];
       throw code === undefined ? invalidArgument(failed.message) : new EnvelopeError(code, failed.message);
     });
+  // USE would create a missing bucket.
+  if (!textsOf(await send(["BUCKET", "LIST"])).includes(bucket))
+    throw new EnvelopeError("NO_BUCKET", `there is no bucket ${bucket} that this user may read`);
+  return (...args) => send(["USE", bucket], args);
 }
 
 function demand(holds: boolean, fault: string): void {

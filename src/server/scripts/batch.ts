@@ -102,7 +102,7 @@ export class Batch implements Stage {
         return { kind: "bytes", bytes: bytesOf(run.reply) };
       }
       const ageMs = scheduler.host.clock.monotonicMs() - beganMs;
-      view.failure = stop instanceof Halt ? stopped(stop.reason) : this.#overrun(spentMs, ageMs);
+      view.failure ??= stop instanceof Halt ? stopped(stop.reason) : this.#overrun(spentMs, ageMs);
       // One long step may be a pause of the process.
       if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run);
       if (view.failure === null) yield* this.#suspend(run, stop === "waiting" ? run.awaited : null);
