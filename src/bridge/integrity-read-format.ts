@@ -72,8 +72,6 @@ export interface StateStatus {
   readonly condition: "ready" | "rebuilding" | "damaged";
   /** Whether the bucket was written or rebuilt here since the last of `comparedHeads`. */
   readonly isChanged: boolean;
-  /** Exact when ready, except that it includes some expired keys. */
-  readonly keyCount: number;
   /** The heads of the last `prove` commands for the comparison, oldest first. A rebuild forgets them. */
   readonly comparedHeads: readonly StateTop[];
 }

@@ -6,6 +6,7 @@ import {
   check,
   fromBase64,
   keyHashOf,
+  NONCE_BYTES,
   type Note,
   parseHeadText,
   parseKey,
@@ -54,7 +55,7 @@ export async function verifyHead(
   check(isSameBucket, "the head has another origin than the earlier one: the bucket was replaced");
   if (document.integrity === "state") {
     const nonces = listOf(document.nonces, "the list of nonces", NONCES_MAX);
-    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", 16)));
+    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", NONCE_BYTES)));
     check(toBase64(hash) === noncesHash, "the nonces are not the signed ones");
     check(nonce === undefined || nonces.includes(nonce), "the head lacks the nonce of the request, so it may be old");
     const ageMs = nowMs - claimed.timeMs;

@@ -41,9 +41,7 @@ interface ClusterView {
   readonly shards: readonly Row[];
 }
 
-/**
- * Prints members and shards. Returns 0, or 1 if a shard has no leader a member is not connected or a replica differs.
- */
+/** Prints members and shards. Returns 1 if a shard has no leader, a member is not connected, or a replica differs. */
 export async function clusterStatus(targets: readonly Target[], isJson: boolean): Promise<number> {
   using client = await connectForAdmin(targets);
   const view = {

@@ -6,7 +6,7 @@
  * Any other is accepted if it has a head that is accepted already, and is otherwise sent again.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { parseHeadText, parseNote, toBase64 } from "../../proofs/note-format.ts";
+import { NONCE_BYTES, parseHeadText, parseNote, toBase64 } from "../../proofs/note-format.ts";
 import { type Head, type Proof, ProofError, type Trust, type VerifiedHead } from "../../proofs/proof.ts";
 import { verifyHead, verifyProof } from "../../proofs/verifier.ts";
 import type { CallOptions, GetOptions, VerifyOptions } from "../database.ts";
@@ -17,7 +17,6 @@ import type { Patience } from "../transport/patience.ts";
 import { impatienceError } from "../transport/retry-policy.ts";
 import { plainCall, type RetryingCaller } from "../transport/retrying-caller.ts";
 
-const NONCE_BYTES = 16;
 /** A read that has lost this often waits until it can advance the head itself. */
 const LOSSES_MAX = 2;
 

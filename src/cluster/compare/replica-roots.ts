@@ -25,7 +25,7 @@ export function* replicaRoots(parts: CheckParts, bucket: BucketRef): Waiting<Rep
   const replicas = roots.map(({ node, top }) => ({
     node: parts.replicas.nameOf(node),
     position: top?.position ?? null,
-    root: top?.root.toHex() ?? null,
+    root: top?.root.toBase64() ?? null,
   }));
   const known = replicas.flatMap(({ root }) => root ?? []);
   const isWhole = known.length > 0 && known.length === replicas.length;

@@ -6,10 +6,10 @@
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { Clock } from "../../env/clock.ts";
+import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
 import {
-  NONCE_BYTES,
   NOT_BUILT,
   PROVE,
   PROVED,
@@ -32,9 +32,8 @@ const BAD_NONCE = errorResult("INVALID_ARGUMENT", `a nonce has ${NONCE_BYTES} by
 const TOO_MANY = errorResult("OVERLOADED", "too many requests wait for proofs of the bucket; it is safe to retry");
 const NO_ANSWER = errorResult("UNAVAILABLE", "the leader did not answer with a head; it is safe to retry");
 
-/** The head of one `prove` command. All its requests get the same object, so it has to be signed only once. */
+/** The head of one `prove` command. All its requests share it. */
 export interface UnsignedHead extends StateTop {
-  readonly shard: number;
   readonly bucketId: number;
   readonly nonces: readonly Uint8Array[];
 }
@@ -114,7 +113,7 @@ export class StateProofs {
     this.#dispatcher.buckets.settings.ensure(bucket);
     logProve(this.#dispatcher, shard, prove, (proved) => {
       if (isError(proved)) return this.#refused(bucket, proved, batch.length);
-      const head = { ...proved.head, shard, bucketId: prove.bucket, nonces };
+      const head = { ...proved.head, bucketId: prove.bucket, nonces };
       const entries = proved.entries.values();
       const unanswered: Request[] = [];
       for (const request of batch) {

@@ -4,7 +4,6 @@ import { useState } from "preact/hooks";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
 import { showCount, UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
-import { toBase64 } from "../../proofs/note-format.ts";
 import { go, link, type PageProps } from "../address.ts";
 import { bucketPath, get, getLines, listBuckets } from "../api.ts";
 import { bytesOf } from "../key-api.ts";
@@ -80,7 +79,7 @@ function Replicas({ bucket, revision }: Subject): VNode {
   const columns: readonly Column<ReplicaRoots["replicas"][number]>[] = [
     ["Node", 6, ({ node }) => <BoldName text={node} />],
     [integrity === "ledger" ? "Records" : "Log position", 6, ({ position }) => String(position ?? UNKNOWN)],
-    ["Root", 26, ({ root }) => (root === null ? "unreachable, damaged or rebuilding" : <Hash text={base64Of(root)} />)],
+    ["Root", 26, ({ root }) => (root === null ? "unreachable, damaged or rebuilding" : <Hash text={root} />)],
   ];
   return (
     <Card title="Roots of the replicas" aside={verdict && <Badge tone={VERDICT_TONES[verdict]}>{verdict}</Badge>}>
@@ -89,11 +88,6 @@ function Replicas({ bucket, revision }: Subject): VNode {
       ))}
     </Card>
   );
-}
-
-/** Heads and blocks show their roots in base64. */
-function base64Of(hex: string): string {
-  return toBase64(Uint8Array.from(hex.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16)));
 }
 
 function LedgerView({ bucket, revision }: Subject): VNode {

@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showCount } from "../../core/text/quantities.ts";
-import { toBase64 } from "../../proofs/note-format.ts";
+import { NONCE_BYTES, toBase64 } from "../../proofs/note-format.ts";
 import { ProofError, type Trust, type VerifiedProof } from "../../proofs/proof.ts";
 import { readTrust } from "../../proofs/trust-file.ts";
 import { verifyProof } from "../../proofs/verifier.ts";
@@ -14,7 +14,6 @@ import { Badge, Card, Facts, Failure, Hash, Name, Time } from "../parts/layout.t
 import { download, ValueView } from "../parts/value.tsx";
 
 const STORED_TRUST = "trust";
-const NONCE_BYTES = 16;
 const TRUST_BYTES_MAX = 1024 * 1024;
 const NO_CRYPTO =
   "This browser offers no WebCrypto here, so it cannot check proofs. Open the console over HTTPS or on localhost.";

@@ -38,7 +38,7 @@ export interface ReplicaRoots {
   readonly shard: number;
   /** `unknown`: some replica has no root at the common position, and the others are equal. */
   readonly verdict: "equal" | "different" | "unknown";
-  /** A position is the size of a ledger, or the place in the log at which a state was hashed. Roots are hexadecimal. */
+  /** A position is the size of a ledger, or the place in the log at which a state was hashed. Roots are in base64. */
   readonly replicas: readonly {
     readonly node: string;
     readonly position: number | null;

@@ -25,8 +25,6 @@ import { stampField } from "../../core/stamp.ts";
 import { type ByteRange, bytesIn } from "../command-format.ts";
 import { errorResult } from "../result.ts";
 
-export const NONCE_BYTES = 16;
-
 /** `isCompared`: the replicas keep this head for their comparison, however many other heads follow it. */
 export const PROVE = record({ bucket: u32, isCompared: flag, keys: list(blob, 4), nonces: rest });
 

@@ -8,6 +8,7 @@ import type { Outcome } from "../../cluster/integrity/integrity.ts";
 import { unreachable } from "../../core/assert.ts";
 import { DEFAULT_BATCH } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { errorResult, isError } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { IntegrityReply } from "../../wire/binary-reply-format.ts";
@@ -18,7 +19,6 @@ export const INTEGRITY_RIGHTS: number = Right.read;
 /** The most records or blocks in one reply. */
 const LEDGER_PAGE_MAX = 1000;
 
-const NONCE_BYTES = 16;
 const NONCE_TEXT = /^[\w+/-]{22}(?:==)?$/;
 const INVALID_NONCE = errorResult("INVALID_ARGUMENT", `a nonce has ${NONCE_BYTES} bytes, written in base64`);
 

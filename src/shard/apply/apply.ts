@@ -67,11 +67,10 @@ import { applySetBucket, applySetLimits } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
+import { FENCED } from "../store/fences.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
 import { ShardIntegrity } from "../integrity/shard-integrity.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
-
-const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 
 const YES = (): boolean => true;
 

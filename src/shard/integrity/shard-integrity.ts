@@ -19,8 +19,8 @@ export class ShardIntegrity {
     this.states = new ShardStates(context, applied);
   }
 
-  /** `index` is the entry that the shard has begun to apply last. Throws CORRUPTION. */
-  answer({ bucket, query }: IntegrityRead, _index: number): Result {
+  /** Throws CORRUPTION. */
+  answer({ bucket, query }: IntegrityRead): Result {
     if (query.kind === "stateHead") return encodeAnswer({ head: this.states.headAt(bucket, query.stamp) });
     if (query.kind === "stateStatus") return encodeAnswer(this.states.statuses(bucket));
     if (query.kind === "hashedPage") return encodeAnswer(this.pages.find(query.index, query.id));

@@ -21,6 +21,7 @@ import { NOT_BUILT, PROVE, PROVED, type StateEntry, type StateTop } from "../../
 import { rangesOverlap } from "../../storage/compaction/older-ranges.ts";
 import { type KeyRange, tableKeyOf } from "../../storage/table/key-ranges.ts";
 import type { CommandContext } from "../command-context.ts";
+import { FENCED } from "../store/fences.ts";
 import type { Quarantine } from "../repair/quarantine.ts";
 import type { Applied } from "./ledgers.ts";
 import { StateBucket } from "./state-bucket.ts";
@@ -41,7 +42,6 @@ const KEY_COUNT_MAX = 2 ** 30;
 
 const TOO_LARGE = errorResult("QUOTA_EXCEEDED", "the hashes of the bucket do not fit into stateBytes on this node");
 const NO_PROVE = errorResult("INVALID_ARGUMENT", "this is no request for a proof");
-const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 const DAMAGED = errorResult("CORRUPTION", "this replica of the bucket is damaged; it has no root until it is repaired");
 
 interface Surroundings {
@@ -154,8 +154,8 @@ export class ShardStates {
       buckets: asked.map((bucket): StateStatus => {
         const isBuilt = !this.#isDamaged(bucket) && !this.#behind.has(bucket) && !this.#tooLarge.has(bucket);
         const condition = isBuilt ? "ready" : this.#damaged.has(bucket) ? "damaged" : "rebuilding";
-        const { isChanged, comparedHeads, trie } = bucket;
-        return { bucket: bucket.id, condition, isChanged, keyCount: trie?.count ?? 0, comparedHeads };
+        const { isChanged, comparedHeads } = bucket;
+        return { bucket: bucket.id, condition, isChanged, comparedHeads };
       }),
     };
   }

@@ -11,7 +11,7 @@ import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import { isVisible, leapAtTimes, type VersionCursor } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
-import type { Fences } from "../store/fences.ts";
+import { FENCED, type Fences } from "../store/fences.ts";
 import { keyRange } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { VersionWalk } from "./version-walk.ts";
@@ -28,7 +28,6 @@ export const MOMENT_GONE = errorResult(
   "the snapshot is no longer kept: it was released, its lease or snapshotAgeMs has passed, or its node was restarted",
 );
 const NO_HISTORY = errorResult("HISTORY_GONE", "the bucket keeps no history; give it the setting `history`");
-const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 const NOT_REACHED = errorResult("UNAVAILABLE", "the shard's log has not reached that moment");
 
 type Query<Kind> = Extract<PastQuery, { readonly kind: Kind }>;

@@ -73,7 +73,7 @@ export class ReadRequests {
 
   #read(read: ReadRequest, nowMs: number): Result | ScanWalk {
     const { store, context, applier } = this.#parts;
-    if (read.type === "integrity") return applier.integrity.answer(read, applier.index);
+    if (read.type === "integrity") return applier.integrity.answer(read);
     if (read.type !== "past") return answerRead(store, read, nowMs);
     return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }

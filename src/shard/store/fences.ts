@@ -6,6 +6,9 @@
  * first time, because a session may keep its result (apply-session.ts). Shard thread.
  */
 import { assert } from "../../core/assert.ts";
+import { errorResult } from "../../record/result.ts";
+
+export const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 
 export class Fences {
   readonly #buckets = new Set<number>();
