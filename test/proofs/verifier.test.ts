@@ -106,6 +106,8 @@ test.each(
     ["do not lead to the signed root", { ...entry, value: base64("lie") }],
     ["do not lead to the signed root", { ...entry, value: null }],
     ["do not lead to the signed root", { ...entry, expiryMs: 0 }],
+    // The path of the last record is the beginning of the path of record 1.
+    ["do not lead to the signed root", { ...ledger(3).prove(2), number: 1 }],
     ["beyond the signed ledger", { ...ledger(1).prove(0), number: 1 }],
     ["is the key itself", { ...entry, ...hidden }],
     ["had expired", state([["k", "v", TIME_MS]]).prove("k")],

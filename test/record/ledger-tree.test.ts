@@ -47,3 +47,17 @@ test("roots, paths and consistency are those of the RFC at every size, also afte
     }
   }
 });
+
+test("a block has the hash of the block before it, the root up to its end, and the time of its last record", () => {
+  const u64 = (number: number) => Buffer.from(number.toString(16).padStart(16, "0"), "hex");
+  const chain = new LedgerChain(2);
+  let previous = new Uint8Array(32);
+  for (let number = 0; number < 3; number++) {
+    const added = [0, 1].flatMap((n) => chain.add({ timeMs: 10 * number + n, valueHash: hash(), key: Buffer.of(n) }));
+    const block = new Uint8Array(Buffer.concat([previous, chain.root, u64(10 * number + 1)]));
+    expect(added.filter(({ key }) => key[0] === 0x62)).toEqual([
+      { key: Uint8Array.of(0x62, ...u64(number)), value: block },
+    ]);
+    previous = hash(Buffer.of(2), u64(number), block);
+  }
+});

@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
+import { verifyProof } from "../../../src/verify.ts";
 import { type ClusterShape, MAIN, TestCluster } from "../test-cluster.ts";
 import { tamper } from "./tampering.ts";
 
@@ -167,6 +168,16 @@ test.each(["follower", "leader"])("the wrong value of a %s in a state bucket is 
   await until(async () => (await differing(cluster, 0)).length === 0);
 });
 
+test("the scrubber has a changed value of a ledger repaired, which no root shows", async () => {
+  const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
+  await fill(cluster, "INTEGRITY", "ledger");
+  const wrong = await follower(cluster);
+  await corrupt(cluster, wrong);
+  await until(async () => (await ownValue(cluster, wrong)) === VALUE);
+  expect(await check(cluster)).toMatchObject({ code: 0 });
+  expect((await cluster.end(wrong, "SIGTERM")).errors).toContain("the value of record 1500 was changed");
+});
+
 test("a ledger with a wrong root is repaired unasked, and goes on like the others", async () => {
   // The scrubber would find this record too.
   const cluster = await start({}, ["--compare-bytes-per-second", "0", "--scrub-bytes-per-second", "0"]);
@@ -184,6 +195,32 @@ test("a ledger with a wrong root is repaired unasked, and goes on like the other
     replicas: [0, 1, 2].map(() => ({ position: KEY_COUNT + 2 })),
   });
   expect(await check(cluster)).toMatchObject({ code: 0 });
+});
+
+test("a member that gets a ledger and a state by a snapshot has their roots, and signs them", async () => {
+  const cluster = await start({}, ["--log-retain-bytes", "256KiB", "--log-level", "info"]);
+  await fill(cluster, "INTEGRITY", "ledger", "BATCH", "7");
+  const client = await clientOf(cluster, 0);
+  const trust = (await run(client, "TRUST"))!;
+  await run(client, "BUCKET", "CREATE", "state", "INTEGRITY", "state");
+  await cluster.end(2, "SIGTERM");
+  await cluster.handOver(0);
+  for (const bucket of ["state", "data"]) {
+    await run(client, "USE", bucket);
+    for (let key = 0; key < 100; key++) await run(client, "SET", `long:${key}`, `${key}`.repeat(5000));
+  }
+  for (const command of ["FLUSH", "MERGE"]) await run(client, command);
+  await cluster.restart(2);
+  await cluster.caughtUp(0);
+  // Every head now needs the signature of the member that has caught up.
+  await cluster.end(1, "SIGTERM");
+  for (const bucket of ["state", "data"]) {
+    await run(client, "USE", bucket);
+    await run(client, "SET", "later", "value");
+    const { value } = await verifyProof((await run(client, "PROVE", "long:7"))!, trust, { bucket, key: "long:7" });
+    expect(Buffer.from(value!).toString()).toBe("7".repeat(5000));
+  }
+  expect((await cluster.end(2, "SIGTERM")).errors).toContain("a snapshot was installed");
 });
 
 test("without a majority there is an alarm, and nothing changes until the key is written again", async () => {

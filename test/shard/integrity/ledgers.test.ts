@@ -45,6 +45,19 @@ test("a command whose first records were flushed before a crash numbers them onc
   expect(harness.run(add("last"))).toEqual([integerResult(keys.length)]);
 });
 
+test("a head never includes the records of a command that still waits for room", () => {
+  using harness = new ShardHarness({ returnsArenas: false });
+  harness.run(CREATE);
+  let size = 0;
+  for (let isApplied = true; isApplied; size += isApplied ? 40 : 0) {
+    const index = harness.append([transaction(Array.from({ length: 40 }, (_, i) => `${size}/${i}`))]);
+    harness.shard.turn();
+    isApplied = harness.resultsOf(index).length > 0;
+    expect(size).toBeLessThan(5_000);
+  }
+  expect(ask(harness, { kind: "ledgerHead", size: null }).size).toBe(size);
+});
+
 test.each([false, true])("the scrubber finds a changed value with valid checksums (peers: %p)", (hasPeers) => {
   const errors: unknown[] = [];
   const log = { ...SILENT, error: (message: string, fields: object) => errors.push([message, fields]) };
