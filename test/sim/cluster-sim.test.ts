@@ -15,8 +15,9 @@ async function runSeeds(weather, seedCount) {
 }
 
 test("a seed replays the same run, another seed is another run", async () => {
-  const first = await runClusterSim(3, "mixed");
-  expect((await runClusterSim(3, "mixed")).fingerprint).toBe(first.fingerprint);
+  // This seed has a bank, a ledger and a state bucket.
+  const first = await runClusterSim(33, "mixed");
+  expect((await runClusterSim(33, "mixed")).fingerprint).toBe(first.fingerprint);
   expect((await runClusterSim(4, "mixed")).fingerprint).not.toBe(first.fingerprint);
 });
 
