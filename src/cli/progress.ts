@@ -30,6 +30,8 @@ export class ProgressLine {
   /** `fraction` is from 0 to 1, or null if the total is unknown. Cheap if it is too early for an update. */
   update(count: number, fraction: number | null): void {
     const now = performance.now();
+    // A lower count begins the next part of the work, such as the next ledger of a directory.
+    if (count < this.#shownCount) [this.#shownCount, this.#first] = [0, null];
     if (fraction !== null) this.#first ??= { at: now, fraction };
     const every = this.#out.isTTY ? TERMINAL_EVERY_MS : this.#plainEveryMs;
     if (now - this.#shownAt < every) return;

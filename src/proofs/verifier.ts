@@ -96,7 +96,9 @@ export async function verifyProof(
 }
 
 /** Checks a bare C2SP checkpoint. It has no lists of keys, so the trust file itself must name its signers. */
-export async function verifyCheckpoint(note: string, trust: Trust | string): Promise<VerifiedHead> {
+export async function verifyCheckpoint(saved: string, trust: Trust | string): Promise<VerifiedHead> {
+  // This undoes what editors and shells do to a file. `trim` also removes a byte order mark.
+  const note = typeof saved === "string" ? `${saved.replaceAll("\r\n", "\n").trim()}\n` : saved;
   const { bucket } = readCheckpoint(note);
   return await verifyHead({ version: 1, integrity: "ledger", bucket, note, keyLists: [] }, trust);
 }

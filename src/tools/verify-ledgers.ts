@@ -68,7 +68,11 @@ function verifyLedger(
     check.damage(directory, `${ledger}: it ends after ${size} records, the checkpoint has ${checkpoint.size}${rest}`);
   else if (checkpoint !== null && root !== null && !equalBytes(root, checkpoint.root))
     check.damage(directory, `${ledger}: its first ${checkpoint.size} records are not those of the checkpoint`);
-  else check.note(directory, `${ledger}: ${size} records were recomputed, root ${audit.chain.root.toBase64()}${rest}`);
+  else {
+    const met = checkpoint === null ? "" : `; it contains the checkpoint of ${checkpoint.size} records`;
+    const recomputed = `${size} records were recomputed, root ${audit.chain.root.toBase64()}`;
+    check.note(directory, `${ledger}: ${recomputed}${met}${rest}`);
+  }
 }
 
 /** The settings of the ledgers that lie in this shard and were not dropped. */

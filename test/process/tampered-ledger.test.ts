@@ -84,6 +84,12 @@ function changes(random: Random): (() => [PlainVersion[], string])[] {
   ];
 }
 
+test("verify says that a sound ledger contains the checkpoint", async () => {
+  tables.write(tables.versions);
+  const { code, out } = await runMain(["verify", path, "--against", checkpoint]);
+  expect([code, out]).toEqual([0, expect.stringContaining(`; it contains the checkpoint of ${SIZE} records`)]);
+});
+
 test("verify names each of 1,000 random changes", async () => {
   const random = new Random(newSeed());
   const ledgers = { checkpoint: await checkpointOf({ against: checkpoint }), onRecord() {} };

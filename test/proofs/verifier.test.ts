@@ -50,7 +50,9 @@ test("documents may be text, also with a byte order mark, and buckets may have a
 
 test("a bare checkpoint is checked, with signatures of strangers ignored, and a state is none", async () => {
   const { note } = ledger(5, { by: [signer("witness"), n3, n1] }).head;
-  expect(await verifyCheckpoint(note, TRUST)).toMatchObject({ bucket: "audit", size: 5 });
+  for (const saved of [note, `\uFEFF${note}\n`, note.replaceAll("\n", "\r\n"), note.trimEnd()])
+    expect(await verifyCheckpoint(saved, TRUST)).toMatchObject({ bucket: "audit", size: 5 });
+  expect(await reasonOf(verifyCheckpoint(undefined, TRUST))).toContain("note is missing");
   expect(await reasonOf(verifyCheckpoint(state([]).head.note, TRUST))).toContain("not the checkpoint");
 });
 

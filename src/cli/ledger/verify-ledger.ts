@@ -19,7 +19,6 @@ const PAGE_COUNT = "1000";
 const GIVE_UP_MS = 30_000;
 const CODES: Readonly<Record<string, ErrorCode>> = {
   NOAUTH: "UNAUTHENTICATED",
-  NOPERM: "FORBIDDEN",
   IOERR: "CORRUPTION",
 };
 
@@ -70,7 +69,11 @@ class LedgerCheck {
   async run(progress: ProgressLine): Promise<string> {
     const checkpoint = this.#checkpoint;
     const keyCount = Number(replyText(await this.#ask("DBSIZE")));
-    const info = await this.#ask("LEDGER", "INFO");
+    const info = await this.#ask("LEDGER", "INFO").catch((cause: EnvelopeError) => {
+      const isReplaced = checkpoint !== null && cause.code === "INVALID_ARGUMENT";
+      demand(!isReplaced, `${cause.message}, so it lacks the checkpoint of ${checkpoint?.origin}`);
+      throw cause;
+    });
     const [size = 0, batch = 0] = ["records", "batch"].map((name) => Number(replyText(fieldOf(info, name))));
     const chain = new LedgerChain(batch);
     this.#compareCheckpoint(chain);
@@ -90,10 +93,12 @@ class LedgerCheck {
     demand(keyCount <= size, `the bucket has ${keyCount} keys, but only ${size} records`);
     const summary = `${size} records, ${Math.floor(size / batch)} blocks, root ${root}`;
     if (checkpoint === null) return summary;
-    demand(checkpoint.size <= size, `it ends after ${size} records, the checkpoint has ${checkpoint.size}`);
+    const cut = `it ends after ${size} records, the checkpoint of ${checkpoint.origin} has ${checkpoint.size}`;
+    demand(checkpoint.size <= size, cut);
     const isListed = textsOf(fieldOf(info, "origins")).includes(checkpoint.origin);
     const remark = isListed ? "" : `, whose origin ${checkpoint.origin} it does not list`;
-    return `${summary}; it contains the checkpoint of ${checkpoint.size} records${remark}`;
+    const caveat = checkpoint.isTrusted ? "" : "; its signatures were not checked, which needs --trust";
+    return `${summary}; it contains the checkpoint of ${checkpoint.size} records${remark}${caveat}`;
   }
 
   #compareCheckpoint(chain: LedgerChain): void {
@@ -140,6 +145,8 @@ async function askerOf(
       const replies = await client.pipeline(commands);
       const failed = replies.find((reply) => reply.kind === "error");
       if (failed === undefined) return replies.at(-1)!;
+      if (failed.code === "NOPERM")
+        throw new EnvelopeError("FORBIDDEN", `this needs the right read on all keys of the bucket ${bucket}`);
       const code = mayPass(failed) ? "UNAVAILABLE" : CODES[failed.code];
       throw code === undefined ? invalidArgument(failed.message) : new EnvelopeError(code, failed.message);
     });
