@@ -126,6 +126,12 @@ class ChannelBuckets implements Buckets {
       });
     } catch (cause) {
       if (given.ifAbsent !== true || !(cause instanceof BucketExistsError)) throw cause;
+      if ((settings.integrity ?? "none") === "none") return;
+      // Otherwise a program would write its audit trail into a bucket in which anybody can change it.
+      const buckets = await this.#list(given);
+      const integrity = buckets.find((one) => one.name === name)?.integrity ?? "none";
+      if (integrity !== settings.integrity)
+        throw new BucketExistsError(`the bucket ${name} exists with integrity ${integrity}, not ${settings.integrity}`);
     }
   }
 
@@ -150,7 +156,12 @@ class ChannelBuckets implements Buckets {
   }
 
   async list(options: CallOptions = {}): Promise<readonly BucketInfo[]> {
-    const { buckets } = await ask(this.#caller, "read", { type: "listBuckets" }, options, "buckets");
+    checkOptions("call", options);
+    return this.#list(options);
+  }
+
+  async #list(options: CallOptions): Promise<readonly BucketInfo[]> {
+    const { buckets } = await this.#caller.perform(plainCall("read", { type: "listBuckets" }), options, ["buckets"]);
     return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [], shard }) => {
       // A newer node may have settings that this client does not know.
       const known = more

@@ -424,7 +424,7 @@ export interface AlterOptions extends CallOptions, SettingOptions<true> {}
 
 /** The settings of a new bucket, including those that cannot be changed later. */
 export interface CreateOptions extends AlterOptions, SettingOptions<false> {
-  /** If the bucket exists, leaves it unchanged and does not reject. */
+  /** If the bucket exists, leaves it unchanged. Rejects only if it should be a ledger or a state, and is not. */
   readonly ifAbsent?: boolean;
 }
 

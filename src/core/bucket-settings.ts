@@ -104,7 +104,6 @@ const DURABILITY: SettingType<number, string, "sync" | "os" | `interval:${number
 
 const BATCH: SettingType<number> = {
   ...limit(1_000_000, (count) => showCount(count, "record")),
-  unsetText: String(DEFAULT_BATCH),
   syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`,
 };
 

@@ -19,7 +19,7 @@ import {
 } from "../record/transaction-format.ts";
 import { TOO_LARGE } from "./key-context.ts";
 import { applyKeyCommand, writeRow } from "./command-table.ts";
-import { APPEND_ONLY } from "./strings/ledger.ts";
+import { APPEND_ONLY, NO_LEDGER } from "./strings/ledger.ts";
 import { type KeyState, TransactionContext } from "./transaction-context.ts";
 
 /** Limit of all results together, as a multiple of the longest value. */
@@ -33,16 +33,19 @@ export class Evaluation {
   /** Bytes of values in results so far. */
   #resultBytes = 0;
   readonly #resultBytesMax: number;
-  #addsTwice = false;
+  readonly #state: KeyState;
+  /** The error of a record that could not be added. The other writes must not take effect without it. */
+  refusal: Result | null = null;
 
   constructor(context: KeyState) {
+    this.#state = context;
     this.changes = new TransactionContext(context);
     this.#resultBytesMax = RESULT_VALUES_MAX * context.valueBytesMax;
   }
 
   /** The error that fails the whole transaction, or null. */
   get failure(): Result | null {
-    if (this.#addsTwice) return APPEND_ONLY;
+    if (this.refusal !== null) return this.refusal;
     return this.changes.isTooLarge || this.#resultBytes > this.#resultBytesMax ? TOO_LARGE : null;
   }
 
@@ -86,6 +89,7 @@ export class Evaluation {
     const { changes } = this;
     const { command } = changes;
     if (command.type === CommandType.transaction) return isInner ? TOO_DEEP : this.#inner(command.value());
+    if (command.type === CommandType.addRecord && !this.#state.isLedger()) return this.#counted(NO_LEDGER);
     const row = writeRow(command.type);
     // There is always room for changes that are not written yet.
     return this.#counted(row?.place === "transaction" ? row.apply(changes) : (applyKeyCommand(changes) ?? TOO_LARGE));
@@ -94,7 +98,7 @@ export class Evaluation {
   #counted(result: Result): Result {
     if (result.kind === "version") this.#resultBytes += result.value.length;
     else if (result.kind === "bytes") this.#resultBytes += result.bytes.length;
-    else if (result === APPEND_ONLY) this.#addsTwice = true;
+    else if (result === APPEND_ONLY || result === NO_LEDGER) this.refusal ??= result;
     return result;
   }
 }

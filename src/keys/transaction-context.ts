@@ -24,6 +24,7 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
     changingValue(): ChangingValue;
   };
   isPresentAt(key: Uint8Array): boolean;
+  isLedger(): boolean;
 }
 
 interface PendingVersion {

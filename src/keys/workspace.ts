@@ -30,11 +30,13 @@ type Writing = Extract<TransactionOperation, { kind: "write" }>;
 export class Workspace {
   readonly nowMs: number;
   readonly #valueBytesMax: number;
+  readonly #isLedger: (bucket: string) => boolean;
   readonly #buckets = new Map<string, { readonly loaded: LoadedKeys; readonly evaluation: Evaluation }>();
 
-  /** Keys expire by `nowMs`. */
-  constructor(nowMs: number, valueBytesMax: number) {
+  /** Keys expire by `nowMs`. `isLedger` is asked only about a bucket from which a key was loaded. */
+  constructor(nowMs: number, valueBytesMax: number, isLedger: (bucket: string) => boolean) {
     this.nowMs = nowMs;
+    this.#isLedger = isLedger;
     this.#valueBytesMax = valueBytesMax;
   }
 
@@ -71,6 +73,12 @@ export class Workspace {
       byteCount += evaluation.changes.byteCount;
       if (evaluation.failure !== null || byteCount > this.#valueBytesMax) return evaluation.failure ?? TOO_LARGE;
     }
+    return null;
+  }
+
+  /** The error of a record that could not be added to a ledger, or null. */
+  get refusal(): Result | null {
+    for (const { evaluation } of this.#buckets.values()) if (evaluation.refusal !== null) return evaluation.refusal;
     return null;
   }
 
@@ -118,7 +126,7 @@ export class Workspace {
   #of(bucket: string): { readonly loaded: LoadedKeys; readonly evaluation: Evaluation } {
     let found = this.#buckets.get(bucket);
     if (found === undefined) {
-      const loaded = new LoadedKeys(this.nowMs, this.#valueBytesMax);
+      const loaded = new LoadedKeys(this.nowMs, this.#valueBytesMax, () => this.#isLedger(bucket));
       found = { loaded, evaluation: new Evaluation(loaded) };
       this.#buckets.set(bucket, found);
     }
@@ -148,6 +156,7 @@ class LoadedKeys implements KeyState {
   readonly versions = new Map<string, StampedResult | null>();
   readonly nowMs: number;
   readonly valueBytesMax: number;
+  readonly isLedger: () => boolean;
   readonly store: KeyState["store"] = this;
   valueBytes: Uint8Array = EMPTY_BYTES;
   readonly valueStart = 0;
@@ -156,8 +165,9 @@ class LoadedKeys implements KeyState {
   stampHigh = 0;
   stampLow = 0;
 
-  constructor(nowMs: number, valueBytesMax: number) {
+  constructor(nowMs: number, valueBytesMax: number, isLedger: () => boolean) {
     this.nowMs = nowMs;
+    this.isLedger = isLedger;
     this.valueBytesMax = valueBytesMax;
   }
 

@@ -68,6 +68,10 @@ export class CommandContext implements KeyContext {
     return this.#find(bucket, key, 0, key.length);
   }
 
+  isLedger(): boolean {
+    return this.store.settings.of(this.command.bucket)?.more.integrity === "ledger";
+  }
+
   presentValue(): Uint8Array {
     return this.store.valueBytes.slice(this.store.valueStart, this.store.valueEnd);
   }

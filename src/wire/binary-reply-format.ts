@@ -290,9 +290,9 @@ const INTEGRITY_REPLIES = {
     162,
     { records: count, blocks: count, batch: count, root: bytes, lastBlockHash: orNil(bytes), origins: listOf(words) },
   ],
-  /** `size` is the number of records in the whole ledger. */
-  records: [163, { size: count, records: listOf(record) }],
-  blocks: [164, { size: count, batch: count, blocks: listOf(block) }],
+  /** `size` is the number of records in the whole ledger. `bucketId` changes if it is dropped and created again. */
+  records: [163, { size: count, records: listOf(record), bucketId: count }],
+  blocks: [164, { size: count, batch: count, blocks: listOf(block), bucketId: count }],
 } as const;
 
 const REPLIES = {

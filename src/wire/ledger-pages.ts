@@ -29,14 +29,15 @@ export async function* ledgerPages<Type extends LedgerPage["type"]>(
   const type = walk.type === "records" ? "ledgerRecords" : "ledgerBlocks";
   let { from } = walk;
   let end = walk.limit === 0 ? Number.MAX_SAFE_INTEGER : Math.min(from + walk.limit, Number.MAX_SAFE_INTEGER);
-  for (let size = 0; ; ) {
+  for (let last: LedgerPage | undefined; ; ) {
     const page = await ask({ type, ...common, from, limit: Math.max(1, end - from) });
     if ((page.type !== "records" && page.type !== "blocks") || page.type !== walk.type)
       throw new EnvelopeError("PROTOCOL", `the node answers with ${page.type}, where it should be ${walk.type}`);
-    if (page.size < size) throw new EnvelopeError("HISTORY_GONE", "the ledger was replaced by a shorter one");
-    size = page.size;
+    if (last !== undefined && (page.bucketId !== last.bucketId || page.size < last.size))
+      throw new EnvelopeError("HISTORY_GONE", "the ledger was replaced while it was being read");
+    last = page;
     const [batch, { length }] = page.type === "records" ? [1, page.records] : [page.batch, page.blocks];
-    const present = Math.floor(size / batch);
+    const present = Math.floor(page.size / batch);
     yield page as Extract<LedgerPage, { readonly type: Type }>;
     from += length;
     if (!walk.follow) end = Math.min(end, present);

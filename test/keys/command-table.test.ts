@@ -28,7 +28,7 @@ test(`a write stays within the growth, expiry and proof of its row (seed ${SEED}
     if (!(value instanceof Uint8Array)) continue;
     const row = NAMED_ROWS.get(call.name);
     const old = [null, utf8("12"), utf8("some text")][random.below(3)];
-    const workspace = new Workspace(1000, 2 * VALUE_BYTES_MAX);
+    const workspace = new Workspace(1000, 2 * VALUE_BYTES_MAX, () => true);
     workspace.load("b", key, old && versionOf(old));
     const command = { type: row.number, modifiers: 0, expiryMs: 0 };
     const result = workspace.execute("b", { kind: "write", key, value, ...command });

@@ -401,7 +401,7 @@ export class FakeCoordinator implements Coordinator {
     if (this.failWith !== null) return this.failWith;
     if (this.#of(bucket).id === 0) return errorResult("NO_BUCKET", `no bucket '${bucket.name}'`);
     const { keys } = this.#of(bucket);
-    const workspace = new Workspace(Date.now(), VALUE_BYTES_MAX);
+    const workspace = new Workspace(Date.now(), VALUE_BYTES_MAX, () => false);
     for (const key of transactionKeys(transaction))
       workspace.load(bucket.name, key, keys.get(nameOf(key, 0, key.length)) ?? null);
     if (!transaction.conditions.every((condition) => workspace.holds(bucket.name, condition))) return CONFLICT;

@@ -22,11 +22,17 @@ const timeMs = 1_900_000_000_000;
 export const INTEGRITY_REPLIES: readonly IntegrityReply[] = [
   { type: "document", json: utf8('{"version":1}') },
   { type: "ledger", records: 5, blocks: 2, batch: 2, root: hash(1), lastBlockHash: hash(2), origins: ["c/audit/1"] },
-  { type: "records", size: 5, records: [{ number: 4, timeMs, key: KEY, value: utf8("ada"), valueHash: hash(3) }] },
+  {
+    type: "records",
+    size: 5,
+    records: [{ number: 4, timeMs, key: KEY, value: utf8("ada"), valueHash: hash(3) }],
+    bucketId: 64,
+  },
   {
     type: "blocks",
     size: 5,
     batch: 2,
     blocks: [{ number: 1, first: 2, count: 2, timeMs, previous: hash(4), root: hash(5), hash: hash(2) }],
+    bucketId: 64,
   },
 ];

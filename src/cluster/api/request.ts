@@ -34,6 +34,10 @@ export interface Waiter {
   resolve(tag: number, result: Result): void;
 }
 
+export function isLedger({ id, settings }: BucketRef): boolean {
+  return id !== 0 && settings.integrity === "ledger";
+}
+
 /** A waiter for a single request, which needs no tag. */
 export function waiterOf(done: Done): Waiter {
   return { resolve: (_, result) => done(result) };

@@ -9,6 +9,7 @@ import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
+import { isLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
@@ -73,7 +74,7 @@ export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob
 export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan, job: CommitJob): Steps<Result> {
   if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
   const { aheadMs } = node.time;
-  const workspace = new Workspace(nowMs - aheadMs, valueBytesMax);
+  const workspace = new Workspace(nowMs - aheadMs, valueBytesMax, (name) => isLedger(node.catalog.ref(name)));
   const nextTurn = (resume: () => void): void => node.later(resume);
   let count = 0;
   for (const { keys, found } of plan.parts) {

@@ -4,6 +4,7 @@ import { type BucketKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/ove
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import { isLedger } from "../api/request.ts";
 import { type Host, KEY_COST_BYTES } from "./host.ts";
 
 const BUCKETS_MAX = 256;
@@ -22,7 +23,9 @@ export class Draft {
   constructor(host: Host) {
     this.#host = host;
     // The shards judge the expiry of stored keys, and `#run` that of new ones.
-    this.overlay = new Overlay(LONG_AGO_MS, host.node.commonValueBytesMax);
+    this.overlay = new Overlay(LONG_AGO_MS, host.node.commonValueBytesMax, (name) =>
+      isLedger(host.coordinator.buckets.ref(name)),
+    );
   }
 
   get heldBytes(): number {

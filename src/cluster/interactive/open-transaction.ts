@@ -195,7 +195,9 @@ export class OpenTransaction implements InteractiveTransaction {
 
   *#commit(once: Once | undefined): Steps<Result> {
     const { coordinator } = this.#host;
-    const writes = this.#openDraft().overlay.plainWrites();
+    const { overlay } = this.#openDraft();
+    throwIfError(overlay.refusal);
+    const writes = overlay.plainWrites();
     if (!writes.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
     this.#isCommitting = true;
     if (writes.length > 0) {

@@ -2,7 +2,7 @@
  * Answers the requests for the trust file, heads, proofs and the contents of ledgers, for every port. A port checks
  * `INTEGRITY_RIGHTS` first, and gives the reply its own shape. Main thread only.
  */
-import { type BucketRef, waiterOf } from "../../cluster/api/request.ts";
+import { type BucketRef, isLedger, waiterOf } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Outcome } from "../../cluster/integrity/integrity.ts";
 import { unreachable } from "../../core/assert.ts";
@@ -43,10 +43,9 @@ export function answerIntegrity(coordinator: Coordinator, request: IntegrityQues
     if (request.type === "root") return integrity.head(bucket, challenge, asDocument);
     return integrity.prove(bucket, request.key, challenge, asDocument);
   }
-  const isLedger = (): boolean => bucket.id !== 0 && bucket.settings.integrity === "ledger";
-  if (isLedger()) return readLedger(coordinator, bucket, request, done);
+  if (isLedger(bucket)) return readLedger(coordinator, bucket, request, done);
   const lookedUp = then(done, () => {
-    if (isLedger()) readLedger(coordinator, bucket, request, done);
+    if (isLedger(bucket)) readLedger(coordinator, bucket, request, done);
     else done(errorResult("INVALID_ARGUMENT", `the bucket ${bucket.name} was not created with INTEGRITY ledger`));
   });
   buckets.lookUp(bucket.name, waiterOf(lookedUp), 0);
@@ -66,14 +65,14 @@ function readLedger(
       return integrity.read(bucket, { kind: request.type, ...page, withValues: true }, (answer) => {
         if (isError(answer)) return done(answer);
         const records = answer.records.map((record) => ({ ...record, value: record.value ?? EMPTY_BYTES }));
-        done({ type: "records", size: answer.size, records });
+        done({ type: "records", size: answer.size, records, bucketId: bucket.id });
       });
     case "ledgerBlocks":
       return integrity.read(bucket, { kind: request.type, ...page }, (answer) => {
         if (isError(answer)) return done(answer);
         const count = batchOf(bucket);
         const blocks = answer.blocks.map((block) => ({ ...block, first: block.number * count, count }));
-        done({ type: "blocks", size: answer.size, batch: count, blocks });
+        done({ type: "blocks", size: answer.size, batch: count, blocks, bucketId: bucket.id });
       });
     default:
       unreachable(request);

@@ -4,7 +4,7 @@
  * fails. Main thread only.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
-import type { Ordering } from "../../cluster/api/request.ts";
+import { isLedger, type Ordering } from "../../cluster/api/request.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
@@ -80,6 +80,7 @@ export class KeyView {
     this.#workspace ??= new Overlay(
       Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs), this.#firstExpiryMs - 1),
       settings.valueBytesMax,
+      (name) => isLedger(coordinator.buckets.ref(name)),
     );
     return this.#workspace;
   }

@@ -70,8 +70,8 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
     for (let i = entry.keys[0]; i < REQUEST.count; i++) view.has(client.bucketName, REQUEST.view(i));
   }
   if (view.missing.length === 0) handler(client, REQUEST);
-  const { excess } = view.workspace;
-  if (excess?.kind === "error" && excess.code === "APPEND_ONLY") view.failure = excess;
+  const { excess, refusal } = view.workspace;
+  view.failure ??= refusal;
   if (excess !== null) throw new Halt("it writes more than the longest value, or reads more than four of them");
   return view.missing.length === 0 ? client.reply : () => fetchAndRepeat(program, args);
 }

@@ -1,19 +1,18 @@
 /** A new ledger takes no write before its shard knows that it is a ledger. */
-import { afterEach, expect, mock, spyOn, test } from "bun:test";
-import { SettingsSpread } from "../../../src/cluster/catalog/settings-spread.ts";
-import { errorResult } from "../../../src/record/result.ts";
+import { expect, test } from "bun:test";
+import { waiterOf } from "../../../src/cluster/api/request.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-afterEach(() => mock.restore());
-
-test("a ledger stays hidden while its settings cannot reach its shard, and then appears by itself", () => {
+test.each(["n1", "n2", "n3"])("the first write that %s can send gets a record", (writer) => {
   const cluster = new SimulatedCluster(3);
-  spyOn(SettingsSpread.prototype, "send").mockImplementation((_, done) => done(errorResult("UNAVAILABLE", "lost")));
-  expect(() => cluster.create("n1", "audit", "ledger")).toThrow("the bucket is created");
-  cluster.settle();
-  for (const { name } of cluster.running) expect(() => cluster.put(name, "audit", "early", "value")).toThrow("audit");
-  mock.restore();
-  cluster.settle();
-  cluster.put("n2", "audit", "first", "value");
-  expect(cluster.prove("n3", "audit", "first")).toMatchObject({ number: 0 });
+  const { coordinator, process } = cluster.nodes.n1;
+  const ignored = waiterOf(() => {});
+  cluster.scheduler.schedule(0, process, () =>
+    coordinator.buckets.create("audit", { integrity: "ledger" }, ignored, 0),
+  );
+  const ref = cluster.nodes[writer].coordinator.buckets.ref("audit");
+  cluster.until(() => ref.id !== 0);
+  cluster.put(writer, "audit", "first", "value");
+  cluster.settle(500);
+  expect(cluster.prove(writer, "audit", "first")).toMatchObject({ number: 0 });
 });
