@@ -6,7 +6,7 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
 import { parseKey, parseKeyList, parseNote } from "../../proofs/note-format.ts";
 import type { Head, Proof, Trust, VerifiedHead } from "../../proofs/proof.ts";
-import { NONCE_BYTES } from "../../record/system/prove-format.ts";
+import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { type ErrorResult, errorResult, isError, OK } from "../../record/result.ts";
 import type { Witness } from "../checks/witness.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
