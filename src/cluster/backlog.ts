@@ -8,7 +8,7 @@ import type { Lane } from "./routing/lane.ts";
 type WatchedLane = Pick<Lane, "congested" | "isWaiting" | "pump">;
 
 export class Backlog {
-  /** Set once, when the node has made its lanes. */
+  /** By the numbers of their shards. */
   lanes: readonly WatchedLane[] = [];
   readonly #waiting = new Set<number>();
   /** A stack of shards, and whether each is in it. */

@@ -3,7 +3,7 @@
  * turns (turns.ts), at ticks (ticks.ts), for frames of peers (peer-frames.ts) and for clients (node-coordinator.ts).
  * Main thread only.
  */
-import type { ErrorCode } from "../core/errors.ts";
+import type { EnvelopeError, ErrorCode } from "../core/errors.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
@@ -43,6 +43,7 @@ import { encodeRaftMessage } from "./peers/raft-message-format.ts";
 import type { Refused } from "./members/peer-refusals.ts";
 import { ShardGroup } from "./group/shard-group.ts";
 import type { OpenShard } from "./link/shard-port.ts";
+import { KnownRing } from "./quorum/known-ring.ts";
 import { Ticks } from "./ticks.ts";
 import { Transfers } from "./routing/transfers.ts";
 import { TokenTable } from "../core/token-table.ts";
@@ -73,6 +74,8 @@ export class ClusterNode implements NodeParts {
   readonly questions: NodeQuestions;
   readonly settingsCatalog = new SettingsCatalog(() => this.coordinator.dispatcher);
   readonly keyCatalog = new KeyCatalog();
+  readonly ring: KnownRing;
+  readonly session: number;
   readonly peerCalls: PeerCalls = new PeerCalls(this);
   readonly founding: Founding;
   readonly features: FeatureAgreement;
@@ -82,6 +85,7 @@ export class ClusterNode implements NodeParts {
   readonly #accessCatalog = new AccessCatalog();
   readonly #frames = new PeerFrames(this);
   readonly #ticks: Ticks;
+  readonly #openShard: OpenShard;
   #onFailure: ((shard: number, code: ErrorCode, message: string) => void) | null = null;
   #onPeerRefused: Refused = () => undefined;
   #timer: Timer | null = null;
@@ -99,6 +103,8 @@ export class ClusterNode implements NodeParts {
     this.random = new Random(environment.seed);
     this.tokens = new TokenTable(shardCount, identity.pointsPerShard);
     this.catalog = new Catalog(settings.durability, identity.hasSingleDatabases ? shardCount : null);
+    this.ring = new KnownRing(identity, settings.rack, this.catalog, log);
+    this.#openShard = openShard;
     this.members = new Members(identity, settings.peers, log);
     this.features = new FeatureAgreement(identity, this.members, settings.valueBytesMax, log);
     this.limits = new LogLimits(shardCount, this.features.unloggedValueBytesMax);
@@ -109,12 +115,13 @@ export class ClusterNode implements NodeParts {
       ended: this.#depart,
     });
     const session = this.random.u32();
+    this.session = session;
     this.transport = this.#newTransport(session);
     this.questions = new NodeQuestions(this, session);
     const { transport, members, features, time, random } = this;
     this.heartbeats = new Heartbeats(nodeId, transport, (shard, message) => this.lanes[shard]?.group.step(message));
     this.servers = new ForwardServers(transport, this.turns.wakeForPeers);
-    this.lanes = Array.from({ length: shardCount }, (_, shard) => this.#newLane(shard, session, openShard));
+    this.lanes = Array.from({ length: shardCount }, (_, shard) => this.#newLane(shard));
     this.health = new NodeHealth(nodeId, members, transport, this.lanes, time, log, random, session);
     this.transfers = new Transfers(this);
     this.coordinator = new NodeCoordinator(this);
@@ -125,6 +132,7 @@ export class ClusterNode implements NodeParts {
     serveLockCalls(this.calls);
     this.#ticks = new Ticks(this, system, this.coordinator.integrity.keyLists);
     this.turns.start(this.lanes);
+    this.quorum.open();
   }
 
   #newTransport(session: number): PeerTransport {
@@ -145,6 +153,7 @@ export class ClusterNode implements NodeParts {
         onConnected: (peer) => {
           log.info("peer connected", { peer: this.health.nameOf(peer) });
           this.health.hasNews = true;
+          this.quorum.connected();
           this.turns.wake();
         },
         onJoin: (body, say, isNamed) => this.membership.joins.asked(body, say, isNamed),
@@ -172,6 +181,26 @@ export class ClusterNode implements NodeParts {
 
   get comparisons(): NodeParts["comparisons"] {
     return this.coordinator.comparisons;
+  }
+
+  get quorum(): NodeParts["quorum"] {
+    return this.coordinator.quorum;
+  }
+
+  openLocalGroup(onAccepting: () => void): ShardGroup {
+    const group = this.#newGroup(this.identity.shardCount, [this.identity.nodeId], onAccepting);
+    this.turns.addLocal(group);
+    return group;
+  }
+
+  localGroupFailed({ code, message }: EnvelopeError): void {
+    this.#failed(this.identity.shardCount, code, message);
+  }
+
+  /** The groups of all lanes, and that of the local shard if it is open. */
+  get #groups(): readonly ShardGroup[] {
+    const { group } = this.quorum.local;
+    return [...this.lanes.map((lane) => lane.group), ...(group === null ? [] : [group])];
   }
 
   /** Listens for peers and starts the clock. Returns the peer port. */
@@ -202,7 +231,7 @@ export class ClusterNode implements NodeParts {
 
   /** Whether every shard has recovered. */
   get opened(): boolean {
-    return this.lanes.every(({ group }) => group.opened);
+    return this.#groups.every((group) => group.opened);
   }
 
   /** Whether every shard has a leader that this node knows. */
@@ -238,6 +267,7 @@ export class ClusterNode implements NodeParts {
     const isConnected = (peer: NodeId): boolean => this.transport.connected(peer);
     const { clock } = this.environment;
     this.#departure = new Departure(clock, this.lanes, this.servers, isConnected, this.settings);
+    this.#departure.isBusy = () => this.quorum.operations.openCount > 0;
     this.#depart();
   }
 
@@ -248,11 +278,11 @@ export class ClusterNode implements NodeParts {
     this.turns.stop();
     this.#timer?.cancel();
     this.transport.stop();
-    for (const { group } of this.lanes) group.stop();
+    for (const group of this.#groups) group.stop();
   };
 
   get stopped(): boolean {
-    return this.lanes.every(({ group }) => group.isStopped);
+    return this.#groups.every((group) => group.isStopped);
   }
 
   /** A worker has replied. If that needs a turn, it runs now, because the replies of a batch come together. */
@@ -263,6 +293,7 @@ export class ClusterNode implements NodeParts {
   readonly #flushPeers = (): void => {
     if (this.health.hasNews) this.health.announce();
     this.servers.flush();
+    this.quorum.links.flush();
     this.heartbeats.flush();
     this.transport.flush();
   };
@@ -277,12 +308,12 @@ export class ClusterNode implements NodeParts {
     });
   }
 
-  #newGroup(shard: number, openShard: OpenShard): ShardGroup {
+  #newGroup(shard: number, voters: readonly NodeId[], onLeadership = this.#noteNews): ShardGroup {
     const log = this.environment.raftLog ?? this.environment.log;
     const options = {
       shard,
       id: this.identity.nodeId,
-      firstMembers: { voters: this.identity.founders, learners: [] },
+      firstMembers: { voters, learners: [] },
       heartbeatTicks: this.times.heartbeatTicks,
       electionTicks: this.times.electionTicks,
       leaseMs: this.times.leaseMs,
@@ -293,7 +324,11 @@ export class ClusterNode implements NodeParts {
       logRetainBytes: this.settings.logRetainBytes,
       tailBytesMax: this.settings.tailBytesMax,
       catalog: this.catalog,
-      usage: { quotas: this.catalog, shardCount: this.identity.shardCount, limits: this.limits.of(shard) },
+      usage: {
+        quotas: this.catalog,
+        shardCount: this.identity.shardCount,
+        limits: this.limits.of(shard % this.identity.shardCount),
+      },
     };
     const events = {
       send: (from: number, message: RaftMessage) => this.#send(from, message),
@@ -301,30 +336,36 @@ export class ClusterNode implements NodeParts {
       peerCalls: this.peerCalls,
       ...this.turns.eventsOf(shard),
       systemChanged: (from: number, changes: readonly SystemChange[], isWhole: boolean) => {
+        if (from === this.identity.shardCount) return;
         this.limits.learn(from, changes, isWhole);
         if (from !== 0) return;
         for (const change of changes) this.catalog.learn(change);
+        this.ring.learn(changes);
         this.members.learn(changes, isWhole);
         this.settingsCatalog.learn(changes);
         this.keyCatalog.learn(changes);
         this.#accessCatalog.learn(changes, isWhole);
       },
-      leadershipChanged: () => {
-        this.health.hasNews = true;
-      },
+      leadershipChanged: onLeadership,
       called: (at: number, { type, body }: LeaderCall, answer: Done) =>
         this.calls.run(type, { group: this.lanes[at]!.group, body, answer }),
-      failed: (failed: number, code: ErrorCode, message: string) => {
-        log.error("shard failed", { shard: failed, code, message });
-        this.#onFailure?.(failed, code, message);
-      },
+      failed: this.#failed,
     };
-    return new ShardGroup({ options, events, clock: this.time, log }, this.random.u32(), openShard);
+    return new ShardGroup({ options, events, clock: this.time, log }, this.random.u32(), this.#openShard);
   }
 
-  #newLane(shard: number, session: number, openShard: OpenShard): Lane {
-    return new Lane(this.#newGroup(shard, openShard), {
-      session,
+  readonly #noteNews = (): void => {
+    this.health.hasNews = true;
+  };
+
+  readonly #failed = (shard: number, code: ErrorCode, message: string): void => {
+    (this.environment.raftLog ?? this.environment.log).error("shard failed", { shard, code, message });
+    this.#onFailure?.(shard, code, message);
+  };
+
+  #newLane(shard: number): Lane {
+    return new Lane(this.#newGroup(shard, this.identity.founders), {
+      session: this.session,
       transport: this.transport,
       clock: this.environment.clock,
       requestTimeoutMs: this.settings.requestTimeoutMs,
@@ -347,6 +388,7 @@ export class ClusterNode implements NodeParts {
     this.environment.log.info("peer lost", { peer: this.health.nameOf(peer) });
     for (const { forwarder } of this.lanes) forwarder.onLost(peer);
     this.servers.lost(peer);
+    this.quorum.lost(peer);
     this.turns.wake();
   }
 }

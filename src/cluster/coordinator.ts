@@ -12,7 +12,7 @@ import type { Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import type { Transaction } from "../record/transaction-format.ts";
 import type { Features } from "./api/features.ts";
-import type { BucketRef, Ordering, ReadMode, ShardPage, ShardScan, Waiter } from "./api/request.ts";
+import type { BucketRef, Ordering, QuorumTerms, ReadMode, ShardPage, ShardScan, Waiter } from "./api/request.ts";
 import type { Write, WriteOptions } from "./api/write.ts";
 import type { BackupAdmin } from "./catalog/backup-admin.ts";
 import type { Publication } from "./changes/changes-frame-format.ts";
@@ -176,6 +176,8 @@ export interface Clients {
    * value may have in the mode `stale`.
    */
   setReadMode(ordering: Ordering, mode: ReadMode, staleMs: number): void;
+  /** Applies to the operations that the connection submits from now on. */
+  setQuorumTerms(ordering: Ordering, terms: QuorumTerms): void;
   /** The connection has ended. Its operations that still wait for a leader are dropped, not executed later. */
   endOrdering(ordering: Ordering): void;
   /**

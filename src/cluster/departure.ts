@@ -27,6 +27,8 @@ interface LeavingLane {
 }
 
 export class Departure {
+  /** Whether the node has other unanswered operations than those of its lanes. */
+  isBusy = (): boolean => false;
   readonly #clock: Clock;
   readonly #lanes: readonly LeavingLane[];
   readonly #servers: Pick<ForwardServers, "awaitsTurn" | "frameCount">;
@@ -83,7 +85,7 @@ export class Departure {
 
   /** Whether a transfer or an answer is still pending. */
   #owes(): boolean {
-    let owes = this.#servers.awaitsTurn;
+    let owes = this.#servers.awaitsTurn || this.isBusy();
     for (const { group, isWaiting } of this.#lanes) {
       // The successor may not have taken over in time; try again.
       if (group.accepting) group.leave(this.#isConnected);

@@ -6,7 +6,7 @@ import { CommandType, rangeOf } from "../record/command-format.ts";
 import { type Done, errorAmong, integerResult, OK } from "../record/result.ts";
 import { encodeSessionTtl } from "../record/system/session-format.ts";
 import { ConnectionOrdering } from "./api/operation.ts";
-import type { ReadMode, Waiter } from "./api/request.ts";
+import type { QuorumTerms, ReadMode, Waiter } from "./api/request.ts";
 import { NO_BYTES, Write } from "./api/write.ts";
 import type { Clients } from "./coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -35,6 +35,12 @@ export class NodeClients implements Clients {
     ordering.readMode = mode;
     ordering.proof = PROOF_OF[mode];
     ordering.staleMs = staleMs;
+  }
+
+  setQuorumTerms(ordering: ConnectionOrdering, { readLevel, writeLevel, fixedStamp }: QuorumTerms): void {
+    ordering.readLevel = readLevel;
+    ordering.writeLevel = writeLevel;
+    ordering.fixedStamp = fixedStamp;
   }
 
   endOrdering(ordering: ConnectionOrdering): void {

@@ -1,7 +1,8 @@
 /** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
+import { DEFAULT_REPLICAS } from "../core/levels.ts";
 import { gather } from "../core/waiting.ts";
-import { errorAmong, errorResult, OK, type Result } from "../record/result.ts";
+import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
 import type { ConnectionOrdering } from "./api/operation.ts";
@@ -21,6 +22,8 @@ import { NodeMoments } from "./moments/node-moments.ts";
 import { NOT_UPGRADED } from "./moments/past-routes.ts";
 import { NodeClients } from "./node-clients.ts";
 import type { NodeParts } from "./node-parts.ts";
+import { NodeQuorum } from "./quorum/node-quorum.ts";
+import type { RingKeeper } from "./quorum/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 
@@ -38,6 +41,7 @@ export class NodeCoordinator implements Coordinator {
   readonly backups: BackupAdmin;
   readonly integrity: NodeIntegrity;
   readonly comparisons: NodeComparisons;
+  readonly quorum: NodeQuorum;
   readonly #node: NodeParts;
   readonly #router: Router;
 
@@ -48,7 +52,9 @@ export class NodeCoordinator implements Coordinator {
     const { dispatcher, commits } = this.#router;
     this.dispatcher = dispatcher;
     this.commits = commits;
-    this.buckets = bucketsOf(node, dispatcher);
+    this.quorum = new NodeQuorum(node, dispatcher, keyUse);
+    dispatcher.onQuorumBucket = (operation, bucket) => this.quorum.keys.takeOver(operation, bucket);
+    this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
     this.members = membersOf(node);
     this.status = statusOf(node, this.#router);
     this.clients = new NodeClients(node, dispatcher);
@@ -61,9 +67,10 @@ export class NodeCoordinator implements Coordinator {
     this.ledgerWaits = new LedgerWaits(node, dispatcher);
   }
 
-  /** Every kind of bucket so far is replicated by Raft, so the router serves them all. */
-  keysOf(_bucket: BucketRef): Keys {
-    return this.#router;
+  /** While earlier operations on a bucket wait for its look-up, later ones follow them through the router. */
+  keysOf(bucket: BucketRef): Keys {
+    const isQuorum = bucket.settings.consistency === "quorum" && !this.dispatcher.lookUps.holds(bucket);
+    return isQuorum ? this.quorum.keys : this.#router;
   }
 
   transactLocked(ordering: ConnectionOrdering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void {
@@ -77,7 +84,11 @@ export class NodeCoordinator implements Coordinator {
 
 const resolving = (waiter: Waiter, tag: number) => (result: Result) => waiter.resolve(tag, result);
 
-function bucketsOf({ catalog, features, settings: { defaultIntegrity } }: NodeParts, { buckets }: Dispatcher): Buckets {
+function bucketsOf(
+  { catalog, features, settings: { defaultIntegrity } }: NodeParts,
+  { buckets }: Dispatcher,
+  keeper: RingKeeper,
+): Buckets {
   const refusalOf = (settings: Partial<BucketSettings>): Result | null => {
     const early = BUCKET_SETTINGS.find(
       ({ field, feature }) => settings[field] !== undefined && feature !== null && !features.isAgreed(feature),
@@ -92,28 +103,49 @@ function bucketsOf({ catalog, features, settings: { defaultIntegrity } }: NodePa
     if (features.isAgreed(Feature.integrity)) return terms;
     return features.isAgreed(Feature.tenantShares) ? { ...terms, isForced: false } : {};
   };
+  // Every node serves a quorum bucket by its own copy of the ring, so a change is spread before it is answered. Only
+  // emptying the bucket fails without all confirmations, because a node that misses it still shows the old keys.
+  const changed = (name: string, waiter: Waiter, tag: number, needsAll = false): Done => {
+    const isQuorum = (): boolean => catalog.ref(name).settings.consistency === "quorum";
+    const wasQuorum = isQuorum();
+    return (result) => {
+      if (isError(result) || !(wasQuorum || isQuorum())) waiter.resolve(tag, result);
+      else keeper.spread((spread) => waiter.resolve(tag, needsAll ? spread : result));
+    };
+  };
   return {
     ref: (name) => catalog.ref(name),
     list: () => catalog.list(),
     lookUp: (name, waiter, tag) => buckets.lookUp(name, resolving(waiter, tag)),
     refresh: (waiter, tag) => buckets.refresh(resolving(waiter, tag)),
     create(name, given, waiter, tag) {
+      const isQuorum = given.consistency === "quorum";
       const isState =
-        defaultIntegrity === "state" && given.placement !== "spread" && features.isAgreed(Feature.integrity);
+        defaultIntegrity === "state" &&
+        !isQuorum &&
+        given.placement !== "spread" &&
+        features.isAgreed(Feature.integrity);
       const chosen = isState ? { integrity: defaultIntegrity, ...given } : given;
-      // A fixed setting with its default value is not stored, because older members may not know it.
-      const settings = settingsWhere(chosen, (row, value) => row.isChangeable || isSet(row, value));
+      // A fixed setting or a level with its default value is not stored, because older members may not know it.
+      const settings = settingsWhere(
+        chosen,
+        (row, value) => (row.isChangeable && row.feature !== Feature.quorum) || isSet(row, value),
+      );
       const refusal = refusalOf(settings);
-      if (refusal === null) buckets.create(name, settings, resolving(waiter, tag));
-      else waiter.resolve(tag, refusal);
+      const done = changed(name, waiter, tag);
+      if (refusal !== null) return done(refusal);
+      if (!isQuorum) return buckets.create(name, settings, done);
+      keeper.found((founded) =>
+        isError(founded) ? done(founded) : buckets.create(name, { replicas: DEFAULT_REPLICAS, ...settings }, done),
+      );
     },
     alter(name, changes, waiter, tag) {
       const refusal = refusalOf(changes);
-      if (refusal === null) buckets.alter(name, changes, resolving(waiter, tag));
+      if (refusal === null) buckets.alter(name, changes, changed(name, waiter, tag));
       else waiter.resolve(tag, refusal);
     },
-    drop: (name, waiter, tag, terms) => buckets.drop(name, resolving(waiter, tag), agreed(terms)),
-    renew: (name, waiter, tag, terms) => buckets.renew(name, resolving(waiter, tag), agreed(terms)),
+    drop: (name, waiter, tag, terms) => buckets.drop(name, changed(name, waiter, tag), agreed(terms)),
+    renew: (name, waiter, tag, terms) => buckets.renew(name, changed(name, waiter, tag, true), agreed(terms)),
   };
 }
 

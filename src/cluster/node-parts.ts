@@ -18,10 +18,12 @@ import type { Members } from "./members/members.ts";
 import type { PeerCalls } from "./peers/peer-calls.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
+import type { NodeQuorum } from "./quorum/node-quorum.ts";
+import type { QuorumHost } from "./quorum/quorum-host.ts";
 import type { Transfers } from "./routing/transfers.ts";
 import type { Turns } from "./turns.ts";
 
-export interface NodeParts extends RoutingParts {
+export interface NodeParts extends RoutingParts, QuorumHost {
   readonly environment: Environment;
   readonly identity: Identity;
   readonly settings: ClusterSettings;
@@ -43,4 +45,5 @@ export interface NodeParts extends RoutingParts {
   readonly health: NodeHealth;
   readonly comparisons: NodeComparisons;
   readonly transfers: Transfers;
+  readonly quorum: NodeQuorum;
 }

@@ -56,6 +56,10 @@ export class PeerFrames {
       case FrameType.heartbeats:
       case FrameType.heartbeatReplies:
         return to.heartbeats.received(from, type, body);
+      case FrameType.replicaAsks:
+      case FrameType.replicaAnswers:
+      case FrameType.ring:
+        return to.quorum.received(from, session, type, body);
       case FrameType.hello:
       case FrameType.welcome:
       case FrameType.refused:

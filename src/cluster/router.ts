@@ -32,7 +32,7 @@ import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { Lane } from "./routing/lane.ts";
 import type { Keys } from "./coordinator.ts";
-import type { ConnectionOrdering } from "./api/operation.ts";
+import { ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "./api/operation.ts";
 import { expiryBy, transactionBy, waiterBy } from "./routing/own-times.ts";
 import type { KeyRead, ReadTerms } from "./reads/read-batch.ts";
 import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./routing/transaction-command.ts";
@@ -61,6 +61,8 @@ export class Router implements Keys {
   write(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, ownWaiter: Waiter, tag: number): void {
     if (write.type !== CommandType.put && !isCommandAgreed(write.type, this.#node.features))
       return ownWaiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
+    if (ordering.writeLevel === "all" && bucket.id !== 0 && bucket.settings.consistency === "raft")
+      return ownWaiter.resolve(tag, ALL_NEEDS_QUORUM_BUCKET);
     if (ordering.keyOrder?.holdsWrites === true)
       return this.#writeLater(ordering, bucket, write.copy(), ownWaiter, tag);
     if (this.keyUse.isOn && write.type !== CommandType.transaction) this.keyUse.count(bucket.name, write.key, true);
@@ -72,7 +74,7 @@ export class Router implements Keys {
     write.durability = write.once === undefined ? bucket.settings.durability : SYNC;
     const lane = this.#laneOf(bucket, write.key);
     const { shard, locks } = lane.group;
-    const admission = bucket.id === 0 || this.dispatcher.lookUps.any ? null : lane.admissionFor(ordering);
+    const admission = this.#needsDispatcher(bucket) ? null : lane.admissionFor(ordering);
     if (admission !== null && !(locks.any && locks.blocks(write, ordering.id)) && !admission.isTooHeavy(write)) {
       const outcome = admission.write(write, waiter, tag);
       if (typeof outcome === "number") return ordering.wrote(shard, outcome, admission.term);
@@ -96,7 +98,8 @@ export class Router implements Keys {
     const { aheadMs } = this.#node.time;
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     const lane = this.#laneOf(bucket, key);
-    if (this.#readDirectly(ordering, lane, this.#keyRead(bucket, key, metadataOnly, false, query), waiter, tag)) return;
+    const direct = this.#needsDispatcher(bucket) ? null : this.#keyRead(bucket, key, metadataOnly, false, query);
+    if (direct !== null && this.#readDirectly(ordering, lane, direct, waiter, tag)) return;
     const sent = query !== undefined && this.#node.features.isAgreed(Feature.queries) ? query : undefined;
     const read = { type: "get", bucket: bucket.id, key: copyOf(key), metadataOnly, query: sent } as const;
     this.dispatcher.submit({ kind: "read", read }, lane.group.shard, { bucket, ordering, waiter, tag });
@@ -115,7 +118,6 @@ export class Router implements Keys {
   /** Returns false if the read must take the slow path. */
   #readDirectly(ordering: ConnectionOrdering, lane: Lane, read: KeyRead, waiter: Waiter, tag: number): boolean {
     const { shard, self, locks } = lane.group;
-    if (read.bucket === 0 || this.dispatcher.lookUps.any) return false;
     if (locks.any && locks.blocksRead(read.bucket, read.key, ordering.id)) return false;
     const admission = lane.admissionFor(ordering);
     if (admission === null) {
@@ -208,7 +210,7 @@ export class Router implements Keys {
   /** Plain reads are atomic if this node leads their shards and no transaction on their keys is under way. */
   #readAtOnce({ ordering, bucket, waiter, tag }: KeyOrigin, transaction: Transaction): boolean {
     const { conditions, operations, isBulk } = transaction;
-    if (isBulk !== true || conditions.length > 0 || bucket.id === 0 || this.dispatcher.lookUps.any) return false;
+    if (isBulk !== true || conditions.length > 0 || this.#needsDispatcher(bucket)) return false;
     const keys = operations.map(({ key }) => rangeOf(key));
     const lanes: Lane[] = [];
     for (const key of keys) {
@@ -239,7 +241,7 @@ export class Router implements Keys {
     tag: number,
   ): void {
     if (this.keyUse.isOn) this.keyUse.count(bucket.name, range, false);
-    if (ordering.keyOrder?.holds(range) !== true) {
+    if (ordering.keyOrder?.holds(range) !== true && !this.#needsDispatcher(bucket)) {
       const read = this.#keyRead(bucket, range, metadataOnly, true);
       const lane = this.#laneOf(bucket, range);
       if (this.#readDirectly(ordering, lane, read, waiterBy(waiter, -this.#node.time.aheadMs), tag)) return;
@@ -273,6 +275,11 @@ export class Router implements Keys {
   timeOf(bucket: BucketRef, key: ByteRange): number {
     const { time } = this.#node;
     return Math.max(time.wallMs(), this.#laneOf(bucket, key).group.newestStampMs) - time.aheadMs;
+  }
+
+  /** An operation that has waited may find that its name now means a quorum bucket. The dispatcher hands it over. */
+  #needsDispatcher({ id, settings }: BucketRef): boolean {
+    return id === 0 || this.dispatcher.lookUps.any || settings.consistency === "quorum";
   }
 
   #laneOf(bucket: BucketRef, { bytes, start, end }: ByteRange): Lane {

@@ -3,6 +3,7 @@
  * catalog. Main thread only.
  */
 import type { NodeId } from "../core/ids.ts";
+import type { MemberRecord } from "../record/system/member-format.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import { recoverCommits } from "./commit/recovery.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
@@ -16,6 +17,8 @@ import type { ShardGroup } from "./group/shard-group.ts";
 
 /** How often the leader of shard 0 looks for unfinished work in the catalog, in ticks. */
 const RESUME_TICKS = 20;
+/** How often it compares the ring with the members, and asks for the progress of a move. */
+const RING_TICKS = 5;
 
 export class Ticks {
   readonly #node: NodeParts;
@@ -57,6 +60,7 @@ export class Ticks {
     servers.expire(nowMs, nowMs - settings.requestTimeoutMs);
     health.lookAtRoom();
     this.#node.changes.tick(nowMs);
+    this.#node.quorum.tick(nowMs);
     if (this.#isDue(GOSSIP_MS)) health.round();
     this.#node.comparisons.tick(this.#isDue(GOSSIP_MS));
     if (this.#isDue(GOSSIP_MS)) this.#followCatalog();
@@ -64,6 +68,7 @@ export class Ticks {
     if (next !== null) lanes[next.shard]?.group.succession?.handOverTo(next.to);
     // No node can join until the first members are in the catalog.
     if (this.#ticks % RESUME_TICKS === 0 || members.version === 0) this.#tendCatalog();
+    if (this.#ticks % RING_TICKS === 0 && lanes[0]?.group.accepting === true) this.#node.quorum.keeper.tend();
     this.#node.membership.joins.look();
     this.#node.transfers.look();
     turns.touched.touchDue(nowMs);
@@ -94,13 +99,14 @@ export class Ticks {
   }
 
   #tendCatalog(): void {
-    const { founding, features, lanes, membership, health, limits, environment } = this.#node;
+    const { founding, features, lanes, membership, health, limits, environment, quorum } = this.#node;
     founding.look();
     features.tend();
     const leadsCatalog = lanes[0]?.group.accepting === true;
     if (leadsCatalog) this.#dispatcher.buckets.resume();
     if (leadsCatalog) this.#keyLists.tend();
-    const departed = leadsCatalog ? health.departed.filter((member) => !this.#keyLists.awaits(member)) : [];
+    const isNeeded = (member: MemberRecord): boolean => this.#keyLists.awaits(member) || quorum.keeper.awaits(member);
+    const departed = leadsCatalog ? health.departed.filter((member) => !isNeeded(member)) : [];
     membership.admin.tend(leadsCatalog, departed);
     for (const { group } of lanes) {
       if (group.accepting) limits.tend(group.shard, features, this.#dispatcher, environment.log);

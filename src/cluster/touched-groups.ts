@@ -13,7 +13,7 @@ export type ServedGroup = Pick<
 >;
 
 export class TouchedGroups {
-  #groups: readonly ServedGroup[] = [];
+  readonly #groups: ServedGroup[] = [];
   /** The numbers of the touched shards, in the order of their events. */
   shards: number[] = [];
   #emptyList: number[] = [];
@@ -33,9 +33,12 @@ export class TouchedGroups {
     this.#dueMs = new Float64Array(count).fill(Number.POSITIVE_INFINITY);
   }
 
-  /** Takes the groups and touches each one, because it may have had events during its construction. */
+  /**
+   * Adds groups in the order of their numbers, and touches each one, because it may have had events during its
+   * construction.
+   */
   serve(groups: readonly ServedGroup[]): void {
-    this.#groups = groups;
+    this.#groups.push(...groups);
     for (const { shard } of groups) this.touch(shard);
   }
 

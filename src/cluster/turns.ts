@@ -14,6 +14,7 @@ import type { Timer } from "../env/clock.ts";
 import { Backlog } from "./backlog.ts";
 import type { ClusterTime } from "./peers/cluster-time.ts";
 import type { GroupEvents } from "./group/group-events.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
 import type { Lane } from "./routing/lane.ts";
 import { TouchedGroups } from "./touched-groups.ts";
 
@@ -54,7 +55,7 @@ export class Turns {
   #dueTimer: Timer | null = null;
 
   constructor(time: ClusterTime, shardCount: number, tickMs: number, events: TurnEvents) {
-    this.touched = new TouchedGroups(shardCount);
+    this.touched = new TouchedGroups(shardCount + 1);
     this.#time = time;
     this.#tickMs = tickMs;
     this.#events = events;
@@ -64,6 +65,20 @@ export class Turns {
     this.touched.serve(lanes.map(({ group }) => group));
     this.backlog.lanes = lanes;
     this.isScheduled = false;
+    this.wake();
+  }
+
+  /** Also drives the local shard of quorum buckets, whose number follows those of the lanes. */
+  addLocal(group: ShardGroup): void {
+    this.touched.serve([group]);
+    const lane = {
+      isWaiting: false,
+      pump: () => undefined,
+      get congested() {
+        return group.congested;
+      },
+    };
+    this.backlog.lanes = [...this.backlog.lanes, lane];
     this.wake();
   }
 

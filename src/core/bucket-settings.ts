@@ -1,8 +1,19 @@
 /**
  * The settings of a bucket, one row each. The catalog, the shards' logs, every protocol, the client, the console and
  * restores derive their lists from this table. Any thread, and the portable client.
+ *
+ * Length: every setting is a row of this file.
  */
 import { durabilityText, parseDurability, SYNC } from "./durability.ts";
+import {
+  DEFAULT_REPLICAS,
+  type Level,
+  LEVELS,
+  needsOneOrder,
+  parseLevel,
+  QUORUM_FEATURE,
+  REPLICAS_MAX,
+} from "./levels.ts";
 import { parseByteSize, parseDuration } from "./text/units.ts";
 import { showBytes, showCount, showMs, showRate } from "./text/quantities.ts";
 
@@ -106,6 +117,13 @@ const BATCH: SettingType<number> = {
   ...limit(1_000_000, (count) => showCount(count, "record")),
   syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`,
 };
+
+const REPLICAS: SettingType<number> = {
+  ...limit(REPLICAS_MAX, (count) => showCount(count, "replica")),
+  syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`,
+};
+
+const LEVEL: SettingType<Level> = { ...choice(LEVELS), parse: parseLevel };
 
 /** The first word is the default. */
 function choice<const Word extends string>(words: readonly [Word, ...Word[]]): SettingType<Word> {
@@ -229,6 +247,54 @@ const TABLE = [
     isChangeable: false,
     isCopiedToShards: true,
   },
+  {
+    field: "consistency",
+    name: "consistency",
+    word: "consistency",
+    label: "Consistency",
+    description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
+    type: choice(["raft", "quorum"]),
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false,
+  },
+  {
+    field: "replicas",
+    name: "replicas",
+    word: "replicas",
+    label: "Replicas",
+    description: "The number of nodes that store each key of a quorum bucket.",
+    type: REPLICAS,
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false,
+  },
+  {
+    field: "readLevel",
+    name: "readLevel",
+    word: "read",
+    label: "Read level",
+    description: "How many replicas of a quorum bucket answer a read that names no level.",
+    type: LEVEL,
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
+  {
+    field: "writeLevel",
+    name: "writeLevel",
+    word: "write",
+    label: "Write level",
+    description: "How many replicas of a quorum bucket confirm a write that names no level.",
+    type: LEVEL,
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
 ] as const satisfies readonly BucketSetting<string>[];
 
 type Row = (typeof TABLE)[number];
@@ -249,6 +315,17 @@ export type GivenSettings = Readonly<Record<string, unknown>>;
 export const BUCKET_SETTINGS: readonly BucketSetting[] = TABLE;
 export const CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
 export const UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset])) as BucketSettings;
+
+const QUORUM_FIELDS: readonly (keyof BucketSettings)[] = ["replicas", "readLevel", "writeLevel"];
+/** The settings that a quorum bucket cannot have. */
+const ORDERED_FIELDS: typeof QUORUM_FIELDS = [
+  "quotaBytes",
+  "quotaKeys",
+  "historyMs",
+  "changesMs",
+  "placement",
+  "integrity",
+];
 
 export function isLimit({ right }: BucketSetting): boolean {
   return right === "cluster";
@@ -275,9 +352,27 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
 /** Why a bucket cannot be created with these settings together, or null. */
 export function contradictionIn(settings: Partial<BucketSettings>): string | null {
   const { integrity = "none", batch = 0, placement, durability = SYNC } = settings;
+  const conflict = quorumConflictIn(settings);
+  if (conflict !== null) return conflict;
   if (integrity !== "ledger" && batch !== 0) return "only a ledger has a batch";
   if (integrity === "ledger" && durability !== SYNC) return "the durability of a ledger is sync";
   return integrity !== "none" && placement === "spread" ? "a bucket with integrity lies in a single shard" : null;
+}
+
+/** Why these settings do not fit the consistency among them, or null. It also applies to later changes. */
+export function quorumConflictIn(settings: Partial<BucketSettings>): string | null {
+  const isQuorum = settings.consistency === "quorum";
+  const [unfit] = Object.keys(
+    settingsWhere(
+      settings,
+      (row, value) => isSet(row, value) && (isQuorum ? ORDERED_FIELDS : QUORUM_FIELDS).includes(row.field),
+    ),
+  );
+  const name = BUCKET_SETTINGS.find(({ field }) => field === unfit)?.name;
+  if (name === undefined) return null;
+  return isQuorum
+    ? needsOneOrder(`the setting ${name}`)
+    : `only a bucket with the consistency quorum has the setting ${name}`;
 }
 
 /** The settings that are present and whose row passes the test. */

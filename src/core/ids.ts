@@ -33,6 +33,11 @@ export const EMPTY_BUCKET = 0xffff_ff00 as BucketId;
 /** Holds the client sessions of a shard (record/system/session-format.ts). */
 export const SESSION_BUCKET = 0xffff_ffff as BucketId;
 
+/** The directory of a shard in a node's data directory. The local shard of quorum buckets follows the last one. */
+export function shardDirectory(shard: number, shardCount: number): string {
+  return shard === shardCount ? "local-0000" : `shard-${String(shard).padStart(4, "0")}`;
+}
+
 export function nodeId(value: number): NodeId {
   assert(Number.isInteger(value) && value >= 0 && value <= 0xffff, "a node id is a u16");
   return value as NodeId;

@@ -12,6 +12,7 @@ import { TRANSFER_WRITES } from "./strings/transfers.ts";
 import { BIT_FIELD_READS, BIT_FIELD_WRITES } from "./strings/bit-fields.ts";
 import { BIT_READS, BIT_WRITES } from "./strings/bits.ts";
 import { LEDGER_WRITES } from "./strings/ledger.ts";
+import { MERGE_WRITES } from "./strings/merge.ts";
 import { PART_READS, PART_WRITES } from "./strings/parts.ts";
 import { EXPIRY_WRITES } from "./strings/expiry.ts";
 import { COUNTER_WRITES } from "./strings/counters.ts";
@@ -26,6 +27,7 @@ const WRITES = [
   ...BIT_FIELD_WRITES,
   ...TRANSFER_WRITES,
   ...LEDGER_WRITES,
+  ...MERGE_WRITES,
 ];
 const READS = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS];
 

@@ -35,7 +35,7 @@ export class LocalReads {
   constructor(node: ClusterNode, shards: readonly ReadableShard[]) {
     this.#node = node;
     this.#shards = shards;
-    this.#tokens = new TokenTable(shards.length, node.coordinator.status.pointsPerShard);
+    this.#tokens = new TokenTable(node.lanes.length, node.coordinator.status.pointsPerShard);
   }
 
   /** Whether the node is in the middle of a turn or step. */
@@ -78,7 +78,7 @@ export class LocalReads {
       return this.#inOwnTime(readPage(moment.shards, id, query, entriesMax, pointOf));
     }
     if (lanes.some(({ group }) => group.locks.any && group.locks.writersOf(id).length > 0)) return NOT_NOW;
-    const shards = this.#shards.map((shard) => shard.currentParts);
+    const shards = this.#shards.slice(0, lanes.length).map((shard) => shard.currentParts);
     if (!shards.every((parts) => parts !== null)) return NOT_NOW;
     const present = shards.map((parts) => presentOf(parts, time));
     const page = readPage(shards, id, query, entriesMax, (shard) => present[shard]!);

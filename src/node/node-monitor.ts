@@ -47,6 +47,7 @@ export class NodeMonitor implements NodeReports {
       port.operations.slow.configure(settings.slowLogMicros, settings.slowLogEntries);
       core.logs.setLevels(settings);
       core.node.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;
+      core.node.quorum.limits = settings;
     });
     this.#sources = {
       figures: () => ownFigures(core, port, state()),

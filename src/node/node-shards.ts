@@ -3,7 +3,7 @@
  * same directory, so a node may change between them at any restart.
  */
 import { MemtableSet } from "../bridge/memtable/memtable-set.ts";
-import type { HeldDirectory } from "../bridge/worker-data.ts";
+import type { CompactorEnd, HeldDirectory } from "../bridge/worker-data.ts";
 import { createShardMemory, type ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply } from "../bridge/shard-protocol.ts";
 import { SharedState } from "../bridge/shared-state.ts";
@@ -17,7 +17,7 @@ import { ShardMeters } from "../bridge/shard-meters.ts";
 import type { RingFigures } from "../core/reports/node-figures.ts";
 import type { NodeLogs } from "./node-logs.ts";
 import { assert, at } from "../core/assert.ts";
-import { shardId } from "../core/ids.ts";
+import { shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
 import { Compactors } from "../shard/maintenance/compactors.ts";
@@ -111,17 +111,18 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     logFields: { node: settings.id },
     hold,
   };
-  const workers = threads.ends.map(
-    (compactors) => new ShardWorker({ ...options, compactors }, events.died, events.repliesCame),
-  );
+  const newWorker = (compactors: readonly CompactorEnd[]): ShardWorker =>
+    new ShardWorker({ ...options, compactors }, events.died, events.repliesCame);
+  const workers = threads.ends.map(newWorker);
   const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
     meters[shard] = new ShardMeters(memory.meters);
-    const link = at(workers, shard % workerCount).add(
-      { shard: shardId(shard), memory, options: shardOptions(housing, shard) },
-      onReply,
-    );
+    // The local shard of quorum buckets may be opened at any time, so it gets a worker of its own.
+    const isLocal = shard === settings.shards;
+    const worker = isLocal ? newWorker([]) : at(workers, shard % workerCount);
+    const link = worker.add({ shard: shardId(shard), memory, options: shardOptions(housing, shard) }, onReply);
+    if (isLocal) worker.start();
     return { ...sharedParts(memory, settings), link, steps: null };
   };
   return {
@@ -151,8 +152,8 @@ export function shardOptions({ settings, identity: node, hasPeers }: ShardOwner,
   const identity = { shard: shardId(shard), clusterId: Uint8Array.fromHex(node.clusterId) };
   return {
     shard: identity.shard,
-    directory: `${settings.data}/shard-${String(shard).padStart(4, "0")}`,
-    hasPeers,
+    directory: `${settings.data}/${shardDirectory(shard, settings.shards)}`,
+    hasPeers: hasPeers && shard < settings.shards,
     log: { ...identity, segmentBytes: settings.segmentBytes, isDirect: settings.logIo === "direct" },
     tree: {
       blockBytes: settings.blockBytes,

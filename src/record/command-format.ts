@@ -126,6 +126,8 @@ export const SystemCommand = {
   judgePage: 63,
   /** Catalog (shard 0): stores the next list of signing keys (key-list-format.ts). Result: ok, or CONFLICT. */
   changeKeyList: 62,
+  /** Catalog (shard 0): stores the next layout of the ring (ring-format.ts). Result: ok, or CONFLICT. */
+  changeLayout: 57,
 } as const;
 
 /** The commands of the session bucket. */
@@ -144,7 +146,7 @@ export const SessionCommand = {
 export const NamedKeyCommand = {
   put: 1, delete: 2, conditionalPut: 5, increment: 6, append: 7, expire: 8, persist: 9, getDelete: 10, getExpire: 11,
   setRange: 23, setBit: 24, incrementFloat: 25, rename: 27, copy: 28, bitField: 35, combineBits: 36, noteExpiry: 48,
-  addRecord: 64, restoreRecord: 65,
+  addRecord: 64, restoreRecord: 65, merge: 66,
 } as const;
 
 /** Other commands on keys take a number from this range and state it only in their row. `Cause` begins at 126. */

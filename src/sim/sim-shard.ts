@@ -6,7 +6,7 @@ import { SharedState } from "../bridge/shared-state.ts";
 import { DirectLink } from "../cluster/link/direct-link.ts";
 import type { Identity } from "../cluster/members/identity.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
-import { shardId } from "../core/ids.ts";
+import { shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
 import { Shard } from "../shard/shard.ts";
@@ -32,7 +32,7 @@ export function openSimShard(
   const clusterId = new Uint8Array(Buffer.from(identity.clusterId, "hex"));
   const options = {
     shard: id,
-    directory: `${directory}/shard-${String(shard).padStart(4, "0")}`,
+    directory: `${directory}/${shardDirectory(shard, identity.shardCount)}`,
     log: { shard: id, clusterId, segmentBytes: SEGMENT_BYTES, isDirect: false },
     tree: {
       blockBytes: 512,
@@ -61,7 +61,7 @@ export function openSimShard(
     snapshotAgeMs: 0,
     stepBytes: 4 * KIB,
     scrubBytesPerSecond: 0,
-    hasPeers,
+    hasPeers: hasPeers && shard < identity.shardCount,
     scrubIntervalMs: 0,
   };
   const opened = Shard.open({ ...env, blockCache: new BlockCache(64 * KIB) }, options, memory, reply);

@@ -74,6 +74,10 @@ export const FrameType = {
   farewell: 20,
   /** Notices of writes, and published messages. */
   changes: 21,
+  /** Requests to a replica of a quorum bucket, their answers, and the sender's ring (Feature.quorum). */
+  replicaAsks: 34,
+  replicaAnswers: 35,
+  ring: 36,
   ...CALL_FRAMES,
 } as const;
 export type FrameType = (typeof FrameType)[keyof typeof FrameType];

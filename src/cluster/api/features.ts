@@ -9,6 +9,7 @@
  */
 import { BUCKET_SETTINGS, HISTORY_FEATURE, INTEGRITY_FEATURE, PLACEMENT_FEATURE } from "../../core/bucket-settings.ts";
 import type { NodeId } from "../../core/ids.ts";
+import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 
@@ -58,6 +59,8 @@ export const Feature = {
   integrity: INTEGRITY_FEATURE,
   /** Replicas compare the hashes of their keys, and the roots of buckets with integrity. */
   compare: 25,
+  /** Quorum buckets: the ring in the catalog, and the frames between replicas. */
+  quorum: QUORUM_FEATURE,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

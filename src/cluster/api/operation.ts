@@ -4,6 +4,8 @@
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { Level } from "../../core/levels.ts";
+import type { Stamp } from "../../core/stamp.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
 import { errorResult } from "../../record/result.ts";
 import type { KeyOrder } from "./key-order.ts";
@@ -67,6 +69,10 @@ export class ConnectionOrdering implements Ordering {
   readMode: ReadMode = "linearizable";
   proof: Proof = "round";
   staleMs = 0;
+  /** See `QuorumTerms`. */
+  readLevel: Level | null = null;
+  writeLevel: Level | null = null;
+  fixedStamp: Stamp | null = null;
 
   /** Set while the connection has two-phase commits, or operations that wait for them. */
   keyOrder: KeyOrder | null = null;
@@ -116,6 +122,12 @@ export class ConnectionOrdering implements Ordering {
 
 /** The result of an operation whose connection ended before it was executed. */
 export const ABANDONED = errorResult("UNAVAILABLE", "the client has gone; the operation was not executed");
+
+/** A Raft bucket always asks a majority, which satisfies every other level. */
+export const ALL_NEEDS_QUORUM_BUCKET = errorResult(
+  "INVALID_ARGUMENT",
+  "a Raft bucket confirms a write at a majority, so it cannot promise the level ALL; nothing was done",
+);
 
 /** Whether the connection that submitted it has ended. */
 export function isAbandoned(operation: Operation): boolean {

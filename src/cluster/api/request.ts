@@ -1,6 +1,8 @@
 /** The types that every request of a client carries: its bucket, its place in the connection's order and its waiter. */
 import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
+import type { Level } from "../../core/levels.ts";
+import type { Stamp } from "../../core/stamp.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
 import type { Done, Result } from "../../record/result.ts";
 
@@ -64,11 +66,31 @@ export interface Ordering {
  */
 export type ReadMode = "linearizable" | "lease" | "follower" | "stale";
 
+/** How a connection's next operations on quorum buckets are executed. */
+export interface QuorumTerms {
+  /** Null stands for the bucket's setting. */
+  readonly readLevel: Level | null;
+  readonly writeLevel: Level | null;
+  /**
+   * Puts and deletes get this stamp, and are never stamped again. So a copy that arrives late cannot undo a later
+   * write. Imports and restores use it.
+   */
+  readonly fixedStamp: Stamp | null;
+}
+
+/** The options of a scan that only quorum buckets use. */
+export interface RingScan {
+  /** Default: the bucket's level for reads. */
+  readonly level?: Level | undefined;
+  /** Only the keys of this partition of the ring, from 0 to 63. */
+  readonly partition?: number | undefined;
+}
+
 /** One page of a scan of keys and values; see ScanRequest. */
-export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf">;
+export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf"> & RingScan;
 
 /** One page of a scan of keys; see ReadRequest. */
-export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax">;
+export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax"> & RingScan;
 
 /** How a leader proves that a read is current: by a round of heartbeats, by its lease, or by the index of the read. */
 export type Proof = "round" | "lease" | "index";

@@ -75,7 +75,12 @@ export class BucketAdmin {
       settings.placement === "single" || (settings.integrity ?? "none") !== "none"
         ? { shard: this.#emptiestShard() }
         : null;
-    const profile = { consistency: "raft", ...settings, ...place, ...(settings.integrity === "ledger" && HIDDEN) };
+    const profile: Profile = {
+      consistency: "raft",
+      ...settings,
+      ...place,
+      ...(settings.integrity === "ledger" && HIDDEN),
+    };
     if (place !== null) this.#placing.add(place);
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {
       if (place !== null) this.#placing.delete(place);
@@ -117,7 +122,8 @@ export class BucketAdmin {
   /** The shard with the fewest single buckets. A tie goes to the last, as shard 0 has the catalog and database 0. */
   #emptiestShard(): number {
     const counts = new Array<number>(this.#access.shardCount).fill(0);
-    for (const { shard } of [...this.#catalog.list(), ...this.#placing]) if (shard !== null) counts[shard]! += 1;
+    const singles = this.#catalog.list().filter(({ settings }) => settings.placement === "single");
+    for (const { shard } of [...singles, ...this.#placing]) if (shard !== null) counts[shard]! += 1;
     return counts.lastIndexOf(Math.min(...counts));
   }
 

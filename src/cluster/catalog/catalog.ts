@@ -142,6 +142,8 @@ export class Catalog {
   /** Returns the seed and shard of the bucket with this name and entry, which may be a past one. */
   placeOf(name: string, { seed, profile }: BucketEntry): BucketPlace {
     const isPlacedDatabase = this.#databaseShards !== null && NUMBERED_BUCKETS.includes(name);
+    // Callers that walk over shards see a quorum bucket as one shard.
+    if (profile.consistency === "quorum") return { seed, shard: 0 };
     return { seed, shard: isPlacedDatabase ? Number(name) % this.#databaseShards : (profile.shard ?? null) };
   }
 
@@ -192,7 +194,7 @@ export class Catalog {
     const isNew = ref.id !== id;
     this.#quotas.delete(ref.id);
     this.states.delete(ref.id);
-    const placement = shard === null ? "spread" : "single";
+    const placement = shard === null || profile.consistency === "quorum" ? "spread" : "single";
     const settings = { ...this.#defaults, ...settingsWhere(profile, () => true), placement };
     // A node signs the records that it has applied, so it must never lose one.
     if (settings.integrity === "ledger") settings.durability = SYNC;

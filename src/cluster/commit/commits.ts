@@ -10,7 +10,8 @@ import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/t
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
-import { ABANDONED, type ConnectionOrdering } from "../api/operation.ts";
+import { needsOneOrder } from "../../core/levels.ts";
+import { ABANDONED, ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "../api/operation.ts";
 import { Attempt, type Ending } from "./attempt.ts";
 import { runBucketWork, runJob } from "./job-steps.ts";
 import { runBulk } from "./bulk-steps.ts";
@@ -33,6 +34,8 @@ const NOT_AGREED = errorResult(
   "CROSS_SHARD",
   "a transaction over several shards or buckets needs all members to run a build that has them; nothing was done",
 );
+
+const NO_ORDER = errorResult("INVALID_ARGUMENT", needsOneOrder("a transaction"));
 
 export class Commits {
   readonly #node: RoutingParts;
@@ -109,6 +112,8 @@ export class Commits {
     for (let tries = 0, fencedIn: number | undefined; !ordering.hasEnded; tries++) {
       const error = (yield this.#lookUps(task, ordering, fencedIn)).find(({ kind }) => kind === "error");
       if (error !== undefined) return error;
+      if ([...task.buckets].some((name) => node.catalog.ref(name).settings.consistency === "quorum")) return NO_ORDER;
+      if (!isUnlogged && ordering.writeLevel === "all") return ALL_NEEDS_QUORUM_BUCKET;
       const id = this.#nextId();
       const attempt = new Attempt({
         node,

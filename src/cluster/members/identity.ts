@@ -25,6 +25,7 @@ import {
   type SavedFeatures,
   SIGNING_KEY_FILE,
 } from "./identity-format.ts";
+import { decodeRingFile, encodeRingFile, RING_FILE, type SavedRing } from "../../record/system/ring-format.ts";
 
 /** Digits of a cluster id, and of a branch. */
 const ID_DIGITS = 32;
@@ -230,6 +231,16 @@ export class Identity {
 
   saveSigningSecret(secret: Uint8Array): void {
     this.#replace(SIGNING_KEY_FILE, encodeSigningSecret(secret));
+  }
+
+  /** The newest ring of quorum buckets that this node has seen; null if there is none. Throws CORRUPTION. */
+  readRing(): SavedRing | null {
+    const path = `${this.#directory}/${RING_FILE}`;
+    return this.#disk.exists(path) ? decodeRingFile(this.#disk.readWhole(path), path) : null;
+  }
+
+  saveRing(ring: SavedRing): void {
+    this.#replace(RING_FILE, encodeRingFile(ring));
   }
 
   /** Writes to disk first, because a binding that a restart forgets would be useless. */

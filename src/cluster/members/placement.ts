@@ -22,9 +22,11 @@ import type { Aim } from "./reconciler.ts";
 
 const POINTS_PER_MEMBER = 64;
 
+type Placed = Pick<MemberRecord, "id" | "rack" | "state">;
+
 /** For each shard, the ids of the members with a replica, ascending. */
 export function placement(
-  members: readonly MemberRecord[],
+  members: readonly Placed[],
   factor: number,
   shardCount: number,
 ): readonly (readonly NodeId[])[] {
@@ -53,7 +55,7 @@ class ReplicaLayout {
   readonly #distances: number[][] = [];
   readonly #loads: number[];
 
-  constructor(hosts: readonly MemberRecord[], factor: number, shardCount: number) {
+  constructor(hosts: readonly Placed[], factor: number, shardCount: number) {
     const racks = [...new Set(hosts.map(({ rack }) => rack))];
     this.#rackOf = hosts.map(({ rack }) => racks.indexOf(rack));
     this.#rackCount = racks.length;
@@ -131,7 +133,7 @@ interface Point {
   readonly host: number;
 }
 
-function ringOf(hosts: readonly MemberRecord[]): readonly Point[] {
+function ringOf(hosts: readonly Placed[]): readonly Point[] {
   const points: Point[] = [];
   for (const [host, { id }] of hosts.entries()) {
     for (let point = 0; point < POINTS_PER_MEMBER; point++)

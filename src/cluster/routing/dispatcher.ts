@@ -9,10 +9,11 @@ import type { TokenTable } from "../../core/token-table.ts";
 import { gather } from "../../core/waiting.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import { type Done, errorResult, NIL, type Result, ValueInPlace } from "../../record/result.ts";
-import { waiterOf } from "../api/request.ts";
+import { type BucketRef, waiterOf } from "../api/request.ts";
 import { BucketAdmin, type SystemAccess } from "../catalog/bucket-admin.ts";
 import { BucketLookUps } from "./bucket-look-ups.ts";
 import {
+  ALL_NEEDS_QUORUM_BUCKET,
   bucketOf,
   type CallType,
   isAbandoned,
@@ -55,6 +56,8 @@ export class Dispatcher implements SystemAccess {
   readonly shardCount: number;
   readonly buckets: BucketAdmin;
   readonly lookUps: BucketLookUps;
+  /** Gets the operations whose bucket turns out to be a quorum bucket. */
+  onQuorumBucket: (operation: Operation, bucket: BucketRef) => void = () => undefined;
   readonly #node: RoutingParts;
   #sequence = 0;
 
@@ -143,6 +146,9 @@ export class Dispatcher implements SystemAccess {
       this.lookUps.add(operation, bucket, 0);
       return;
     }
+    if (bucket?.settings.consistency === "quorum") return this.onQuorumBucket(operation, bucket);
+    if (bucket !== null && operation.work.kind === "write" && operation.ordering?.writeLevel === "all")
+      return operation.waiter.resolve(operation.tag, ALL_NEEDS_QUORUM_BUCKET);
     this.lookUps.begun(operation);
     this.#node.lanes[shard]!.submit(operation);
   }

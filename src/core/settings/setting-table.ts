@@ -3,6 +3,7 @@
  * time and the types of settings are all derived from this table. A name ends with its unit. node/config.ts merges the
  * sources and checks the rules between settings.
  */
+import { QUORUM_LIMITS } from "../levels.ts";
 import type { z } from "zod";
 import type { SettingScope } from "../reports/node-figures.ts";
 import {
@@ -166,6 +167,17 @@ export const SETTINGS = {
     help: "least time between two complete checks of all files" },
   compareBytesPerSecond: { type: bytes(0, 16 * GIB).default(MIB), topic: "tuning", live: "cluster", option: null,
     help: "rate at which a node has the replicas of the shards that it leads compared; 0: never" },
+  sweepBytesPerSecond: { type: bytes(64 * KIB, 16 * GIB).default(QUORUM_LIMITS.sweepBytesPerSecond), topic: "tuning",
+    live: "cluster", option: null,
+    help: "rate at which a node compares its keys of quorum buckets with their other owners" },
+  sweepIntervalMs: { type: count(100, 86_400_000).default(QUORUM_LIMITS.sweepIntervalMs), topic: "tuning",
+    live: "cluster", option: null, help: "longest pause between two sweeps over the keys of quorum buckets" },
+  moveBytesPerSecond: { type: bytes(64 * KIB, 16 * GIB).default(QUORUM_LIMITS.moveBytesPerSecond), topic: "tuning",
+    live: "cluster", option: null,
+    help: "rate at which a node sends keys of quorum buckets in a move, in `cluster repair` and from hints" },
+  hintBytes: { type: bytes(0, 1024 * GIB).default(QUORUM_LIMITS.hintBytes), topic: "tuning",
+    live: "cluster", option: null,
+    help: "disk space for the writes of quorum buckets that other nodes have missed; 0: none are kept" },
   separateValueBytes: { type: bytes(0, GIB).default(GIB), topic: "tuning", live: null, option: "open",
     help: "values of at least this length stay in the log, and tables point to them; above valueBytesMax: none" },
   collectBelowPercent: { type: count(0, 100).default(50), topic: "tuning", live: null, option: "open",

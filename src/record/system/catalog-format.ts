@@ -4,6 +4,7 @@
  *   bucket/<name>    MessagePack {id, seed, profile, revision}  a bucket that was created, emptied or altered
  *   next-bucket      u32                the first id that was never given out; 64 when absent
  *   pending/<id>     name               dropped or emptied, and not yet fenced in every shard
+ *   ring             see ring-format.ts the quorum buckets and their owners
  *   quota/<name>     MessagePack map    the limits of a dropped bucket, which the next one of the name gets
  *
  * An absent seed is the id, and an absent revision is 0. The numbered databases "0" to "15" are the buckets 1 to 16

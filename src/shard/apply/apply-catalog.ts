@@ -5,7 +5,7 @@
  * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
 import { decode, encode } from "@msgpack/msgpack";
-import { BUCKET_SETTINGS, isLimit } from "../../core/bucket-settings.ts";
+import { BUCKET_SETTINGS, isLimit, quorumConflictIn } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -23,6 +23,7 @@ import {
 } from "../../record/system/catalog-format.ts";
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
+import { putIntoRing } from "./apply-ring.ts";
 
 const QUOTA_PREFIX = "quota/";
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
@@ -67,11 +68,15 @@ export function applyCreateBucket(context: CommandContext): Result | null {
   if (!hasRoomFor(context)) return null;
   const quotaKey = utf8(`${QUOTA_PREFIX}${name}`);
   const quota = context.systemValue(quotaKey);
-  if (quota === null) return integerResult(giveId(context, name, null, profile.value, 0));
-  const limited = { ...(isMap(profile.value) ? profile.value : {}), ...(decode(quota) as object) };
-  context.setSystem(quotaKey, null);
-  // The revision makes the entry newer than the one that the creating node assumes.
-  return integerResult(giveId(context, name, null, limited, 1));
+  const id = nextId(context);
+  const limited =
+    quota === null ? profile.value : { ...(isMap(profile.value) ? profile.value : {}), ...(decode(quota) as object) };
+  // With a quota, the revision makes the entry newer than the one that the creating node assumes.
+  const stored = setBucket(context, name, limited, bucketEntry(id, null, limited, quota === null ? 0 : 1));
+  if (stored !== OK) return stored;
+  if (quota !== null) context.setSystem(quotaKey, null);
+  takeId(context, id);
+  return integerResult(id);
 }
 
 export function applyDropBucket(context: CommandContext): Result | null {
@@ -85,12 +90,13 @@ export function applyDropBucket(context: CommandContext): Result | null {
   if (ifId !== known.id) return OTHER_ID;
   if (isLedger(known) && !isForced) return NEEDS_FORCE;
   if (!hasRoomFor(context)) return null;
+  const removed = setBucket(context, name, known.profile, null);
+  if (removed !== OK) return removed;
   const limits = Object.entries(isMap(known.profile) ? known.profile : {}).filter(
     ([field, limit]) => QUOTA_FIELDS.includes(field) && limit !== 0,
   );
   if (keepsQuota && limits.length > 0)
     context.setSystem(utf8(`${QUOTA_PREFIX}${name}`), encode(Object.fromEntries(limits)));
-  context.setSystem(bucketKey(name), null);
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
   return integerResult(known.id);
 }
@@ -103,7 +109,10 @@ export function applyRenewBucket(context: CommandContext): Result | null {
   if ((decodeRetirement(context.command.value()).ifId ?? known.id) !== known.id) return OTHER_ID;
   if (isLedger(known)) return APPEND_ONLY;
   if (!context.hasRoom(FIXED_BYTES + known.entryBytes + 2 * name.length * 3, WRITES_MAX)) return null;
-  giveId(context, name, known.seed, known.profile, known.revision);
+  const id = nextId(context);
+  const stored = setBucket(context, name, known.profile, bucketEntry(id, known.seed, known.profile, known.revision));
+  if (stored !== OK) return stored;
+  takeId(context, id);
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
   return integerResult(known.id);
 }
@@ -123,8 +132,8 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   if (entry.length > PROFILE_BYTES_MAX) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
   if (!context.hasRoom(FIXED_BYTES + entry.length + 3 * name.length, WRITES_MAX)) return null;
-  context.setSystem(bucketKey(name), entry);
-  return integerResult(id);
+  const stored = setBucket(context, name, profile, entry);
+  return stored === OK ? integerResult(id) : stored;
 }
 
 function isLedger({ profile }: BucketEntry): boolean {
@@ -141,21 +150,29 @@ function knownBucket(context: CommandContext, name: string): (BucketEntry & { re
   return entry === null ? null : { ...entry, entryBytes: value?.length ?? 0 };
 }
 
-/** Gives the name the next free id, which no bucket has had before. `seed` is null for a new bucket. */
-function giveId(
-  context: CommandContext,
-  name: string,
-  seed: number | null,
-  profile: unknown,
-  revision: number,
-): number {
+/**
+ * Stores or removes the entry of a bucket, and keeps the ring's copy of a quorum bucket equal. It is a command's first
+ * write. Unless it returns ok, it has written nothing.
+ */
+function setBucket(context: CommandContext, name: string, profile: unknown, entry: Uint8Array | null): Result | null {
+  const conflict = entry !== null && isMap(profile) ? quorumConflictIn(profile) : null;
+  if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
+  const own = { byteCount: FIXED_BYTES + 6 * name.length + (entry?.length ?? 0), versionCount: WRITES_MAX };
+  const outcome = isMap(profile) && profile["consistency"] === "quorum" ? putIntoRing(context, name, entry, own) : OK;
+  if (outcome === OK) context.setSystem(bucketKey(name), entry);
+  return outcome;
+}
+
+/** The first id that no bucket has had. */
+function nextId(context: CommandContext): number {
   const stored = context.systemValue(NEXT_BUCKET);
-  const id = stored === null ? FIRST_FREE_BUCKET : viewOf(stored).getUint32(0, true);
+  return stored === null ? FIRST_FREE_BUCKET : viewOf(stored).getUint32(0, true);
+}
+
+function takeId(context: CommandContext, id: number): void {
   const next = new Uint8Array(4);
   viewOf(next).setUint32(0, id + 1, true);
-  context.setSystem(bucketKey(name), bucketEntry(id, seed, profile, revision));
   context.setSystem(NEXT_BUCKET, next);
-  return id;
 }
 
 function bucketEntry(id: number, seed: number | null, profile: unknown, revision: number): Uint8Array {

@@ -33,6 +33,7 @@ import {
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../../record/logged-configuration.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { applyChangeKeyList } from "./apply-key-list.ts";
+import { applyChangeLayout } from "./apply-ring.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
 import type { FlushedPosition } from "../../storage/manifest-format.ts";
 import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
@@ -284,6 +285,7 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   reportBackup: applyReportBackup,
   changeSettings: applyChangeSettings,
   changeKeyList: applyChangeKeyList,
+  changeLayout: applyChangeLayout,
   setReplication: applySetReplication,
   changeAccess: applyChangeAccess,
   removeAccess: applyRemoveAccess,

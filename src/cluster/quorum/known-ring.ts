@@ -1,0 +1,86 @@
+/**
+ * The newest ring that this node has seen, from its replica of the catalog or from a peer.
+ *
+ * Invariant: a ring is on disk before the node acts on it. So a node that has sent its keys to their new owners never
+ * accepts a write of an earlier epoch again, not even after a restart. Main thread only.
+ */
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
+import type { Logger } from "../../env/environment.ts";
+import { decodeRing, type Host, RING_KEY, type RingRecord } from "../../record/system/ring-format.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { Identity } from "../members/identity.ts";
+import { Ring } from "./ring.ts";
+
+export class KnownRing {
+  /** Null until the first quorum bucket of the cluster is created. */
+  current: Ring | null = null;
+  /** The ids of dropped or emptied buckets that the local shard has not fenced yet. */
+  readonly retiredIds = new Set<number>();
+  onChange: () => void = () => undefined;
+  readonly #identity: Identity;
+  readonly #self: Host;
+  readonly #catalog: Catalog;
+  readonly #log: Logger;
+  /** A newer ring that could not be saved. */
+  #unsaved: RingRecord | null = null;
+
+  /** Throws CORRUPTION if the saved ring is damaged. */
+  constructor(identity: Identity, rack: string, catalog: Catalog, log: Logger) {
+    this.#identity = identity;
+    this.#self = { id: identity.nodeId, rack };
+    this.#catalog = catalog;
+    this.#log = log;
+    const saved = identity.readRing();
+    if (saved === null) return;
+    this.current = new Ring(saved.ring, this.#self, null);
+    for (const id of saved.retiredIds) this.retiredIds.add(id);
+    this.#teachCatalog();
+  }
+
+  get epoch(): number {
+    return this.current?.epoch ?? 0;
+  }
+
+  /** Takes changes that this node's replica of shard 0 has applied. */
+  learn(changes: readonly SystemChange[]): void {
+    for (const { key, value } of changes) {
+      if (key.length !== RING_KEY.length || text(key) !== RING_KEY) continue;
+      this.adopt(decodeRing(value));
+      // A replica that is behind has just told the catalog about an earlier state of these buckets.
+      this.#teachCatalog();
+    }
+  }
+
+  /** Takes a ring if it is newer. */
+  adopt(record: RingRecord | null): void {
+    if (record === null || record.epoch <= this.epoch) return;
+    const previous = this.current;
+    const ring = new Ring(record, this.#self, previous);
+    for (const id of previous?.buckets.keys() ?? []) if (!ring.buckets.has(id)) this.retiredIds.add(id);
+    const retiredIds = [...this.retiredIds];
+    const failure = caught(() => this.#identity.saveRing({ ring: record, retiredIds }));
+    if (failure instanceof EnvelopeError) {
+      if (this.#unsaved === null) this.#log.error("the ring could not be saved", { why: failure.message });
+      if (record.epoch > (this.#unsaved?.epoch ?? 0)) this.#unsaved = record;
+      return;
+    }
+    this.current = ring;
+    this.#teachCatalog();
+    for (const { id, name } of previous?.buckets.values() ?? [])
+      if (!ring.buckets.has(id)) this.#catalog.forget(name, id);
+    this.onChange();
+  }
+
+  /** Tries again to save a ring, for example after the disk was full. */
+  retry(): void {
+    this.adopt(this.#unsaved);
+    if (this.#unsaved !== null && this.#unsaved.epoch <= this.epoch) this.#unsaved = null;
+  }
+
+  #teachCatalog(): void {
+    for (const { name, entry } of this.current?.record.buckets ?? []) this.#catalog.learnEntry(name, entry);
+    for (const { name, id } of this.#catalog.list()) if (this.retiredIds.has(id)) this.#catalog.forget(name, id);
+  }
+}

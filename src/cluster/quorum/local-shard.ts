@@ -1,0 +1,105 @@
+/**
+ * This node's part of all quorum buckets: a shard whose only voter is the node itself. It has the log, tables and
+ * compactions of any other shard, and is driven by the same turns. It has no lane, so gossip, placement, moments and
+ * forwarding do not see it. A node opens it when it first sees a ring. Main thread only.
+ */
+import type { ScanRequest } from "../../bridge/shard-protocol.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import { SYNC } from "../../core/durability.ts";
+import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { type CommandType, rangeOf } from "../../record/command-format.ts";
+import { type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
+import { type Waiter, waiterOf } from "../api/request.ts";
+import { Write } from "../api/write.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import type { ReadTerms } from "../reads/read-batch.ts";
+
+/** Buckets of the local shard that only this node uses. The catalog gives out no id from 17 to 63. */
+export const LocalBucket = { hints: 17 } as const;
+
+/** Omitted fields mean all keys with their values, in ascending order. */
+export type LocalScan = Partial<Omit<ScanRequest, "type" | "asOf">> &
+  Pick<ScanRequest, "bucket" | "entriesMax" | "bytesMax">;
+
+/** A command of the local shard. Its durability is `sync` if it is omitted. */
+export interface LocalWrite {
+  readonly type: CommandType;
+  readonly bucket: number;
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array;
+  readonly expiryMs?: number;
+  readonly durability?: number;
+}
+
+const NOT_OPEN = errorResult("UNAVAILABLE", "its local shard is not open");
+const WHOLE_BUCKET = { prefix: EMPTY_BYTES, lower: null, upper: null, isReverse: false, keysOnly: false } as const;
+
+export class LocalShard {
+  /** Null until it is opened. */
+  group: ShardGroup | null = null;
+  readonly #write = new Write();
+
+  /** Whether it is about to accept operations. */
+  get isStarting(): boolean {
+    const { group } = this;
+    return group === null || !group.opened || (!group.accepting && group.hasRoom && !group.isStopped);
+  }
+
+  /** The caller may reuse the bytes after the call. */
+  write(command: LocalWrite, waiter: Waiter, tag: number): void {
+    const { type, bucket, key, value = EMPTY_BYTES, expiryMs = 0, durability = SYNC } = command;
+    const write = this.#write.set(type, rangeOf(key), rangeOf(value), 0, expiryMs);
+    write.bucket = bucket;
+    write.durability = durability;
+    const outcome = this.group?.admission?.write(write, waiter, tag) ?? NOT_OPEN;
+    if (typeof outcome !== "number") waiter.resolve(tag, outcome);
+  }
+
+  /** The read sees every write that has been answered. Result: version or nil. */
+  get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number): void {
+    const admission = this.group?.admission ?? null;
+    const read = { bucket, key: rangeOf(key), metadataOnly: false };
+    const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#terms(0), waiter, tag);
+    if (refusal !== null) waiter.resolve(tag, refusal);
+  }
+
+  /** The page also shows the writes that are still under way. The scan must own its bytes. */
+  scan(scan: LocalScan, done: (page: EntriesResult | ErrorResult) => void): void {
+    const admission = this.group?.admission ?? null;
+    if (admission === null) return done(NOT_OPEN);
+    const read = { type: "scan", asOf: null, ...WHOLE_BUCKET, ...scan } as const;
+    const waiter = waiterOf((result) => done(result as EntriesResult | ErrorResult));
+    const refusal = admission.read({ kind: "read", read }, this.#terms(this.group!.openIndex), waiter, 0);
+    if (refusal !== null) waiter.resolve(0, refusal);
+  }
+
+  /** Reads the page behind a key, or the first one. The page owns its bytes. */
+  *page(scan: LocalScan, after: Uint8Array | null): Waiting<EntriesResult | ErrorResult> {
+    const lower = after && { key: after, isInclusive: false };
+    return yield* awaited((done) =>
+      this.scan({ ...scan, lower }, (page) => done(page.kind === "error" ? page : ownedPage(page))),
+    );
+  }
+
+  /** Proposes the commands together, and waits for their results. */
+  *writeAll(commands: readonly LocalWrite[]): Waiting<readonly Result[]> {
+    return yield* awaited<Result[]>((done) =>
+      gather(commands.length, (place, answer) => this.write(commands[place]!, waiterOf(answer), 0), done),
+    );
+  }
+
+  #terms(minIndex: number): ReadTerms {
+    return { minIndex, asker: this.group!.self, proof: "round" };
+  }
+}
+
+export function ownedPage(page: EntriesResult): EntriesResult {
+  if (page.isOwned === true) return page;
+  const entries = page.entries.map(({ key, expiryMs, value }) => ({
+    key: slabCopy(key),
+    expiryMs,
+    value: slabCopy(value),
+  }));
+  return { ...page, entries };
+}

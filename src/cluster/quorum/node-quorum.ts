@@ -1,0 +1,156 @@
+/**
+ * Creates and connects the parts of a node that serve quorum buckets (docs/internals/quorum-buckets.md). They do
+ * nothing until the node has seen a ring. Main thread only.
+ */
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
+import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
+import { QUORUM_LIMITS, type QuorumLimits } from "../../core/levels.ts";
+import { QUORUM_TOPIC, type QuorumCounts, type QuorumFigures, SWEEP_TOPIC } from "../../core/reports/quorum-report.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { isError } from "../../record/result.ts";
+import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
+import { decodeRing } from "../../record/system/ring-format.ts";
+import { FrameType } from "../../wire/peer-frame-format.ts";
+import { waiterOf } from "../api/request.ts";
+import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import { encodeFence } from "../catalog/fence-set.ts";
+import type { KeyUse } from "../key-use/key-use.ts";
+import { type HintParts, Hints } from "./hints.ts";
+import { LocalShard } from "./local-shard.ts";
+import { OperationRunner, type QuorumParts } from "./operation-runner.ts";
+import type { QuorumHost } from "./quorum-host.ts";
+import { QuorumKeys } from "./quorum-keys.ts";
+import { Replica } from "./replica.ts";
+import { ReplicaLinks } from "./replica-links.ts";
+import { RingKeeper } from "./ring-keeper.ts";
+import { Sweeps } from "./sweeps.ts";
+
+/** A sweep begins this long after a peer has connected or was lost, so that hints and writes under way arrive first. */
+const SWEEP_DELAY_MS = 1_000;
+const DROPPED_HINT_DELAY_MS = 5_000;
+
+export class NodeQuorum implements QuorumParts, HintParts {
+  readonly node: QuorumHost;
+  limits: QuorumLimits = QUORUM_LIMITS;
+  readonly local = new LocalShard();
+  readonly replica: Replica;
+  readonly links: ReplicaLinks;
+  readonly hints: Hints;
+  readonly keeper: RingKeeper;
+  readonly sweeps: Sweeps;
+  readonly operations: OperationRunner;
+  readonly keys: QuorumKeys;
+  // biome-ignore format: a list
+  readonly counts: QuorumCounts = {
+    reads: 0, writes: 0, refusals: 0, hedges: 0, readRepairs: 0, restamps: 0, hintsStored: 0, hintsDelivered: 0,
+    hintsDropped: 0, sweptKeys: 0, sentKeys: 0, cleanedKeys: 0, purgedKeys: 0,
+  };
+  #isFencing = false;
+
+  constructor(node: QuorumHost, system: SystemAccess, keyUse: KeyUse) {
+    this.node = node;
+    this.replica = new Replica(node, this.local);
+    this.links = new ReplicaLinks(node, this.replica);
+    this.hints = new Hints(this);
+    this.keeper = new RingKeeper(node, system);
+    this.sweeps = new Sweeps(this);
+    this.operations = new OperationRunner(this);
+    this.keys = new QuorumKeys(this.operations, keyUse);
+    node.ring.onChange = () => this.#ringChanged();
+    node.questions.serve(QUORUM_TOPIC, () => this.figures());
+    node.questions.serve(SWEEP_TOPIC, () => {
+      this.sweeps.request();
+      return this.figures();
+    });
+  }
+
+  /** Opens the local shard if there is a ring. Throws as opening any shard does. */
+  open(): void {
+    if (this.node.ring.current !== null) this.local.group ??= this.node.openLocalGroup(() => this.operations.resume());
+  }
+
+  tick(nowMs: number): void {
+    const { ring } = this.node;
+    ring.retry();
+    this.links.tick(nowMs);
+    this.operations.resume();
+    if (ring.current === null) return;
+    this.local.group?.tick(this.node.settings.requestTimeoutMs);
+    this.#fenceRetired();
+    this.hints.tick();
+    this.sweeps.tick(ring.current.layout);
+  }
+
+  /** `session` identifies the sender's process. Throws PROTOCOL. */
+  received(from: NodeId, session: number, type: FrameType, body: Uint8Array): void {
+    if (type === FrameType.replicaAsks) this.links.asked(from, session, body);
+    else if (type === FrameType.replicaAnswers) this.links.answered(from, body);
+    else this.node.ring.adopt(decodeRing(body));
+  }
+
+  connected(): void {
+    if (this.node.ring.current === null) return;
+    this.links.tellRing();
+    this.sweeps.dueIn(SWEEP_DELAY_MS);
+  }
+
+  /** The peer may have died after sending a write to only some of its owners. */
+  lost(peer: NodeId): void {
+    if (this.node.ring.current === null) return;
+    this.links.lost(peer);
+    this.sweeps.dueIn(SWEEP_DELAY_MS);
+  }
+
+  needsSweep(): void {
+    this.sweeps.dueIn(DROPPED_HINT_DELAY_MS);
+  }
+
+  figures(): QuorumFigures {
+    const { ring, members } = this.node;
+    return {
+      epoch: ring.epoch,
+      isStarting: ring.current !== null && this.local.isStarting,
+      sweptLayout: this.sweeps.sweptLayout,
+      counts: { ...this.counts },
+      sentBytes: this.links.sentBytes,
+      hints: [...this.hints.accounts].map(([id, { count, bytes }]) => ({
+        node: members.nameOf(id) ?? String(id),
+        count,
+        bytes,
+      })),
+      hintBytesMax: this.limits.hintBytes,
+      sweeps: this.sweeps.figures,
+    };
+  }
+
+  /** The ring may come with a reply of another shard, which must not be interrupted by opening this one. */
+  #ringChanged(): void {
+    this.links.tellRing();
+    this.node.environment.clock.soon(() => {
+      if (this.node.turns.isStopped) return;
+      const failure = caught(() => this.open());
+      if (failure instanceof EnvelopeError) this.node.localGroupFailed(failure);
+      this.operations.resume();
+    });
+  }
+
+  /** Compactions then remove the keys of a dropped or emptied bucket. */
+  #fenceRetired(): void {
+    const { retiredIds } = this.node.ring;
+    const [id] = retiredIds;
+    if (id === undefined || this.#isFencing || this.local.isStarting) return;
+    this.#isFencing = true;
+    const fenced = waiterOf((result) => {
+      this.#isFencing = false;
+      if (!isError(result)) retiredIds.delete(id);
+    });
+    const fence = {
+      type: CommandType.fence,
+      bucket: SYSTEM_BUCKET,
+      key: utf8(`${FENCE_PREFIX}${id}`),
+      value: encodeFence(id),
+    };
+    this.local.write(fence, fenced, 0);
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Runs the operations that this node coordinates. An operation waits until the node knows its bucket's ring, begins
+ * again if the ring changes under it, and is answered once. The operations of one connection on one key run one after
+ * another, because a write that is stamped again would otherwise overtake its successor. Main thread only.
+ */
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { QuorumCounts } from "../../core/reports/quorum-report.ts";
+import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
+import type { BucketRef, Waiter } from "../api/request.ts";
+import type { Hints } from "./hints.ts";
+import type { KnownRing } from "./known-ring.ts";
+import type { LocalShard } from "./local-shard.ts";
+import { type Poll, type PollContext, STALE } from "./poll.ts";
+import type { QuorumHost } from "./quorum-host.ts";
+import type { Replica } from "./replica.ts";
+import type { ReplicaLinks } from "./replica-links.ts";
+import type { RingBucket } from "./ring.ts";
+import type { RingKeeper } from "./ring-keeper.ts";
+
+/** A read asks the remaining owners when it has waited between one and two of these intervals. */
+const HEDGE_MS = 20;
+const NO_RING = errorResult("UNAVAILABLE", "this node has not heard of the bucket's ring yet; it is safe to retry");
+const BEHIND_FAILURE = errorResult("UNAVAILABLE", "earlier requests on the key have used up the time of this one");
+
+/** The parts of this node that serve quorum buckets. */
+export interface QuorumParts {
+  readonly node: QuorumHost;
+  readonly local: LocalShard;
+  readonly replica: Replica;
+  readonly links: ReplicaLinks;
+  readonly hints: Hints;
+  readonly keeper: RingKeeper;
+  readonly counts: QuorumCounts;
+}
+
+export abstract class Operation {
+  /** The next operation of the same connection on the same key. */
+  next: Operation | null = null;
+  /** Identifies connection and key; −1 if the operation has no key. */
+  queue = -1;
+  deadlineMs: number;
+  hasFailed = false;
+  protected readonly context: OperationRunner;
+  protected readonly ref: BucketRef;
+  readonly #waiter: Waiter;
+  readonly #tag: number;
+
+  constructor(context: OperationRunner, ref: BucketRef, waiter: Waiter, tag: number) {
+    this.context = context;
+    this.ref = ref;
+    this.#waiter = waiter;
+    this.#tag = tag;
+    this.deadlineMs = context.nextDeadlineMs;
+  }
+
+  /** Asks the owners, and ends in `finish` or `fail`. It is called again after a change of the ring. */
+  protected abstract attempt(bucket: RingBucket): void;
+
+  start(): void {
+    const { context, ref } = this;
+    const bucket = context.ring.current?.buckets.get(ref.id);
+    if (bucket !== undefined && (!context.parts.local.isStarting || this.isLate)) this.attempt(bucket);
+    else if (ref.id === 0) this.fail(errorResult("NO_BUCKET", `no such bucket: ${ref.name}`));
+    else if (this.isLate || ref.settings.consistency !== "quorum") this.fail(NO_RING);
+    else context.park(this, bucket === undefined);
+  }
+
+  get isLate(): boolean {
+    return this.context.nowMs > this.deadlineMs;
+  }
+
+  fail(failure: ErrorResult): void {
+    if (failure === STALE && !this.isLate) return this.start();
+    this.hasFailed = true;
+    this.context.parts.counts.refusals += 1;
+    this.finish(this.refusal(failure));
+  }
+
+  /** The error that the client gets. */
+  protected refusal(failure: ErrorResult): ErrorResult {
+    return failure;
+  }
+
+  protected finish(result: Result): void {
+    this.#waiter.resolve(this.#tag, result);
+    this.release();
+  }
+
+  protected release(): void {
+    this.context.ended(this);
+  }
+}
+
+export class OperationRunner implements PollContext {
+  readonly parts: QuorumParts;
+  readonly links: ReplicaLinks;
+  readonly ring: KnownRing;
+  /** The monotonic time of the last tick, which is exact enough for deadlines. */
+  nowMs: number;
+  openCount = 0;
+  /** The last operation of each queue. */
+  readonly #last = new Map<number, Operation>();
+  readonly #ready: Operation[] = [];
+  #parked: Operation[] = [];
+  /** The reads that began in this interval, and those of the interval before. */
+  #young: Poll[] = [];
+  #old: Poll[] = [];
+  #isWatching = false;
+
+  constructor(parts: QuorumParts) {
+    this.parts = parts;
+    this.links = parts.links;
+    this.ring = parts.node.ring;
+    this.nowMs = parts.node.environment.clock.monotonicMs();
+  }
+
+  get nextDeadlineMs(): number {
+    return this.nowMs + this.parts.node.settings.requestTimeoutMs;
+  }
+
+  wallMs(): number {
+    return this.parts.node.environment.clock.wallMs();
+  }
+
+  nameOf(node: NodeId): string {
+    return this.parts.node.members.nameOf(node) ?? `node ${node}`;
+  }
+
+  run(operation: Operation): void {
+    this.openCount += 1;
+    operation.start();
+  }
+
+  /** Runs an operation after the earlier ones of its connection on its key. */
+  runInOrder(operation: Operation, connection: number, key: Uint8Array): void {
+    operation.queue = murmur3(key, 0, key.length, connection) >>> 2;
+    const earlier = this.#last.get(operation.queue);
+    this.#last.set(operation.queue, operation);
+    if (earlier === undefined) return this.run(operation);
+    this.openCount += 1;
+    earlier.next = operation;
+  }
+
+  /** Uses a loop, because recursion over a long queue of refused operations would overflow the stack. */
+  ended({ next, queue, hasFailed }: Operation): void {
+    this.openCount -= 1;
+    if (next === null) return void this.#last.delete(queue);
+    if (!hasFailed) next.deadlineMs = this.nextDeadlineMs;
+    if (this.#ready.push(next) > 1) return;
+    for (const operation of this.#ready) {
+      if (operation.isLate) operation.fail(BEHIND_FAILURE);
+      else operation.start();
+    }
+    this.#ready.length = 0;
+  }
+
+  /** Keeps an operation until `resume`. */
+  park(operation: Operation, needsRing: boolean): void {
+    this.#parked.push(operation);
+    if (needsRing) this.parts.keeper.fetch();
+  }
+
+  /** Called when the ring or the local shard has changed, and at every tick. */
+  resume(): void {
+    this.nowMs = this.parts.node.environment.clock.monotonicMs();
+    const parked = this.#parked;
+    if (parked.length === 0) return;
+    this.#parked = [];
+    for (const operation of parked) operation.start();
+  }
+
+  watch(poll: Poll): void {
+    this.#young.push(poll);
+    if (!this.#isWatching) this.#watchLater();
+  }
+
+  #watchLater(): void {
+    this.#isWatching = true;
+    this.parts.node.environment.clock.after(HEDGE_MS, () => {
+      const slow = this.#old;
+      this.#old = this.#young.filter((poll) => !poll.isOver);
+      this.#young = [];
+      for (const poll of slow) if (poll.widen()) this.parts.counts.hedges += 1;
+      this.#isWatching = false;
+      if (this.#old.length + this.#young.length > 0) this.#watchLater();
+    });
+  }
+}

@@ -1,0 +1,58 @@
+/** The parts of a node that quorum buckets use, and the times on which their rules rest. Main thread only. */
+import type { EnvelopeError } from "../../core/errors.ts";
+import type { Random } from "../../core/random.ts";
+import type { Waiting } from "../../core/waiting.ts";
+import type { Environment } from "../../env/environment.ts";
+import type { ScanEntry } from "../../record/result.ts";
+import type { ClusterSettings } from "../api/cluster-settings.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import type { Identity } from "../members/identity.ts";
+import type { Members } from "../members/members.ts";
+import type { NodeQuestions } from "../peers/node-questions.ts";
+import type { PeerTransport } from "../peers/peer-transport.ts";
+import type { KnownRing } from "./known-ring.ts";
+
+const HOUR_MS = 3_600_000;
+/** Examining a key takes as long as this many bytes of its value. */
+const KEY_COST_BYTES = 64;
+
+// Deleted keys stay deleted because of these three times. A tombstone gets its purge time when every owner has it. From
+// then on, an older version exists only in a message or a hint, and those are refused long before the purge.
+
+/** The clocks of two nodes may differ by this much. */
+export const SKEW_MS_MAX = HOUR_MS;
+/** A message or hint is refused when it is this old. */
+export const MESSAGE_AGE_MS_MAX = 3 * HOUR_MS;
+/** The time from finding a tombstone on every owner until they forget it. */
+export const PURGE_DELAY_MS = 24 * HOUR_MS;
+
+export interface QuorumHost {
+  /** Quorum buckets use this node's own clock, because the cluster's time needs a leader. */
+  readonly environment: Environment;
+  readonly identity: Pick<Identity, "nodeId">;
+  readonly settings: ClusterSettings;
+  readonly members: Members;
+  readonly ring: KnownRing;
+  readonly catalog: Catalog;
+  readonly random: Random;
+  /** Identifies this process to its peers. */
+  readonly session: number;
+  readonly transport: Pick<PeerTransport, "connected" | "frame">;
+  readonly questions: NodeQuestions;
+  readonly turns: { readonly isStopped: boolean; wake(): void; wakeForPeers(): void };
+  /** `onAccepting` is called when the group begins to accept operations. */
+  openLocalGroup(onAccepting: () => void): ShardGroup;
+  localGroupFailed(cause: EnvelopeError): void;
+}
+
+/** The time that background work on these entries takes at a rate. */
+export function paceMs(entries: readonly ScanEntry[], bytesPerSecond: number): number {
+  const byteCount = entries.reduce((sum, { key, value }) => sum + key.length + value.length + KEY_COST_BYTES, 0);
+  return (byteCount / bytesPerSecond) * 1000;
+}
+
+/** Never returns once the node has stopped. */
+export function* pause({ environment, turns }: QuorumHost, ms: number): Waiting {
+  yield (resume) => void environment.clock.after(Math.max(0, ms), () => turns.isStopped || resume());
+}

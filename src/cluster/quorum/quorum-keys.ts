@@ -1,0 +1,251 @@
+/**
+ * The operations on the keys of quorum buckets (`Keys` in coordinator.ts). Any node coordinates them. Everything that
+ * depends on one order of writes is refused here. Main thread only.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import { needsOneOrder } from "../../core/levels.ts";
+import { stampMs } from "../../core/stamp.ts";
+import { globMatches, globPrefix } from "../../core/text/glob.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { invalid } from "../../keys/command.ts";
+import { writeRow } from "../../keys/command-table.ts";
+import { type ByteRange, bytesIn, CommandType, rangeOf } from "../../record/command-format.ts";
+import { newVersion } from "../../record/quorum-version-format.ts";
+import { type Done, errorAmong, errorResult, NIL, type Result } from "../../record/result.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import { ABANDONED, type ConnectionOrdering, type Operation as RoutedOperation } from "../api/operation.ts";
+import type { BucketRef, ShardPage, ShardScan, Waiter } from "../api/request.ts";
+import { Write } from "../api/write.ts";
+import type { Bulk } from "../commit/job.ts";
+import { BULK_READ_BYTES_MAX, ReadResults } from "../commit/read-results.ts";
+import type { KeyUse } from "../key-use/key-use.ts";
+import { PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
+import { ExpiryChange, KeyRead, type KeyRequest, KeyWrite } from "./key-operations.ts";
+import type { OperationRunner } from "./operation-runner.ts";
+import { PageOperation, type PageQuery } from "./page-operation.ts";
+import { SKEW_MS_MAX } from "./quorum-host.ts";
+import { SCAN } from "./replica-frame-format.ts";
+import { ALL_PARTITIONS } from "./ring.ts";
+
+/** The keys of a command on many keys that are under way at once. */
+const PORTION_KEYS = 512;
+/** A random key is one of this many first keys. */
+const SAMPLE_KEYS = 1024;
+
+const NO_TRANSACTION = invalid(
+  needsOneOrder("a transaction or a condition", "plain reads and writes, or a bucket with the consistency raft"),
+);
+const NO_PAST = invalid(
+  needsOneOrder("a snapshot, history or change feed", "a scan, or a bucket with the consistency raft"),
+);
+const STAMP_AHEAD = invalid("the stamp of the write is more than an hour ahead of this node's clock");
+const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
+
+export class QuorumKeys {
+  readonly #operations: OperationRunner;
+  readonly #keyUse: KeyUse;
+
+  constructor(operations: OperationRunner, keyUse: KeyUse) {
+    this.#operations = operations;
+    this.#keyUse = keyUse;
+  }
+
+  /** A session is ignored: a retry is a new write. */
+  write(ordering: ConnectionOrdering, ref: BucketRef, write: Write, waiter: Waiter, tag: number): void {
+    const operations = this.#operations;
+    const { type, modifiers, expiryMs, isVersioned } = write;
+    const isExpiry = (type === CommandType.expire && modifiers === 0) || type === CommandType.persist;
+    if (type !== CommandType.put && type !== CommandType.delete && !isExpiry)
+      return waiter.resolve(tag, refusalOf(type));
+    if (ordering.fixedStamp !== null && stampMs(ordering.fixedStamp) > operations.wallMs() + SKEW_MS_MAX)
+      return waiter.resolve(tag, STAMP_AHEAD);
+    if (this.#keyUse.isOn) this.#keyUse.count(ref.name, write.key, true);
+    const request = { ordering, ref, key: slabCopy(bytesIn(write.key)), waiter, tag };
+    let operation: ExpiryChange | KeyWrite;
+    if (isExpiry) {
+      operation = new ExpiryChange(operations, request);
+      operation.expiryMs = type === CommandType.persist ? 0 : Math.max(1, expiryMs);
+    } else {
+      const isDelete = type === CommandType.delete;
+      operation = new KeyWrite(operations, request, newVersion(isDelete ? null : write.value, expiryMs));
+      operation.isDelete = isDelete;
+    }
+    operation.isVersioned = isVersioned;
+    operations.parts.counts.writes += 1;
+    operations.runInOrder(operation, ordering.id, request.key);
+  }
+
+  read(
+    ordering: ConnectionOrdering,
+    ref: BucketRef,
+    key: ByteRange,
+    metadataOnly: boolean,
+    waiter: Waiter,
+    tag: number,
+  ): void {
+    this.#read({ ordering, ref, key: slabCopy(bytesIn(key)), waiter, tag }, metadataOnly, false);
+  }
+
+  readStamped(
+    ordering: ConnectionOrdering,
+    ref: BucketRef,
+    key: ByteRange,
+    metadataOnly: boolean,
+    waiter: Waiter,
+    tag: number,
+  ): void {
+    this.#read({ ordering, ref, key: slabCopy(bytesIn(key)), waiter, tag }, metadataOnly, true);
+  }
+
+  /** Takes only one command on several keys, such as MSET. It works key by key, and is not atomic. */
+  transact(ordering: ConnectionOrdering, ref: BucketRef, transaction: Transaction, waiter: Waiter, tag: number): void {
+    const { operations, conditions, isBulk } = transaction;
+    if (isBulk !== true || conditions.length > 0) return waiter.resolve(tag, NO_TRANSACTION);
+    const bulk = { count: operations.length, operationAt: (place: number) => operations[place]! };
+    run(this.#bulk(ordering, ref, bulk, bulk.count, (result) => waiter.resolve(tag, result)));
+  }
+
+  transactBulk(ordering: ConnectionOrdering, ref: BucketRef, bulk: Bulk, waiter: Waiter, tag: number): void {
+    run(this.#bulk(ordering, ref, bulk, PORTION_KEYS, (result) => waiter.resolve(tag, result)));
+  }
+
+  watch(_ordering: ConnectionOrdering, _ref: BucketRef, _key: Uint8Array, waiter: Waiter, tag: number): void {
+    waiter.resolve(tag, invalid(needsOneOrder("WATCH")));
+  }
+
+  page(ref: BucketRef, _shard: number, page: ShardPage, waiter: Waiter, tag: number): void {
+    const { after, examineMax, mode, level = ref.settings.readLevel } = page;
+    const pattern = page.pattern && slabCopy(page.pattern);
+    const range = {
+      prefix: pattern === null ? EMPTY_BYTES : globPrefix(pattern),
+      lower: after && { key: after, isInclusive: false },
+    };
+    const resultOf: PageQuery["resultOf"] = (entries, next) => {
+      const matches = pattern === null ? entries : entries.filter(({ key }) => globMatches(pattern, key));
+      const byteCount = matches.reduce((sum, { key, valueBytes }) => sum + key.length + valueBytes, 0);
+      const keys = mode === "keys" ? matches.map(({ key }) => key) : [];
+      return { kind: "page", keys, matchCount: matches.length, byteCount, next };
+    };
+    this.#scan(ref, { ...firstKeys(examineMax), ...range, level, partition: page.partition }, resultOf, waiter, tag);
+  }
+
+  /** The whole bucket counts as one shard: that of its reference. */
+  scan(ref: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
+    if (shard !== ref.shard) return waiter.resolve(tag, NO_ENTRIES);
+    const resultOf: PageQuery["resultOf"] = (entries, lastKey) =>
+      entries.length === 0 && lastKey !== null
+        ? null
+        : { kind: "entries", entries, isCut: lastKey !== null, isOwned: true };
+    this.#scan(ref, scan, resultOf, waiter, tag);
+  }
+
+  sample(ref: BucketRef, _shard: number, waiter: Waiter, tag: number): void {
+    const resultOf: PageQuery["resultOf"] = (entries, lastKey) => {
+      if (entries.length === 0) return lastKey === null ? NIL : null;
+      return { kind: "bytes", bytes: entries[this.#operations.parts.node.random.below(entries.length)]!.key };
+    };
+    this.#scan(ref, firstKeys(SAMPLE_KEYS), resultOf, waiter, tag);
+  }
+
+  timeOf(): number {
+    return this.#operations.wallMs();
+  }
+
+  /** Executes an operation that was routed before this node knew that its bucket is a quorum bucket. */
+  takeOver({ work, shard, ordering, waiter, tag }: RoutedOperation, ref: BucketRef): void {
+    const read = work.kind === "read" ? work.read : null;
+    if (ordering !== null && work.kind === "write") this.write(ordering, ref, work, waiter, tag);
+    else if (read?.type === "stamped" && read.isWatched) waiter.resolve(tag, NO_TRANSACTION);
+    else if (ordering !== null && (read?.type === "get" || read?.type === "stamped"))
+      this.#read({ ordering, ref, key: read.key, waiter, tag }, read.metadataOnly, read.type === "stamped");
+    else if (read?.type === "page") this.page(ref, shard, read, waiter, tag);
+    else if (read?.type === "scan") this.scan(ref, shard, read, waiter, tag);
+    else if (read?.type === "sample") this.sample(ref, shard, waiter, tag);
+    else waiter.resolve(tag, NO_PAST);
+  }
+
+  #read(request: KeyRequest, metadataOnly: boolean, isStamped: boolean): void {
+    if (this.#keyUse.isOn) this.#keyUse.count(request.ref.name, rangeOf(request.key), false);
+    const operation = new KeyRead(this.#operations, request);
+    operation.metadataOnly = metadataOnly;
+    operation.isStamped = isStamped;
+    this.#operations.parts.counts.reads += 1;
+    this.#operations.runInOrder(operation, request.ordering.id, request.key);
+  }
+
+  #scan(ref: BucketRef, given: ShardScan, resultOf: PageQuery["resultOf"], waiter: Waiter, tag: number): void {
+    const { level = ref.settings.readLevel, partition = ALL_PARTITIONS } = given;
+    const scan = decodeWhole(SCAN, encodeWhole(SCAN, { ...given, partition }))!;
+    this.#operations.run(new PageOperation(this.#operations, ref, { scan, level, resultOf }, waiter, tag));
+  }
+
+  *#bulk(ordering: ConnectionOrdering, ref: BucketRef, bulk: Bulk, portionKeys: number, done: Done): Waiting {
+    const results: Result[] = [];
+    const write = new Write();
+    let bytesLeft = BULK_READ_BYTES_MAX;
+    let mayHaveWritten = false;
+    for (let first = 0; first < bulk.count; first += portionKeys) {
+      if (ordering.hasEnded) return done(ABANDONED);
+      const count = Math.min(portionKeys, bulk.count - first);
+      const isRead = bulk.operationAt(first).kind === "read";
+      const portion = yield* awaited<readonly Result[]>((resume) => {
+        const collected = new ReadResults(count, bytesLeft, resume);
+        for (let place = 0; place < count; place++) {
+          const one = bulk.operationAt(first + place);
+          if (one.kind === "read") this.read(ordering, ref, rangeOf(one.key), one.metadataOnly, collected, place);
+          else
+            this.write(
+              ordering,
+              ref,
+              write.set(one.type, rangeOf(one.key), rangeOf(one.value), one.modifiers, one.expiryMs),
+              collected,
+              place,
+            );
+        }
+      });
+      mayHaveWritten ||=
+        !isRead && portion.some((result) => result.kind !== "error" || result.code === "UNKNOWN_OUTCOME");
+      const failure = errorAmong(portion);
+      if (failure?.kind === "error")
+        return done(
+          mayHaveWritten
+            ? errorResult("UNKNOWN_OUTCOME", `some keys may have been written; one failed: ${failure.message}`)
+            : failure,
+        );
+      for (const result of portion) {
+        results.push(result);
+        if (result.kind === "version") bytesLeft -= result.value.length;
+      }
+    }
+    done({ kind: "results", results });
+  }
+}
+
+function firstKeys(entriesMax: number): ShardScan {
+  return {
+    prefix: EMPTY_BYTES,
+    lower: null,
+    upper: null,
+    isReverse: false,
+    keysOnly: true,
+    entriesMax,
+    bytesMax: PAGE_BYTES_MAX,
+  };
+}
+
+function refusalOf(type: number): Result {
+  if (type === CommandType.transaction) return NO_TRANSACTION;
+  const name = UNNAMED_WRITES.get(type) ?? writeRow(type)?.call?.syntax.split(" ")[0]?.toUpperCase() ?? "this command";
+  return invalid(
+    needsOneOrder(name, "GET and SET if a concurrent write may be lost, or a bucket with the consistency raft"),
+  );
+}
+
+const UNNAMED_WRITES: ReadonlyMap<number, string> = new Map([
+  [CommandType.conditionalPut, "SET with NX, XX, GET or KEEPTTL"],
+  [CommandType.expire, "EXPIRE with NX, XX, GT or LT"],
+  [CommandType.getExpire, "GETEX"],
+  [CommandType.increment, "INCR"],
+]);

@@ -1,0 +1,190 @@
+/**
+ * Carries requests to replicas and their answers back. All requests of a turn to one peer share a frame, and so do the
+ * answers. A request to this node is executed directly. Every request is answered once: by the replica, or with an
+ * error when the connection is lost or the time is up.
+ *
+ * A peer gets this node's ring before any request or answer that depends on it. Main thread only.
+ */
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import type { NodeId } from "../../core/ids.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import { decodeResult, encodeResult } from "../../record/result-format.ts";
+import { encodeRingPart } from "../../record/system/ring-format.ts";
+import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
+import type { Waiter } from "../api/request.ts";
+import type { QuorumHost } from "./quorum-host.ts";
+import type { Replica } from "./replica.ts";
+import { type Ask, readAsk, writeAsk } from "./replica-frame-format.ts";
+
+/** The unanswered requests to one peer take at most this much memory. Further writes for it become hints. */
+const OPEN_BYTES_MAX = 64 * 1024 * 1024;
+const ASK_OVERHEAD_BYTES = 512;
+/** A frame is sent when it has this size, so that it never delays a heartbeat for long. */
+const FRAME_BYTES = 256 * 1024;
+const IDS_END = 2 ** 30;
+
+export const UNREACHABLE = errorResult("UNAVAILABLE", "it is unreachable");
+const SILENT = errorResult("UNKNOWN_OUTCOME", "it did not answer");
+
+interface OpenAsk {
+  readonly waiter: Waiter;
+  readonly tag: number;
+  readonly sentMs: number;
+  readonly byteCount: number;
+}
+
+class Link {
+  readonly asks = new ByteWriter();
+  readonly answers = new ByteWriter();
+  /** By id, in the order of sending. */
+  readonly open = new Map<number, OpenAsk>();
+  openBytes = 0;
+  /** The epoch of the last ring that the peer has got over this connection. */
+  toldEpoch = 0;
+  /** The peer's process that `answers` are for, and the waiter that collects them. */
+  asker: (Waiter & { readonly session: number }) | null = null;
+}
+
+export class ReplicaLinks {
+  /** The bytes of all requests and answers that were sent to peers. */
+  sentBytes = 0;
+  readonly #node: QuorumHost;
+  readonly #replica: Replica;
+  readonly #links = new Map<NodeId, Link>();
+  readonly #reader = new ByteReader("PROTOCOL", "a frame of a replica");
+  #lastId = 0;
+  /** The time of the last tick, which is exact enough for timeouts. */
+  #nowMs: number;
+
+  constructor(node: QuorumHost, replica: Replica) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#nowMs = node.environment.clock.monotonicMs();
+  }
+
+  canAsk(node: NodeId): boolean {
+    if (node === this.#node.identity.nodeId) return true;
+    return this.#node.transport.connected(node) && this.#linkTo(node).openBytes < OPEN_BYTES_MAX;
+  }
+
+  /** Whether a request has been waiting for this peer since before the last tick but one. */
+  isSlow(node: NodeId): boolean {
+    const oldest = this.#links.get(node)?.open.values().next().value;
+    return oldest !== undefined && this.#nowMs - oldest.sentMs > this.#node.settings.heartbeatMs / 2;
+  }
+
+  /** The waiter may be resolved during the call. The request's bytes may change after it. */
+  ask(node: NodeId, ask: Ask, waiter: Waiter, tag: number): void {
+    this.#node.turns.wake();
+    if (node === this.#node.identity.nodeId) return this.#replica.serve(node, ask, waiter, tag);
+    if (!this.canAsk(node)) return waiter.resolve(tag, UNREACHABLE);
+    const link = this.#linkTo(node);
+    const byteCount = ask.key.length + ask.body.length + ASK_OVERHEAD_BYTES;
+    this.#lastId = (this.#lastId + 1) % IDS_END;
+    link.open.set(this.#lastId, { waiter, tag, sentMs: this.#nowMs, byteCount });
+    link.openBytes += byteCount;
+    writeAsk(this.#lastId, ask, link.asks);
+    if (link.asks.length >= FRAME_BYTES) this.#flush(node, link);
+  }
+
+  /** Executes the requests in a peer's frame. Throws PROTOCOL. */
+  asked(from: NodeId, session: number, body: Uint8Array): void {
+    const link = this.#linkTo(from);
+    if (link.asker?.session !== session) {
+      link.answers.reset();
+      link.asker = { session, resolve: (id, result) => this.#answer(from, link, session, id, result) };
+    }
+    const reader = this.#reader.over(body);
+    while (reader.remaining > 0) {
+      const id = reader.u32();
+      this.#replica.serve(from, readAsk(reader), link.asker, id);
+    }
+    this.#node.turns.wake();
+  }
+
+  /** Passes on the answers in a peer's frame. Throws PROTOCOL. */
+  answered(from: NodeId, body: Uint8Array): void {
+    const reader = this.#reader.over(body);
+    const link = this.#linkTo(from);
+    // The answers may be meant for an earlier process of this node.
+    if (reader.u32() !== this.#node.session) return;
+    while (reader.remaining > 0) this.#end(link, reader.u32(), decodeResult(reader));
+    this.#node.turns.wake();
+  }
+
+  /** Sends the gathered frames. */
+  flush(): void {
+    for (const [node, link] of this.#links) if (link.asks.length + link.answers.length > 0) this.#flush(node, link);
+  }
+
+  /** Sends the ring to the connected members that have not got it. */
+  tellRing(): void {
+    for (const { id } of this.#node.members.list())
+      if (this.#node.transport.connected(id)) this.#tellRing(id, this.#linkTo(id));
+    this.#node.turns.wake();
+  }
+
+  lost(peer: NodeId): void {
+    const link = this.#linkTo(peer);
+    link.toldEpoch = 0;
+    link.asks.reset(FRAME_BYTES);
+    for (const id of [...link.open.keys()]) this.#end(link, id, SILENT);
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    for (const link of this.#links.values()) {
+      for (const [id, { sentMs }] of link.open) {
+        if (nowMs - sentMs <= this.#node.settings.requestTimeoutMs) break;
+        this.#end(link, id, SILENT);
+      }
+    }
+  }
+
+  #end(link: Link, id: number, result: Result): void {
+    const open = link.open.get(id);
+    if (open === undefined) return;
+    link.open.delete(id);
+    link.openBytes -= open.byteCount;
+    open.waiter.resolve(open.tag, result);
+  }
+
+  #answer(to: NodeId, link: Link, session: number, id: number, result: Result): void {
+    if (link.asker?.session !== session) return;
+    if (link.answers.length === 0) {
+      link.answers.u32(session);
+      this.#node.turns.wakeForPeers();
+    }
+    link.answers.u32(id);
+    encodeResult(result, link.answers);
+    if (link.answers.length >= FRAME_BYTES) this.#flush(to, link);
+  }
+
+  /** A frame that the transport refuses is lost, and its requests time out. */
+  #flush(node: NodeId, link: Link): void {
+    this.#tellRing(node, link);
+    this.#send(node, FrameType.replicaAsks, link.asks);
+    this.#send(node, FrameType.replicaAnswers, link.answers);
+  }
+
+  #send(node: NodeId, type: FrameType, body: ByteWriter): void {
+    if (body.length === 0) return;
+    this.#node.transport.frame(node, type, NO_SHARD, (frame) => frame.raw(body.written()));
+    this.sentBytes += body.length;
+    body.reset(2 * FRAME_BYTES);
+  }
+
+  #tellRing(node: NodeId, link: Link): void {
+    const ring = this.#node.ring.current;
+    if (ring === null || link.toldEpoch >= ring.epoch) return;
+    const isSent = this.#node.transport.frame(node, FrameType.ring, NO_SHARD, (frame) =>
+      frame.raw(encodeRingPart(ring.record)),
+    );
+    if (isSent) link.toldEpoch = ring.epoch;
+  }
+
+  #linkTo(node: NodeId): Link {
+    return this.#links.get(node) ?? this.#links.getOrInsert(node, new Link());
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Executes the requests of coordinators and sweeps on this node's local shard (replica-frame-format.ts). It accepts
+ * only requests of its own epoch of the ring, and only versions that were made recently. Main thread only.
+ */
+import { unreachable } from "../../core/assert.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
+import { SYNC } from "../../core/durability.ts";
+import type { NodeId } from "../../core/ids.ts";
+import { HybridClock, type Stamp, stampMs } from "../../core/stamp.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { headerOf, isVersion, stampIn, valueIn } from "../../record/quorum-version-format.ts";
+import { type Done, errorResult, OK, type ScanEntry } from "../../record/result.ts";
+import type { Waiter } from "../api/request.ts";
+import type { LocalShard } from "./local-shard.ts";
+import { digestOf, SWEEP_PAGE, versionHash } from "./page-digest.ts";
+import { MESSAGE_AGE_MS_MAX, type QuorumHost, SKEW_MS_MAX } from "./quorum-host.ts";
+import { type Ask, AskKind, COMPARISON, HASHES, SCAN } from "./replica-frame-format.ts";
+import { ALL_PARTITIONS, type Ring, type RingBucket } from "./ring.ts";
+
+/** The sender gets this node's ring before this answer, if that ring is the newer one. */
+const OTHER_EPOCH = errorResult("FENCED", "it has another epoch of the ring");
+const OTHER_TIME = errorResult(
+  "UNAVAILABLE",
+  "the request is over three hours old, or the clocks differ by over an hour",
+);
+const MALFORMED = errorResult("PROTOCOL", "the request is malformed");
+/** The receiver of a comparison reads this many pages at most. The sender then sends more than necessary. */
+const COMPARED_PAGES_MAX = 4;
+
+export class Replica {
+  /** Stamps this node's writes. It stays above the stamps that the node has stored or read. */
+  readonly clock = new HybridClock();
+  readonly #node: QuorumHost;
+  readonly #local: LocalShard;
+
+  constructor(node: QuorumHost, local: LocalShard) {
+    this.#node = node;
+    this.#local = local;
+  }
+
+  /** A stamp far ahead comes from a wrong clock, and must not spread to other keys. */
+  observe(stamp: Stamp, nowMs: number): void {
+    if (stampMs(stamp) <= nowMs + SKEW_MS_MAX) this.clock.observe(stamp.high, stamp.low);
+  }
+
+  /** The bytes of the request may change after the call. */
+  serve(from: NodeId, ask: Ask, waiter: Waiter, tag: number): void {
+    const ring = this.#node.ring.current;
+    const bucket = ring?.epoch === ask.epoch ? ring.buckets.get(ask.bucket) : undefined;
+    if (bucket === undefined) return waiter.resolve(tag, OTHER_EPOCH);
+    switch (ask.kind) {
+      case AskKind.merge:
+        return this.#merge(ring!, bucket, ask, waiter, tag);
+      case AskKind.get:
+        return this.#local.get(bucket.id, ask.key, waiter, tag);
+      case AskKind.scan:
+        return this.#scan(bucket, ask, (result) => waiter.resolve(tag, result));
+      case AskKind.compare:
+        return this.#compare(from, bucket, ask, (result) => waiter.resolve(tag, result));
+      default:
+        unreachable(ask.kind);
+    }
+  }
+
+  #merge({ layout }: Ring, { id, name }: RingBucket, { key, body, madeMs }: Ask, waiter: Waiter, tag: number): void {
+    const nowMs = this.#node.environment.clock.wallMs();
+    if (!isVersion(body)) return waiter.resolve(tag, MALFORMED);
+    if (madeMs < nowMs - MESSAGE_AGE_MS_MAX || madeMs > nowMs + SKEW_MS_MAX) return waiter.resolve(tag, OTHER_TIME);
+    this.observe(stampIn(body), nowMs);
+    // Moves and purges rely on what other replicas have confirmed, so only a single node may answer before its sync.
+    const durability = layout.holders.length === 1 ? this.#node.catalog.ref(name).settings.durability : SYNC;
+    this.#local.write({ type: CommandType.merge, bucket: id, key, value: body, durability }, waiter, tag);
+  }
+
+  #scan(bucket: RingBucket, { body }: Ask, done: Done): void {
+    const scan = decodeWhole(SCAN, new Uint8Array(body));
+    if (scan === null) return done(MALFORMED);
+    const { partition, keysOnly, ...range } = scan;
+    this.#local.scan({ ...range, bucket: bucket.id }, (page) => {
+      if (page.kind === "error") return done(page);
+      const entries: ScanEntry[] = [];
+      for (const entry of page.entries) {
+        const { key, value } = entry;
+        if (partition === ALL_PARTITIONS || bucket.partitionOf(key) === partition)
+          entries.push(keysOnly ? { key, expiryMs: valueIn(value).length, value: headerOf(value) } : entry);
+        else if (page.isCut && entry === page.entries.at(-1)) entries.push({ key, expiryMs: 0, value: EMPTY_BYTES });
+      }
+      done({ kind: "entries", entries, isCut: page.isCut });
+    });
+  }
+
+  #compare(from: NodeId, bucket: RingBucket, { key, body }: Ask, done: Done): void {
+    const comparison = decodeWhole(COMPARISON, new Uint8Array(body));
+    if (comparison === null) return done(MALFORMED);
+    const scan = {
+      bucket: bucket.id,
+      lower: { key: new Uint8Array(key), isInclusive: true },
+      upper: { key: comparison.last, isInclusive: true },
+      entriesMax: COMPARED_PAGES_MAX * SWEEP_PAGE.entriesMax,
+      bytesMax: COMPARED_PAGES_MAX * SWEEP_PAGE.bytesMax,
+    };
+    this.#local.scan(scan, (page) => {
+      if (page.kind === "error") return done(page);
+      const hashes = page.entries.map((entry) => versionHash(entry, comparison.seed));
+      const common = hashes.filter((_, place) => {
+        const partition = bucket.partitionOf(page.entries[place]!.key);
+        return (
+          bucket.owners.includes(partition, from) &&
+          bucket.owners.present[partition]!.includes(this.#node.identity.nodeId)
+        );
+      });
+      done(digestOf(common) === comparison.digest ? OK : { kind: "bytes", bytes: encodeWhole(HASHES, hashes) });
+    });
+  }
+}

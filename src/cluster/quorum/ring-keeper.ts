@@ -1,0 +1,125 @@
+/**
+ * Changes the ring through the catalog. The leader of shard 0 follows the members, and ends each phase of a move when
+ * all holders report their sweep. Every layout names its predecessor's number, so a former leader can do no harm. Main
+ * thread only.
+ */
+import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
+import { QUORUM_TOPIC, type QuorumFigures } from "../../core/reports/quorum-report.ts";
+import type { ClusterReport } from "../../core/reports/node-figures.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { type Done, errorResult, isError, OK, type Result } from "../../record/result.ts";
+import type { MemberRecord } from "../../record/system/member-format.ts";
+import { decodeRing, encodeRingPart, type Layout, RING_KEY } from "../../record/system/ring-format.ts";
+import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import { firstLayout, layoutAfterSweeps, layoutForMembers } from "./layouts.ts";
+import { pause, type QuorumHost } from "./quorum-host.ts";
+
+const ASK_AGAIN_MS = 10;
+
+export class RingKeeper {
+  readonly #node: QuorumHost;
+  readonly #system: SystemAccess;
+  #isBusy = false;
+  #isFetching = false;
+
+  constructor(node: QuorumHost, system: SystemAccess) {
+    this.#node = node;
+    this.#system = system;
+  }
+
+  /** Creates the ring unless it exists. */
+  found(done: Done): void {
+    const { ring, members, identity } = this.#node;
+    if (ring.current !== null) return done(OK);
+    this.#propose(firstLayout(members.list(), identity.nodeId), (result) =>
+      done(isError(result) && result.code === "CONFLICT" ? OK : result),
+    );
+  }
+
+  /** Reads the ring from the catalog, unless that is under way. */
+  fetch(): void {
+    if (this.#isFetching) return;
+    this.#isFetching = true;
+    this.#read(() => {
+      this.#isFetching = false;
+    });
+  }
+
+  /**
+   * Called after a change of a quorum bucket. Waits until all connected members serve the catalog's ring. `done` gets
+   * ok, or UNKNOWN_OUTCOME with the names of the members that have not confirmed it.
+   */
+  spread(done: Done): void {
+    run(this.#spreading(done));
+  }
+
+  /** Whether a leaving member must stay, because it may have keys that their new owners lack. */
+  awaits({ id, forced }: MemberRecord): boolean {
+    const ring = this.#node.ring.current;
+    return ring !== null && ring.buckets.size > 0 && forced !== true && ring.layout.holders.includes(id);
+  }
+
+  /** Called regularly on the leader of shard 0. */
+  tend(): void {
+    const { ring, members, questions } = this.#node;
+    if (ring.current === null || this.#isBusy || members.version === 0) return;
+    const { layout } = ring.current;
+    const propose = (next: Layout | null): void => {
+      this.#isBusy = next !== null;
+      if (next === null) return;
+      this.#propose(next, () => propose(null));
+    };
+    const next = layoutForMembers(layout, members.list());
+    if (next !== null || layout.phase === "settled") return propose(next);
+    this.#isBusy = true;
+    questions.askAll<QuorumFigures>(QUORUM_TOPIC, null, ({ nodes }) => {
+      const swept = nodes.filter(({ report }) => report?.sweptLayout === layout.number).map(({ name }) => name);
+      propose(
+        layout.holders.every((id) => swept.includes(members.nameOf(id) ?? "")) ? layoutAfterSweeps(layout) : null,
+      );
+    });
+  }
+
+  *#spreading(done: Done): Waiting {
+    const { ring, questions, settings, environment } = this.#node;
+    const deadlineMs = environment.clock.monotonicMs() + settings.requestTimeoutMs;
+    if (isError(yield* awaited<Result>((resume) => this.#read(resume)))) return done(unconfirmed("the catalog"));
+    const { epoch } = ring;
+    for (;;) {
+      const { nodes } = yield* awaited<ClusterReport<QuorumFigures>>((resume) =>
+        questions.askAll(QUORUM_TOPIC, null, resume),
+      );
+      const late = nodes.filter(({ report }) => report === null || report.epoch < epoch || report.isStarting);
+      if (late.every(({ report }) => report === null) || environment.clock.monotonicMs() >= deadlineMs) {
+        const holders = ring.current?.layout.holders.map((id) => this.#node.members.nameOf(id)) ?? [];
+        const missing = late.map(({ name }) => name).filter((name) => holders.includes(name));
+        return done(missing.length === 0 ? OK : unconfirmed(missing.join(", ")));
+      }
+      yield* pause(this.#node, ASK_AGAIN_MS);
+    }
+  }
+
+  #read(done: Done): void {
+    this.#system.get(CATALOG_SHARD, utf8(RING_KEY), (result) => {
+      if (result.kind === "version") this.#node.ring.adopt(decodeRing(result.value));
+      done(result);
+    });
+  }
+
+  #propose(layout: Layout, done: Done): void {
+    this.#system.command(CATALOG_SHARD, CommandType.changeLayout, EMPTY_BYTES, encodeRingPart(layout), (result) => {
+      if (!isError(result))
+        this.#node.environment.log.info("the ring has a new layout", { number: layout.number, phase: layout.phase });
+      done(result);
+    });
+  }
+}
+
+function unconfirmed(who: string): Result {
+  return errorResult(
+    "UNKNOWN_OUTCOME",
+    `the change is stored, but it takes effect on each node only when that node hears of it; not confirmed by: ${who}`,
+  );
+}

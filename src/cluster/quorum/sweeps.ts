@@ -1,0 +1,133 @@
+/**
+ * The sweep walks over all keys of this node, one page at a time and at a set rate (page-sweep.ts). It repairs other
+ * owners, fills new ones, and purges tombstones. One begins at every interval, and whenever owners may have come to
+ * differ: after the start, when a peer connects or is lost, when a hint is dropped, and in each phase of a move. Main
+ * thread only.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import type { EndedSweep, QuorumFigures } from "../../core/reports/quorum-report.ts";
+import { run, type Waiting } from "../../core/waiting.ts";
+import type { Result } from "../../record/result.ts";
+import type { Layout } from "../../record/system/ring-format.ts";
+import { SWEEP_PAGE } from "./page-digest.ts";
+import { PageSweep, type SweepParts } from "./page-sweep.ts";
+import { paceMs, pause } from "./quorum-host.ts";
+
+/** A sweep that missed a connected member is repeated after this time. A member that connects causes one anyway. */
+const RETRY_MS = 5_000;
+/** A single node has nothing to repair, and first sweeps after this time to purge tombstones. */
+const FIRST_ALONE_MS = 60_000;
+
+interface Pass {
+  readonly number: number;
+  readonly layout: Layout;
+  /** Whether it runs at the rate of moves. */
+  readonly isUrgent: boolean;
+  missed: ReadonlySet<NodeId>;
+  keyCount: number;
+}
+
+export class Sweeps {
+  /** See QuorumFigures. */
+  sweptLayout = 0;
+  readonly #parts: SweepParts;
+  #pass: Pass | null = null;
+  #begunCount = 0;
+  #last: EndedSweep | null = null;
+  #wholeMs: number | null = null;
+  /** The layout in which the last sweep began, and the monotonic time at which it ended. */
+  #begunLayout = 0;
+  #endedMs: number;
+  #dueMs = Number.POSITIVE_INFINITY;
+  #isRequested = false;
+
+  constructor(parts: SweepParts) {
+    this.#parts = parts;
+    this.#endedMs = this.#nowMs;
+  }
+
+  get figures(): QuorumFigures["sweeps"] {
+    return {
+      begunCount: this.#begunCount,
+      keyCount: this.#pass?.keyCount ?? null,
+      last: this.#last,
+      wholeMs: this.#wholeMs,
+    };
+  }
+
+  /** Makes a sweep begin within this time, or after the running one. */
+  dueIn(ms: number): void {
+    this.#dueMs = Math.min(this.#dueMs, this.#nowMs + ms);
+  }
+
+  /** Begins a sweep at the rate of moves, instead of the running one. */
+  request(): void {
+    this.#isRequested = true;
+  }
+
+  tick(layout: Layout): void {
+    if (this.#pass !== null || this.#parts.local.isStarting) return;
+    const isNew = layout.number !== this.#begunLayout;
+    if (isNew) this.dueIn(layout.phase === "settled" && layout.hosts.length === 1 ? FIRST_ALONE_MS : 0);
+    this.#begunLayout = layout.number;
+    if (!this.#isRequested && this.#nowMs < Math.min(this.#dueMs, this.#endedMs + this.#parts.limits.sweepIntervalMs))
+      return;
+    const isUrgent = this.#isRequested || layout.phase !== "settled";
+    this.#pass = { number: ++this.#begunCount, layout, isUrgent, missed: new Set(), keyCount: 0 };
+    this.#dueMs = Number.POSITIVE_INFINITY;
+    this.#isRequested = false;
+    run(this.#sweep(this.#pass));
+  }
+
+  get #nowMs(): number {
+    return this.#parts.node.environment.clock.monotonicMs();
+  }
+
+  #isOvertaken({ layout }: Pass): boolean {
+    return this.#isRequested || this.#parts.node.ring.current?.layout.number !== layout.number;
+  }
+
+  /** A bucket that is created meanwhile needs no sweep for a move, because all its writes go to the new owners. */
+  *#sweep(pass: Pass): Waiting {
+    const { node, links } = this.#parts;
+    for (const id of [...node.ring.current!.buckets.keys()]) yield* this.#sweepBucket(pass, id);
+    this.#pass = null;
+    if (this.#isOvertaken(pass)) return this.dueIn(0);
+    const endedMs = node.environment.clock.wallMs();
+    const missed = [...pass.missed];
+    this.#endedMs = this.#nowMs;
+    this.#last = {
+      number: pass.number,
+      endedMs,
+      keyCount: pass.keyCount,
+      missed: missed.map((id) => node.members.nameOf(id) ?? String(id)),
+    };
+    if (missed.some((id) => links.canAsk(id))) this.dueIn(RETRY_MS);
+    if (missed.length > 0) return;
+    this.#wholeMs = endedMs;
+    this.sweptLayout = pass.layout.number;
+  }
+
+  *#sweepBucket(pass: Pass, id: number): Waiting {
+    const { node, local, limits, counts } = this.#parts;
+    for (let after: Uint8Array | null = null, isCut = true; isCut && !this.#isOvertaken(pass); ) {
+      const ring = node.ring.current!;
+      const bucket = ring.buckets.get(id);
+      if (bucket === undefined) return;
+      const beganMs = this.#nowMs;
+      const sweep = new PageSweep(this.#parts, ring, bucket, pass.missed);
+      const page: Result = yield* local.page({ bucket: id, ...SWEEP_PAGE }, after);
+      if (page.kind === "entries") yield* sweep.run(page.entries);
+      // The peers may have refused the page for its epoch, so it is swept again.
+      if (node.ring.current !== ring) continue;
+      pass.missed = sweep.missed;
+      if (page.kind !== "entries") return void sweep.missed.add(node.identity.nodeId);
+      pass.keyCount += page.entries.length;
+      counts.sweptKeys += page.entries.length;
+      after = page.entries.at(-1)?.key ?? null;
+      isCut = page.isCut;
+      const rate = pass.isUrgent ? limits.moveBytesPerSecond : limits.sweepBytesPerSecond;
+      yield* pause(node, beganMs + paceMs(page.entries, rate) - this.#nowMs);
+    }
+  }
+}

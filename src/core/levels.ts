@@ -1,0 +1,36 @@
+/**
+ * The levels of requests to quorum buckets, and the other facts about them that all layers share. Any thread, and the
+ * client.
+ */
+
+/** The first one is the default. */
+export const LEVELS = ["quorum", "one", "local_quorum", "all"] as const;
+export type Level = (typeof LEVELS)[number];
+
+/** The feature that all members must announce before a quorum bucket is created. */
+export const QUORUM_FEATURE = 26;
+/** The replicas of each key in a bucket that was created without `replicas`. */
+export const DEFAULT_REPLICAS = 3;
+export const REPLICAS_MAX = 9;
+/** The keys of every quorum bucket are divided into this many partitions. Stored data depend on the number. */
+export const PARTITION_COUNT = 64;
+
+/** The defaults of the node's settings for background work on quorum buckets. */
+export const QUORUM_LIMITS = {
+  sweepBytesPerSecond: 16 * 1024 * 1024,
+  sweepIntervalMs: 3_600_000,
+  moveBytesPerSecond: 64 * 1024 * 1024,
+  hintBytes: 256 * 1024 * 1024,
+};
+export type QuorumLimits = Readonly<typeof QUORUM_LIMITS>;
+
+/** Accepts any case, and a dash for the underscore. Null if the text names no level. */
+export function parseLevel(text: string): Level | null {
+  const word = text.toLowerCase().replace("-", "_");
+  return LEVELS.find((level) => level === word) ?? null;
+}
+
+/** The message for an operation that a quorum bucket cannot execute. */
+export function needsOneOrder(what: string, instead = "a bucket with the consistency raft"): string {
+  return `${what} needs one order of writes, which a quorum bucket does not have; use ${instead}`;
+}

@@ -1,0 +1,61 @@
+/** The documents in which a node reports on quorum buckets. They travel as JSON. */
+
+/** The topics of the questions (cluster/peers/node-questions.ts). Both are answered with `QuorumFigures`. */
+export const QUORUM_TOPIC = "quorum";
+/** Also makes the node begin a sweep, whose number will be above `sweeps.begunCount` of the answer. */
+export const SWEEP_TOPIC = "sweep";
+
+/** These count from the start of the process. */
+export interface QuorumCounts {
+  reads: number;
+  writes: number;
+  /** Requests that did not reach their level. */
+  refusals: number;
+  /** Reads that asked further owners because one was slow. */
+  hedges: number;
+  readRepairs: number;
+  /** Writes that were repeated with a later stamp because another version had won. */
+  restamps: number;
+  hintsStored: number;
+  hintsDelivered: number;
+  /** Hints that found no room, or were not needed any more. A sweep does their work. */
+  hintsDropped: number;
+  /** Keys that sweeps have examined, sent to other owners, and deleted after a move. */
+  sweptKeys: number;
+  sentKeys: number;
+  cleanedKeys: number;
+  /** Tombstones and expired values that got a purge time. */
+  purgedKeys: number;
+}
+
+export interface EndedSweep {
+  readonly number: number;
+  /** On the node's wall clock. */
+  readonly endedMs: number;
+  readonly keyCount: number;
+  /** The members that did not take all their keys. It includes the node itself if that could not read all keys. */
+  readonly missed: readonly string[];
+}
+
+export interface QuorumFigures {
+  /** 0 if the node has seen no ring. */
+  readonly epoch: number;
+  /** Whether its local shard is still being opened. */
+  readonly isStarting: boolean;
+  /** The number of the last layout in which it has finished a sweep that missed no member; 0 if there is none. */
+  readonly sweptLayout: number;
+  readonly counts: Readonly<QuorumCounts>;
+  /** The bytes of requests and answers that it has sent to peers. */
+  readonly sentBytes: number;
+  /** The stored hints, for each member that has some. Overwritten hints are counted twice. */
+  readonly hints: readonly { readonly node: string; readonly count: number; readonly bytes: number }[];
+  readonly hintBytesMax: number;
+  readonly sweeps: {
+    readonly begunCount: number;
+    /** The keys that the running sweep has examined; null if none is running. */
+    readonly keyCount: number | null;
+    readonly last: EndedSweep | null;
+    /** When the last sweep that missed no member ended; null if there was none since the start. */
+    readonly wholeMs: number | null;
+  };
+}

@@ -1,0 +1,34 @@
+/** The one command that writes a key of a quorum bucket, in a node's local shard (cluster/quorum/). Any thread. */
+import { compareBytes } from "../../core/bytes/bytes.ts";
+import { QUORUM_FEATURE } from "../../core/levels.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { headerOf, isLiveAt, isVersion, purgeTimeIn } from "../../record/quorum-version-format.ts";
+import { NIL, OK, type Result } from "../../record/result.ts";
+import { Right } from "../../record/system/access-format.ts";
+import { invalid, NEVER, type WriteRow } from "../command.ts";
+import type { KeyContext } from "../key-context.ts";
+
+// biome-ignore format: a table
+export const MERGE_WRITES: readonly WriteRow[] = [
+  // Keeps the winner of the stored version and the command's. Result: bytes, the header of the stored version if that
+  // one wins. Otherwise ok if the key had a value, and nil if it had none.
+  { number: CommandType.merge, place: "keys", feature: QUORUM_FEATURE, keys: "own", rights: Right.cluster,
+    reads: "value", growth: "maySet", copied: "given", expiry: "given", event: "set", answersValue: NEVER,
+    provesWrite: NEVER, apply: applyMerge, call: null },
+];
+
+function applyMerge(context: KeyContext): Result | null {
+  const { command, store } = context;
+  const { bytes, valueStart, valueEnd } = command;
+  if (!isVersion(bytes, valueStart, valueEnd)) return invalid("this is no version of a key in a quorum bucket");
+  let result = NIL;
+  if (context.isPresent()) {
+    const stored = store.valueBytes.subarray(store.valueStart, store.valueEnd);
+    const order = compareBytes(command.value(), stored);
+    if (order < 0) return { kind: "bytes", bytes: new Uint8Array(headerOf(stored)) };
+    if (isLiveAt(context.nowMs, stored)) result = OK;
+    if (order === 0) return result;
+  }
+  // An expired value stays in the shard, because it hides older versions as a tombstone does.
+  return context.put(bytes, valueStart, valueEnd, purgeTimeIn(bytes, valueStart)) ? result : null;
+}
