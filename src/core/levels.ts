@@ -30,6 +30,11 @@ export function parseLevel(text: string): Level | null {
   return LEVELS.find((level) => level === word) ?? null;
 }
 
+/** The message of every port for a text that names no level. */
+export function unknownLevel(text: string): string {
+  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
+}
+
 /** The message for an operation that a quorum bucket cannot execute. */
 export function needsOneOrder(what: string, instead = "a bucket with the consistency raft"): string {
   return `${what} needs one order of writes, which a quorum bucket does not have; use ${instead}`;

@@ -127,6 +127,8 @@ export class FakeCoordinator implements Coordinator {
     return {} as Ordering;
   }
 
+  setQuorumTerms(): void {}
+
   setReadMode(ordering: Ordering, mode: ReadMode, staleMs: number): void {
     this.readModes.set(ordering, mode);
     this.choices.push(mode === "stale" ? `stale ${staleMs}` : mode);

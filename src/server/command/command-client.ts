@@ -8,7 +8,7 @@
  * Main thread only, except for implementations of CommandClient elsewhere.
  */
 import type { Bulk } from "../../cluster/commit/job.ts";
-import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
+import type { BucketRef, QuorumTerms, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
@@ -197,6 +197,11 @@ export interface ConnectedClient extends CommandClient, ListedClient, Pick<Recei
    * error.
    */
   acceptsInner(request: RequestArguments): boolean;
+}
+
+export function setLevels({ coordinator, session }: ConnectedClient, levels: QuorumTerms): void {
+  session.levels = levels;
+  coordinator.clients.setQuorumTerms(session.ordering, levels);
 }
 
 /** The port for clients, and the node behind it, as commands see them. */

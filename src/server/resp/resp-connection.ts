@@ -36,7 +36,7 @@ import { ReplyShape } from "../command/reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
 import { addPush, ReplyStream } from "./reply-stream.ts";
 import type { RespPort } from "./resp-port.ts";
-import { FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
+import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
 import { selectedName } from "../access/bucket-name.ts";
 
 /** Reads are gathered up to this expected size, so large values are read one by one. */
@@ -70,6 +70,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.session = {
       bucket: port.coordinator.buckets.ref(FIRST_BUCKET),
       read: LINEARIZABLE,
+      levels: BUCKET_LEVELS,
       ordering: port.coordinator.clients.newOrdering(),
       version: 2,
       name: "",

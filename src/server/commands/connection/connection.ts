@@ -1,9 +1,9 @@
 /** Commands about the connection itself: greetings, PING, ECHO, QUIT. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN, NO_LOGIN } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
+import { type ConnectedClient, setLevels } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
-import { FIRST_BUCKET, LINEARIZABLE } from "../../port/session.ts";
+import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE } from "../../port/session.ts";
 import { wrongArity } from "../../command/texts.ts";
 import { reply, status } from "../../command/replies.ts";
 
@@ -57,6 +57,7 @@ function reset(client: ConnectedClient): void {
   client.setTracker(null);
   client.login.logOut();
   client.setReadMode(LINEARIZABLE);
+  setLevels(client, BUCKET_LEVELS);
   reply(client, status("RESET"));
 }
 

@@ -1,15 +1,18 @@
 /**
- * READ: the consistency of reads.
+ * READ and WRITE: the consistency of a connection's reads and writes.
  *
  *   READ MODE <mode>              for all later reads of single keys of this connection
  *   READ AT <mode> <command …>    for one command: GET, MGET, EXISTS, STRLEN, TTL and the like
  *   READ AT TIME|VERSION|SNAPSHOT <moment> <command …>    reads the past (read-past.ts)
+ *   READ LEVEL, WRITE LEVEL [<level> | default]           sets or shows the level in quorum buckets
  *
  *   mode:  linearizable | lease | follower | stale <milliseconds>
  */
+import { LEVELS, parseLevel, unknownLevel } from "../../../core/levels.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
+import { type ConnectedClient, setLevels } from "../../command/command-client.ts";
+import { reply } from "../../command/replies.ts";
 import {
   type CommandEntry,
   type CommandHandler,
@@ -22,6 +25,7 @@ import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
 import { innerRequest, pastKindOf, readPast } from "./read-past.ts";
 
 const MODE_USAGE = "linearizable|lease|follower|stale <milliseconds>";
+const LEVEL_USAGE = `level [${LEVELS.join("|")}|default]`;
 
 /** `onKeys`: the commands that can run against any source of keys. */
 export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEntry[] {
@@ -37,8 +41,25 @@ export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEnt
       subcommand(`mode ${MODE_USAGE}`, -2, "All reads of single keys of this connection from now on.", read),
       subcommand(`at ${MODE_USAGE}|time <time>|version <version>|snapshot <token> <command> [<arg> ...]`, -2,
         "The reads of one command.", at, { takesList: true }),
+      subcommand(LEVEL_USAGE, -2, "Sets or shows how many replicas of a quorum bucket answer this connection's reads.",
+        (client, request) => level(client, request, "readLevel")),
+    ]),
+    containerCommand("write", "How many replicas confirm writes", { rights: LOGIN, flags: "loading stale" }, [
+      subcommand(LEVEL_USAGE, -2, "Sets or shows how many replicas of a quorum bucket confirm this connection's writes.",
+        (client, request) => level(client, request, "writeLevel")),
     ]),
   ];
+}
+
+function level(client: ConnectedClient, request: RequestArguments, field: "readLevel" | "writeLevel"): void {
+  const { levels } = client.session;
+  if (request.count > 3) return client.replyError(wrongArity(`${request.word(0)}|level`));
+  if (request.count === 2) return reply(client, levels[field] ?? "default");
+  const chosen = parseLevel(request.text(2));
+  if (chosen === null && request.word(2) !== "default")
+    return client.replyError(`ERR ${unknownLevel(request.text(2))}`);
+  setLevels(client, { ...levels, [field]: chosen });
+  client.replyOk();
 }
 
 const STALE_MS_MAX = 86_400_000n;
