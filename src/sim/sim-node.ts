@@ -10,6 +10,7 @@ import { Identity } from "../cluster/members/identity.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
 import type { MemberAdmin } from "../cluster/members/member-admin.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
+import type { NodeQuorum } from "../cluster/quorum/node-quorum.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
@@ -20,7 +21,7 @@ import { SYNC } from "../core/durability.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
 import type { Shard } from "../shard/shard.ts";
 import { NodeLog } from "./checks/node-log.ts";
-import type { RaftRules } from "./checks/raft-rules.ts";
+import { RaftRules } from "./checks/raft-rules.ts";
 import { type ReplicaState, replicaState } from "./checks/replica-state.ts";
 import type { Range, Scheduler } from "./world/scheduler.ts";
 import { SimProcess } from "./world/scheduler.ts";
@@ -88,6 +89,8 @@ export class SimNode {
   #isDamaged = false;
   /** The node has restarted, or will, with an empty disk. */
   isWiped = false;
+  /** It applies from the next start. */
+  rack = "";
   /** Removed for good. */
   isRetired = false;
   /** The member that a new node asks to join. */
@@ -129,6 +132,10 @@ export class SimNode {
 
   get coordinator(): Coordinator | null {
     return this.#life?.node?.coordinator ?? null;
+  }
+
+  get quorum(): NodeQuorum | null {
+    return this.#life?.node?.quorum ?? null;
   }
 
   /** The members that it knows; none while it is not a member itself. */
@@ -181,6 +188,8 @@ export class SimNode {
   logOf(shard: number): NodeLog {
     return this.#logs.getOrInsertComputed(shard, () => {
       const { rules, shape } = this.#world;
+      // The local shard of each node is a group of its own.
+      if (shard === shape.shardCount) return new NodeLog(new RaftRules(), shard, this.name, [this.name]);
       return new NodeLog(rules, shard, this.name, shape.memberNames.includes(this.name) ? shape.memberNames : []);
     });
   }
@@ -258,7 +267,7 @@ export class SimNode {
       syncsAllPins: true,
       peerAddress: addressOf(this.name),
       peers,
-      rack: "",
+      rack: this.rack,
     };
     const node = new ClusterNode(env, options, identity, openShard);
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));

@@ -18,15 +18,19 @@ export class SimulatedCluster {
   /** The lines that the nodes have logged. */
   readonly lines = [];
   readonly scheduler;
+  readonly wire;
+  readonly #racks;
   readonly #world;
 
-  constructor(founderCount, { replicationFactor = 3, seed = 1 } = {}) {
+  constructor(founderCount, { replicationFactor = 3, seed = 1, racks = {} } = {}) {
     const scheduler = new Scheduler(seed);
     const memberNames = Array.from({ length: founderCount }, (_, at) => `n${at + 1}`);
     const shape = { memberNames, shardCount: 2, replicationFactor, hasExactClocks: true, ...TIMINGS };
     const trace = new Trace(scheduler, (line) => this.lines.push(line));
     const [wire, rules] = [new Wire(scheduler, WIRE), new RaftRules()];
     this.scheduler = scheduler;
+    this.wire = wire;
+    this.#racks = racks;
     this.#world = { scheduler, wire, trace, rules, shape, syncDelayMs: { min: 0.1, max: 0.2 } };
     for (const name of memberNames) this.start(name);
     this.settle();
@@ -36,6 +40,7 @@ export class SimulatedCluster {
   start(name) {
     this.nodes[name] ??= new SimNode(name, this.#world);
     this.nodes[name].seedName = () => this.running[0].name;
+    this.nodes[name].rack = this.#racks[name] ?? "";
     this.nodes[name].start();
   }
 

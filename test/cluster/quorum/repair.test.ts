@@ -1,0 +1,107 @@
+import { expect, test } from "bun:test";
+import { HOUR_MS, numbered, QuorumCluster } from "./quorum-cluster.ts";
+import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+
+const SETS = numbered(200, (key) => `set ${key} ${"v".repeat(100)}`);
+const copiesOf = (cluster) => [Object.keys(cluster.copies()).length, ...new Set(Object.values(cluster.copies()))];
+
+test("hints survive a restart, are delivered, and leave no trace", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.kill("n3");
+  cluster.pipeline("n1", SETS);
+  cluster.settle(200);
+  cluster.kill("n1");
+  cluster.start("n1");
+  cluster.settle(1_500);
+  expect(cluster.nodes.n1.quorum.figures().hints).toMatchObject([{ node: "n3", count: 200 }]);
+  cluster.start("n3");
+  cluster.until(() => cluster.nodes.n1.quorum.figures().hints.length === 0);
+  expect([cluster.total("hintsDelivered"), Object.keys(cluster.stored("n3")).length]).toEqual([200, 200]);
+  expect(cluster.stored("n1", 17)).toEqual({});
+});
+
+test("hints beyond their space are dropped, and the sweep brings the rest", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.setLimits({ hintBytes: 2_000 });
+  cluster.kill("n3");
+  cluster.pipeline("n1", SETS);
+  expect(cluster.nodes.n1.quorum.figures().hints[0].bytes).toBeLessThanOrEqual(2_000);
+  expect(cluster.total("hintsDropped")).toBeGreaterThan(150);
+  cluster.start("n3");
+  cluster.settle();
+  expect(copiesOf(cluster)).toEqual([200, 3]);
+});
+
+test("a sweep sends only what differs", () => {
+  const cluster = new QuorumCluster(5);
+  cluster.pipeline("n1", SETS, "all");
+  const sentBytes = () => cluster.running.reduce((sum, { quorum }) => sum + quorum.links.sentBytes, 0);
+  const before = sentBytes();
+  cluster.sweep();
+  expect(sentBytes() - before).toBeLessThan(2_000);
+  cluster.setLimits({ hintBytes: 0 });
+  cluster.kill("n5");
+  cluster.pipeline(
+    "n1",
+    numbered(10, (key) => `set ${key} w`),
+  );
+  cluster.start("n5");
+  cluster.settle();
+  expect(cluster.total("sentKeys")).toBeWithin(1, 50);
+});
+
+test("tombstones and expired values stay while an owner is away, and go away afterwards", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.pipeline("n1", ["set deleted v", "set expired v", "set kept v"], "all");
+  cluster.kill("n3");
+  cluster.pipeline("n1", ["del deleted", "set expired w 100"]);
+  for (let day = 0; day < 3; day++) {
+    cluster.skip(25 * HOUR_MS);
+    cluster.sweep();
+  }
+  cluster.start("n3");
+  cluster.settle();
+  expect(cluster.stored("n3")).toEqual({ deleted: null, expired: null, kept: "v" });
+  cluster.skip(25 * HOUR_MS);
+  cluster.sweep();
+  for (const name of ["n1", "n2", "n3"]) expect(cluster.stored(name)).toEqual({ kept: "v" });
+});
+
+test("a bucket gets more replicas as nodes join, and keys move without a surplus copy", () => {
+  const cluster = new QuorumCluster(1);
+  cluster.pipeline("n1", SETS);
+  for (const name of ["n2", "n3", "n4", "n5"]) cluster.start(name);
+  cluster.untilSettled(5);
+  expect(copiesOf(cluster)).toEqual([200, 3]);
+  cluster.remove("n2", "n1");
+  cluster.settle(1_000);
+  cluster.untilSettled(4);
+  expect(copiesOf(cluster)).toEqual([200, 3]);
+});
+
+test("after two nodes are removed by force, every key has three owners again", () => {
+  const cluster = new QuorumCluster(5, { replicationFactor: 5 });
+  cluster.pipeline("n1", SETS, "all");
+  cluster.kill("n4", "n5");
+  cluster.settle(2_000);
+  for (const name of ["n4", "n5"]) {
+    cluster.remove("n1", name, true);
+    expect(
+      cluster
+        .pipeline(
+          "n2",
+          numbered(200, (key) => `get ${key}`),
+          "one",
+        )
+        .every((value) => value.startsWith("vvv")),
+    ).toBe(true);
+  }
+  cluster.untilSettled(3);
+  expect(copiesOf(cluster)).toEqual([200, 3]);
+});
+
+test("a cluster without quorum buckets has no ring and no local shard", () => {
+  const cluster = new SimulatedCluster(3);
+  for (const { quorum } of cluster.running)
+    expect([quorum.local.group, quorum.figures().epoch, quorum.links.sentBytes]).toEqual([null, 0, 0]);
+});
