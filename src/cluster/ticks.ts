@@ -60,7 +60,7 @@ export class Ticks {
     servers.expire(nowMs, nowMs - settings.requestTimeoutMs);
     health.lookAtRoom();
     this.#node.changes.tick(nowMs);
-    this.#node.quorum.tick(nowMs);
+    this.#node.quorum.tick(times.tickMs);
     if (this.#isDue(GOSSIP_MS)) health.round();
     this.#node.comparisons.tick(this.#isDue(GOSSIP_MS));
     if (this.#isDue(GOSSIP_MS)) this.#followCatalog();

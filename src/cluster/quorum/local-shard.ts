@@ -43,7 +43,7 @@ export class LocalShard {
   /** Whether it is about to accept operations. */
   get isStarting(): boolean {
     const { group } = this;
-    return group === null || !group.opened || (!group.accepting && group.hasRoom && !group.isStopped);
+    return group === null || (!group.accepting && !group.isStopped);
   }
 
   /** The caller may reuse the bytes after the call. */

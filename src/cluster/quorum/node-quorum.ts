@@ -70,10 +70,11 @@ export class NodeQuorum implements QuorumParts, HintParts {
     if (this.node.ring.current !== null) this.local.group ??= this.node.openLocalGroup(() => this.operations.resume());
   }
 
-  tick(nowMs: number): void {
+  tick(tickMs: number): void {
     const { ring } = this.node;
     ring.retry();
-    this.links.tick(nowMs);
+    this.links.tick(tickMs);
+    this.operations.nowMs += tickMs;
     this.operations.resume();
     if (ring.current === null) return;
     this.local.group?.tick(this.node.settings.requestTimeoutMs);

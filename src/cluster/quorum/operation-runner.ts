@@ -96,8 +96,8 @@ export class OperationRunner implements PollContext {
   readonly parts: QuorumParts;
   readonly links: ReplicaLinks;
   readonly ring: KnownRing;
-  /** The monotonic time of the last tick, which is exact enough for deadlines. */
-  nowMs: number;
+  /** The sum of all ticks, which is exact enough for deadlines. */
+  nowMs = 0;
   openCount = 0;
   /** The last operation of each queue. */
   readonly #last = new Map<number, Operation>();
@@ -112,7 +112,6 @@ export class OperationRunner implements PollContext {
     this.parts = parts;
     this.links = parts.links;
     this.ring = parts.node.ring;
-    this.nowMs = parts.node.environment.clock.monotonicMs();
   }
 
   get nextDeadlineMs(): number {
@@ -163,7 +162,6 @@ export class OperationRunner implements PollContext {
 
   /** Called when the ring or the local shard has changed, and at every tick. */
   resume(): void {
-    this.nowMs = this.parts.node.environment.clock.monotonicMs();
     const parked = this.#parked;
     if (parked.length === 0) return;
     this.#parked = [];

@@ -54,13 +54,12 @@ export class ReplicaLinks {
   readonly #links = new Map<NodeId, Link>();
   readonly #reader = new ByteReader("PROTOCOL", "a frame of a replica");
   #lastId = 0;
-  /** The time of the last tick, which is exact enough for timeouts. */
-  #nowMs: number;
+  /** This time counts ticks, so a process that was stopped itself does not blame its peers. */
+  #nowMs = 0;
 
   constructor(node: QuorumHost, replica: Replica) {
     this.#node = node;
     this.#replica = replica;
-    this.#nowMs = node.environment.clock.monotonicMs();
   }
 
   canAsk(node: NodeId): boolean {
@@ -132,11 +131,11 @@ export class ReplicaLinks {
     for (const id of [...link.open.keys()]) this.#end(link, id, SILENT);
   }
 
-  tick(nowMs: number): void {
-    this.#nowMs = nowMs;
+  tick(tickMs: number): void {
+    this.#nowMs += tickMs;
     for (const link of this.#links.values()) {
       for (const [id, { sentMs }] of link.open) {
-        if (nowMs - sentMs <= this.#node.settings.requestTimeoutMs) break;
+        if (this.#nowMs - sentMs <= this.#node.settings.requestTimeoutMs) break;
         this.#end(link, id, SILENT);
       }
     }

@@ -28,8 +28,12 @@ import { decodeHello, encodeHello } from "../../../src/cluster/members/peer-hell
 import { decodeRaftMessage, encodeRaftMessage } from "../../../src/cluster/peers/raft-message-format.ts";
 import { REPAIR_CALL } from "../../../src/cluster/catch-up/repair-frame-format.ts";
 import { SNAPSHOT_CALL } from "../../../src/cluster/catch-up/snapshot-frame-format.ts";
-import { CommandReader } from "../../../src/record/command-format.ts";
+import { CommandReader, rangeOf } from "../../../src/record/command-format.ts";
 import { decodeMemberList, encodeMemberList } from "../../../src/record/system/member-format.ts";
+import { COMPARISON, readAsk, SCAN, writeAsk } from "../../../src/cluster/quorum/replica-frame-format.ts";
+import { decodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { isLiveAt, isVersion, newVersion, valueIn } from "../../../src/record/quorum-version-format.ts";
+import { decodeRing, encodeRingPart } from "../../../src/record/system/ring-format.ts";
 import { FrameType } from "../../../src/wire/peer-frame-format.ts";
 import { chanceBytes } from "../mutation.ts";
 import { anyCommand, anyEntries, anyMemberList, anyResult } from "./record-samples.ts";
@@ -67,6 +71,8 @@ export const PEER_BODIES: readonly PeerBody[] = [
   { type: FrameType.snapshotGiven, make: anySnapshotGiven, take: (body) => SNAPSHOT_CALL.answer.read(readerOf(body)) },
   { type: FrameType.repairAsk, make: anyRepairAsk, take: (body) => REPAIR_CALL.question.read(readerOf(body)) },
   { type: FrameType.repairGiven, make: anyRepairGiven, take: (body) => REPAIR_CALL.answer.read(readerOf(body)) },
+  { type: FrameType.replicaAsks, make: anyAsks, take: takeAsks },
+  { type: FrameType.ring, make: anyRing, take: decodeRing },
   { type: FrameType.handOver, make: (random) => chanceBytes(2, random), take: (body) => readerOf(body).u16() },
 ];
 
@@ -271,4 +277,32 @@ function anyRepairGiven(random: Random): Uint8Array {
         writer,
       );
   });
+}
+
+function anyAsks(random: Random): Uint8Array {
+  const body = newVersion(random.chance(0.3) ? null : rangeOf(chanceBytes(20, random)), random.below(2));
+  const ask = {
+    kind: 1 + random.below(4),
+    epoch: 1,
+    bucket: 64,
+    madeMs: anySize(random),
+    key: chanceBytes(8, random),
+    body,
+  };
+  return written((writer) => writeAsk(random.u32(), ask, writer));
+}
+
+function takeAsks(frame: Uint8Array): void {
+  for (const reader = readerOf(frame); reader.remaining > 0; ) {
+    reader.u32();
+    const { body } = readAsk(reader);
+    for (const field of [SCAN, COMPARISON]) decodeWhole(field, body);
+    if (isVersion(body) && isLiveAt(0, body)) valueIn(body);
+  }
+}
+
+function anyRing(random: Random): Uint8Array {
+  const hosts = [{ id: 1 + random.below(9), rack: "a" }];
+  const layout = { number: 1, phase: "moving", hosts, formerHosts: hosts, holders: [1] };
+  return encodeRingPart({ epoch: 1 + random.below(9), layout, buckets: [{ name: "b", entry: Uint8Array.of(0x80) }] });
 }
