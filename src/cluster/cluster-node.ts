@@ -82,7 +82,7 @@ export class ClusterNode implements NodeParts {
   readonly limits: LogLimits;
   readonly health: NodeHealth;
   readonly transfers: Transfers;
-  readonly #accessCatalog = new AccessCatalog();
+  readonly accessCatalog = new AccessCatalog();
   readonly #frames = new PeerFrames(this);
   readonly #ticks: Ticks;
   readonly #openShard: OpenShard;
@@ -126,8 +126,8 @@ export class ClusterNode implements NodeParts {
     this.transfers = new Transfers(this);
     this.coordinator = new NodeCoordinator(this);
     const system = this.coordinator.dispatcher;
-    this.access = new AccessAdmin(this.#accessCatalog, system, features);
-    this.health.onLoginFrom = (version) => this.#accessCatalog.expect(version);
+    this.access = new AccessAdmin(this.accessCatalog, system, features);
+    this.health.onLoginFrom = (version) => this.accessCatalog.expect(version);
     this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
     this.#ticks = new Ticks(this, system, this.coordinator.integrity.keyLists);
@@ -344,7 +344,7 @@ export class ClusterNode implements NodeParts {
         this.members.learn(changes, isWhole);
         this.settingsCatalog.learn(changes);
         this.keyCatalog.learn(changes);
-        this.#accessCatalog.learn(changes, isWhole);
+        this.accessCatalog.learn(changes, isWhole);
       },
       leadershipChanged: onLeadership,
       called: (at: number, { type, body }: LeaderCall, answer: Done) =>

@@ -1,5 +1,6 @@
 /** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
+import { CATALOG_SHARD } from "../core/ids.ts";
 import { DEFAULT_REPLICAS } from "../core/levels.ts";
 import { gather } from "../core/waiting.ts";
 import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../record/result.ts";
@@ -85,7 +86,7 @@ export class NodeCoordinator implements Coordinator {
 const resolving = (waiter: Waiter, tag: number) => (result: Result) => waiter.resolve(tag, result);
 
 function bucketsOf(
-  { catalog, features, settings: { defaultIntegrity } }: NodeParts,
+  { catalog, features, health, settings: { defaultIntegrity } }: NodeParts,
   { buckets }: Dispatcher,
   keeper: RingKeeper,
 ): Buckets {
@@ -116,7 +117,12 @@ function bucketsOf(
   return {
     ref: (name) => catalog.ref(name),
     list: () => catalog.list(),
-    lookUp: (name, waiter, tag) => buckets.lookUp(name, resolving(waiter, tag)),
+    lookUp(name, waiter, tag) {
+      // A client that chooses a quorum bucket must not wait for a majority, so this node's own ring answers.
+      const isQuorum = catalog.ref(catalog.ref(name).selects ?? name).settings.consistency === "quorum";
+      if (isQuorum && !health.groupOf(CATALOG_SHARD).readable) waiter.resolve(tag, OK);
+      else buckets.lookUp(name, resolving(waiter, tag));
+    },
     refresh: (waiter, tag) => buckets.refresh(resolving(waiter, tag)),
     create(name, given, waiter, tag) {
       const isQuorum = given.consistency === "quorum";

@@ -140,6 +140,7 @@ function statusOf(
     figures: node.coordinator.status.figures(),
     features: node.features.shortStatus,
     allFeatures: node.features.status,
+    ...(node.ring.current !== null && { servesQuorumBuckets: node.quorum.local.group?.accepting === true }),
     ...(obstacle === null ? {} : { problem: obstacle }),
   };
 }

@@ -8,13 +8,11 @@ import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import {
   ACCESS_CENSUS_KEY,
+  ACCESS_KINDS,
+  accessKey,
   type AccessKind,
   type AccessRecord,
   encodeAccessChange,
-  REVOCATION_PREFIX,
-  ROLE_PREFIX,
-  TOKEN_KEY_PREFIX,
-  USER_PREFIX,
   type UserRecord,
 } from "../../record/system/access-format.ts";
 import { gather } from "../../core/waiting.ts";
@@ -23,13 +21,6 @@ import { type Done, errorAmong, OK, type Result } from "../../record/result.ts";
 import { type AccessCatalog, AccessContent } from "./access-catalog.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
 import type { Features } from "../api/features.ts";
-
-const PREFIX_OF: Readonly<Record<AccessKind, string>> = {
-  users: USER_PREFIX,
-  roles: ROLE_PREFIX,
-  tokenKeys: TOKEN_KEY_PREFIX,
-  revocations: REVOCATION_PREFIX,
-};
 
 export class AccessAdmin {
   readonly catalog: AccessCatalog;
@@ -75,7 +66,7 @@ export class AccessAdmin {
 
   /** A change is visible at once on the node where it was made. */
   #command(type: CommandType, kind: AccessKind, name: string, value: Uint8Array, done: Done): void {
-    this.#access.command(CATALOG_SHARD, type, utf8(`${PREFIX_OF[kind]}${name}`), value, (result) => {
+    this.#access.command(CATALOG_SHARD, type, utf8(accessKey(kind, name)), value, (result) => {
       if (result.kind === "error") done(result);
       else this.refresh(() => done(OK));
     });
@@ -92,7 +83,7 @@ export class AccessAdmin {
 
   /** Reads all entries. The result is used only if the census is the same before and after. */
   #readAll(content: AccessContent, done: Done): void {
-    const prefixes = Object.values(PREFIX_OF);
+    const prefixes = ACCESS_KINDS.map((kind) => accessKey(kind, ""));
     const next = (): void => {
       const prefix = prefixes.pop();
       if (prefix !== undefined) return this.#readKind(prefix, null, content, (r) => (r === OK ? next() : done(r)));

@@ -8,10 +8,14 @@ import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import {
   ACCESS_CENSUS_KEY,
+  ACCESS_KINDS,
   type AccessCensus,
+  accessKey,
   accessKeyOf,
   decodeAccessCensus,
   decodeAccessRecord,
+  encodeAccessCensus,
+  encodeAccessRecord,
   type Revocation,
   type RoleRecord,
   type TokenKeyRecord,
@@ -33,6 +37,15 @@ export class AccessContent {
   clear(): void {
     this.census = null;
     for (const kind of [this.users, this.roles, this.tokenKeys, this.revocations]) kind.clear();
+  }
+
+  /** The content in the form that `set` takes. */
+  *entries(): Generator<{ readonly key: string; readonly value: Uint8Array }> {
+    if (this.census !== null) yield { key: ACCESS_CENSUS_KEY, value: encodeAccessCensus(this.census) };
+    for (const kind of ACCESS_KINDS) {
+      for (const [name, record] of this[kind])
+        yield { key: accessKey(kind, name), value: encodeAccessRecord(kind, record) };
+    }
   }
 
   /** Takes one entry of the system bucket of shard 0; ignores other keys. */
@@ -73,6 +86,10 @@ export class AccessCatalog {
     return this.version < this.#expectedVersion;
   }
 
+  get expectedVersion(): number {
+    return this.#expectedVersion;
+  }
+
   /** Notes that the users have reached this version, or soon will. */
   expect(version: number): void {
     if (version <= this.#expectedVersion) return;
@@ -96,7 +113,7 @@ export class AccessCatalog {
     this.#look(this.#applied);
   }
 
-  /** Takes a complete, consistent view that was read from shard 0. */
+  /** Takes a complete, consistent view that was read from shard 0, now or by an earlier process. */
   adopt(content: AccessContent): void {
     this.#look(content);
   }
@@ -113,7 +130,7 @@ export class AccessCatalog {
 function copyOf(content: AccessContent): AccessContent {
   const copy = new AccessContent();
   copy.census = content.census;
-  for (const kind of ["users", "roles", "tokenKeys", "revocations"] as const) {
+  for (const kind of ACCESS_KINDS) {
     const into: Map<string, unknown> = copy[kind];
     for (const [name, record] of content[kind]) into.set(name, record);
   }

@@ -13,6 +13,7 @@ import {
   NO_SETTINGS,
   SETTINGS_KEY,
   type SettingChanges,
+  type SettingsRecord,
 } from "../../record/system/cluster-settings-format.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
 
@@ -24,6 +25,10 @@ export class SettingsCatalog {
   /** `system` is not called before the node is complete. */
   constructor(system: () => SystemAccess) {
     this.#system = system;
+  }
+
+  get record(): SettingsRecord {
+    return this.#record;
   }
 
   get values(): SettingChanges {

@@ -25,7 +25,7 @@ import {
   type SavedFeatures,
   SIGNING_KEY_FILE,
 } from "./identity-format.ts";
-import { decodeRingFile, encodeRingFile, RING_FILE, type SavedRing } from "../../record/system/ring-format.ts";
+import type { MetaFile } from "../../record/system/ring-format.ts";
 
 /** Digits of a cluster id, and of a branch. */
 const ID_DIGITS = 32;
@@ -233,14 +233,14 @@ export class Identity {
     this.#replace(SIGNING_KEY_FILE, encodeSigningSecret(secret));
   }
 
-  /** The newest ring of quorum buckets that this node has seen; null if there is none. Throws CORRUPTION. */
-  readRing(): SavedRing | null {
-    const path = `${this.#directory}/${RING_FILE}`;
-    return this.#disk.exists(path) ? decodeRingFile(this.#disk.readWhole(path), path) : null;
+  /** Null if the file does not exist. Throws CORRUPTION. */
+  readFile<Content>({ name, decode }: MetaFile<Content>): Content | null {
+    const path = `${this.#directory}/${name}`;
+    return this.#disk.exists(path) ? decode(this.#disk.readWhole(path), path) : null;
   }
 
-  saveRing(ring: SavedRing): void {
-    this.#replace(RING_FILE, encodeRingFile(ring));
+  saveFile<Content>({ name, encode }: MetaFile<Content>, content: Content): void {
+    this.#replace(name, encode(content));
   }
 
   /** Writes to disk first, because a binding that a restart forgets would be useless. */

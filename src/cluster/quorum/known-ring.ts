@@ -8,7 +8,7 @@ import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { Logger } from "../../env/environment.ts";
-import { decodeRing, type Host, RING_KEY, type RingRecord } from "../../record/system/ring-format.ts";
+import { decodeRing, type Host, RING_FILE, RING_KEY, type RingRecord } from "../../record/system/ring-format.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Identity } from "../members/identity.ts";
 import { Ring } from "./ring.ts";
@@ -32,7 +32,7 @@ export class KnownRing {
     this.#self = { id: identity.nodeId, rack };
     this.#catalog = catalog;
     this.#log = log;
-    const saved = identity.readRing();
+    const saved = identity.readFile(RING_FILE);
     if (saved === null) return;
     this.current = new Ring(saved.ring, this.#self, null);
     for (const id of saved.retiredIds) this.retiredIds.add(id);
@@ -60,7 +60,7 @@ export class KnownRing {
     const ring = new Ring(record, this.#self, previous);
     for (const id of previous?.buckets.keys() ?? []) if (!ring.buckets.has(id)) this.retiredIds.add(id);
     const retiredIds = [...this.retiredIds];
-    const failure = caught(() => this.#identity.saveRing({ ring: record, retiredIds }));
+    const failure = caught(() => this.#identity.saveFile(RING_FILE, { ring: record, retiredIds }));
     if (failure instanceof EnvelopeError) {
       if (this.#unsaved === null) this.#log.error("the ring could not be saved", { why: failure.message });
       if (record.epoch > (this.#unsaved?.epoch ?? 0)) this.#unsaved = record;

@@ -16,6 +16,7 @@ import { waiterOf } from "../api/request.ts";
 import type { SystemAccess } from "../catalog/bucket-admin.ts";
 import { encodeFence } from "../catalog/fence-set.ts";
 import type { KeyUse } from "../key-use/key-use.ts";
+import { CatalogCopy } from "./catalog-copy.ts";
 import { type HintParts, Hints } from "./hints.ts";
 import { LocalShard } from "./local-shard.ts";
 import { OperationRunner, type QuorumParts } from "./operation-runner.ts";
@@ -46,6 +47,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     reads: 0, writes: 0, refusals: 0, hedges: 0, readRepairs: 0, restamps: 0, hintsStored: 0, hintsDelivered: 0,
     hintsDropped: 0, sweptKeys: 0, sentKeys: 0, cleanedKeys: 0, purgedKeys: 0,
   };
+  readonly #copy: CatalogCopy;
   #isFencing = false;
 
   constructor(node: QuorumHost, system: SystemAccess, keyUse: KeyUse) {
@@ -57,6 +59,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.sweeps = new Sweeps(this);
     this.operations = new OperationRunner(this);
     this.keys = new QuorumKeys(this.operations, keyUse);
+    this.#copy = new CatalogCopy(node);
     node.ring.onChange = () => this.#ringChanged();
     node.questions.serve(QUORUM_TOPIC, () => this.figures());
     node.questions.serve(SWEEP_TOPIC, () => {
@@ -78,6 +81,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.operations.resume();
     if (ring.current === null) return;
     this.local.group?.tick(this.node.settings.requestTimeoutMs);
+    this.#copy.save();
     this.#fenceRetired();
     this.hints.tick();
     this.sweeps.tick(ring.current.layout);
@@ -127,6 +131,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
 
   /** The ring may come with a reply of another shard, which must not be interrupted by opening this one. */
   #ringChanged(): void {
+    this.#copy.save();
     this.links.tellRing();
     this.node.environment.clock.soon(() => {
       if (this.node.turns.isStopped) return;

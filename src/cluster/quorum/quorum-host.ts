@@ -5,7 +5,9 @@ import type { Waiting } from "../../core/waiting.ts";
 import type { Environment } from "../../env/environment.ts";
 import type { ScanEntry } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
+import type { AccessCatalog } from "../catalog/access-catalog.ts";
 import type { Catalog } from "../catalog/catalog.ts";
+import type { SettingsCatalog } from "../catalog/settings-catalog.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Identity } from "../members/identity.ts";
 import type { Members } from "../members/members.ts";
@@ -30,11 +32,13 @@ export const PURGE_DELAY_MS = 24 * HOUR_MS;
 export interface QuorumHost {
   /** Quorum buckets use this node's own clock, because the cluster's time needs a leader. */
   readonly environment: Environment;
-  readonly identity: Pick<Identity, "nodeId">;
+  readonly identity: Identity;
   readonly settings: ClusterSettings;
   readonly members: Members;
   readonly ring: KnownRing;
   readonly catalog: Catalog;
+  readonly accessCatalog: AccessCatalog;
+  readonly settingsCatalog: SettingsCatalog;
   readonly random: Random;
   /** Identifies this process to its peers. */
   readonly session: number;

@@ -95,6 +95,7 @@ export type RoleRecord = Shaped<typeof ROLE>;
 export type TokenKeyRecord = Shaped<typeof TOKEN_KEY>;
 export type Revocation = Shaped<typeof REVOCATION>;
 export type AccessKind = keyof typeof KINDS;
+export const ACCESS_KINDS = Object.keys(KINDS) as readonly AccessKind[];
 type RecordOf<Kind extends AccessKind> = Shaped<(typeof KINDS)[Kind]["shape"]>;
 
 /** Counters in the catalog. */
@@ -119,6 +120,10 @@ export function accessKeyOf(key: string): { readonly kind: AccessKind; readonly 
     if (key.startsWith(prefix)) return { kind: kind as AccessKind, name: key.slice(prefix.length) };
   }
   return null;
+}
+
+export function accessKey(kind: AccessKind, name: string): string {
+  return `${KINDS[kind].prefix}${name}`;
 }
 
 export function encodeAccessCensus(census: AccessCensus): Uint8Array {

@@ -12,7 +12,7 @@
  *              could otherwise bring back a deleted key.
  */
 import { encode } from "@msgpack/msgpack";
-import { concatBytes, equalBytes } from "../../core/bytes/bytes.ts";
+import { concatBytes, equalBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { caught, corruption } from "../../core/errors.ts";
@@ -22,8 +22,6 @@ import { anyText, arrayOf, bytesOf, mapOf, type Shape, type Shaped, when, whole 
 import { NODE_ID_MAX } from "./member-format.ts";
 
 export const RING_KEY = "ring";
-export const RING_FILE = "ring.meta";
-const FILE_START = Uint8Array.of(0x45, 0x56, 0x50, 0x52, 1, 0, 0, 0);
 export const QUORUM_BUCKETS_MAX = 256;
 /** The ring is one value of the catalog, and must fit into the smallest memtable. */
 export const RING_BYTES_MAX = 64 * 1024;
@@ -56,10 +54,27 @@ const RING = mapOf({
 /** The content of a node's file. `retiredIds` are former buckets whose keys the local shard may still have. */
 const SAVED_RING = mapOf({ ring: RING, retiredIds: arrayOf(whole(1)) });
 
+/**
+ * Entries of the catalog that a node needs without a majority (cluster/quorum/catalog-copy.ts). `expectedVersion` is a
+ * version of the users that is known to exist. The node is not open before it has read that version.
+ */
+const CATALOG_COPY = mapOf({
+  expectedVersion: whole(),
+  entries: arrayOf(mapOf({ key: anyText, value: bytesOf(1, Number.POSITIVE_INFINITY) })),
+});
+
+/** A small file in a node's data directory that is replaced as a whole. */
+export interface MetaFile<Content> {
+  readonly name: string;
+  readonly magic: string;
+  encode(content: Content): Uint8Array;
+  /** Throws CORRUPTION. */
+  decode(file: Uint8Array, path: string): Content;
+}
+
 export type Layout = Shaped<typeof LAYOUT>;
 export type Host = Layout["hosts"][number];
 export type RingRecord = Shaped<typeof RING>;
-export type SavedRing = Shaped<typeof SAVED_RING>;
 
 export function encodeRingPart(part: Layout | RingRecord): Uint8Array {
   return encode(part);
@@ -69,20 +84,24 @@ export function encodeRingPart(part: Layout | RingRecord): Uint8Array {
 export const decodeLayout = decoderOf(LAYOUT);
 export const decodeRing = decoderOf(RING);
 
-/** The file has the magic "EVPR", the u32 version 1, the CRC-32 of the rest, and a MessagePack map. */
-export function encodeRingFile(saved: SavedRing): Uint8Array {
-  return framed(encode(saved));
-}
+export const RING_FILE = metaFile("ring.meta", "EVPR", SAVED_RING, "a damaged ring");
+export const CATALOG_COPY_FILE = metaFile("catalog.meta", "EVPC", CATALOG_COPY, "a damaged copy of the users");
 
-export function decodeRingFile(file: Uint8Array, path: string): SavedRing {
-  const body = file.subarray(FILE_START.length + 4);
-  const saved = equalBytes(file, framed(body)) ? decoderOf(SAVED_RING)(body) : null;
-  if (saved === null) throw corruption(path, 0, "a damaged ring");
-  return saved;
-}
-
-function framed(body: Uint8Array): Uint8Array {
-  return concatBytes([FILE_START, encodeWhole(u32, crc32(body)), body]);
+/** A file has its magic, the u32 version 1, the CRC-32 of the rest, and a MessagePack map. */
+function metaFile<Content>(name: string, magic: string, shape: Shape<Content>, damage: string): MetaFile<Content> {
+  const start = concatBytes([utf8(magic), encodeWhole(u32, 1)]);
+  const framed = (body: Uint8Array): Uint8Array => concatBytes([start, encodeWhole(u32, crc32(body)), body]);
+  return {
+    name,
+    magic,
+    encode: (content) => framed(encode(content)),
+    decode(file, path) {
+      const body = file.subarray(start.length + 4);
+      const content = equalBytes(file, framed(body)) ? decoderOf(shape)(body) : null;
+      if (content !== null) return content;
+      throw corruption(path, 0, `${damage}; delete this file, and the node gets its content from the cluster again`);
+    },
+  };
 }
 
 function decoderOf<Value>(shape: Shape<Value>): (bytes: Uint8Array | null) => Value | null {

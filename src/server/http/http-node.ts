@@ -18,6 +18,8 @@ export interface NodeStatus {
   /** The features of the members' builds. */
   readonly features: readonly FeatureStatus[];
   readonly allFeatures: readonly FeatureStatus[];
+  /** Whether the local shard of quorum buckets accepts operations. Absent if the node has seen no ring. */
+  readonly servesQuorumBuckets?: boolean;
   /** Why the node cannot take part in its cluster, with advice for the operator. */
   readonly problem?: string;
 }

@@ -22,12 +22,20 @@ export const HEALTH_ROUTES: readonly Route[] = [
   route("getReadiness", "GET /health/ready", {
     summary: "Whether clients can log in and read every shard through this node",
     access: "public",
+    query: {
+      for: z
+        .enum(["quorum"])
+        .optional()
+        .describe("Asks only whether clients can log in and use quorum buckets, which needs no majority."),
+    },
     reply: HEALTH.extend({ reason: z.string().optional() }).meta({ id: "Readiness" }),
     otherStatuses: { 503: "Not ready; `reason` says why" },
-    handle: ({ node }) => {
-      const health = healthOf(node.status());
-      const reason = reasonOf(health, node);
-      return reason === null ? health : jsonReply(503, { ...health, status: "unavailable", reason });
+    handle: ({ node, query }) => {
+      const status = node.status();
+      const health = healthOf(status);
+      const reason = reasonOf(health, node, query.for === "quorum" ? status.servesQuorumBuckets : undefined);
+      if (reason !== null) return jsonReply(503, { ...health, status: "unavailable", reason });
+      return { ...health, status: "ok" as const };
     },
   }),
   route("getHealth", "GET /health", {
@@ -58,9 +66,12 @@ function healthOf({ node, shards, problem }: NodeStatus): z.infer<typeof HEALTH>
   return { status, node, shardsWithoutLeader, writable: shards.every(({ writable }) => writable), problem };
 }
 
-function reasonOf({ problem, shardsWithoutLeader }: z.infer<typeof HEALTH>, { port }: HttpNode): string | null {
+/** `servesQuorumBuckets` replaces the need for leaders if it is given. */
+function reasonOf(health: z.infer<typeof HEALTH>, { port }: HttpNode, servesQuorumBuckets?: boolean): string | null {
+  const { problem, shardsWithoutLeader } = health;
   if (problem !== undefined) return problem;
-  if (shardsWithoutLeader.length > 0)
+  if (servesQuorumBuckets === false) return "the local shard of quorum buckets is not open yet";
+  if (servesQuorumBuckets === undefined && shardsWithoutLeader.length > 0)
     return `no leader with a majority is known for shard ${shardsWithoutLeader.join(", ")}`;
   return port.access.isOpen || port.access.content.version > 0 ? null : "this node does not know the users yet";
 }

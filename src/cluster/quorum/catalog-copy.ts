@@ -1,0 +1,65 @@
+/**
+ * Keeps the users, roles, token keys, revocations and cluster settings that this node knows in a file. With it a node
+ * logs users in after a restart without a majority, even if it has no replica of shard 0. The file is written only in a
+ * cluster that has a ring. Any newer state from the catalog replaces what was read from it. Main thread only.
+ */
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
+import { encodeSettings, SETTINGS_KEY } from "../../record/system/cluster-settings-format.ts";
+import { CATALOG_COPY_FILE } from "../../record/system/ring-format.ts";
+import { AccessContent } from "../catalog/access-catalog.ts";
+import type { QuorumHost } from "./quorum-host.ts";
+
+/** The file is written as a whole, so a run of changes to many users may spend only a tenth of its time on it. */
+const PAUSE_FACTOR = 9;
+const PAUSE_MS_MAX = 1_000;
+
+export class CatalogCopy {
+  readonly #node: QuorumHost;
+  /** The `#version` that is in the file. */
+  #savedVersion = 0;
+  #nextMs = 0;
+  #hasFailed = false;
+
+  /** Throws CORRUPTION if the file is damaged. */
+  constructor(node: QuorumHost) {
+    const { identity, accessCatalog, settingsCatalog } = node;
+    this.#node = node;
+    const saved = identity.readFile(CATALOG_COPY_FILE);
+    if (saved !== null) {
+      const content = new AccessContent();
+      for (const { key, value } of saved.entries) content.set(key, value);
+      accessCatalog.adopt(content);
+      accessCatalog.expect(saved.expectedVersion);
+      settingsCatalog.learn(saved.entries.map(({ key, value }) => ({ key: utf8(key), value })));
+      this.#savedVersion = this.#version;
+    }
+    accessCatalog.onChange(() => this.save());
+  }
+
+  /** Writes the file if it is out of date. Called at every tick. */
+  save(): void {
+    const { ring, identity, accessCatalog, settingsCatalog, environment } = this.#node;
+    if (ring.current === null || this.#version === this.#savedVersion) return;
+    const { clock, log } = environment;
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#nextMs) return;
+    const settings = { key: SETTINGS_KEY, value: encodeSettings(settingsCatalog.record) };
+    const copy = {
+      expectedVersion: accessCatalog.expectedVersion,
+      entries: [...accessCatalog.content.entries(), settings],
+    };
+    const failure = caught(() => identity.saveFile(CATALOG_COPY_FILE, copy));
+    if (!(failure instanceof EnvelopeError)) this.#savedVersion = this.#version;
+    else if (!this.#hasFailed) log.error("the copy of the users could not be saved", { why: failure.message });
+    this.#hasFailed = failure instanceof EnvelopeError;
+    const endedMs = clock.monotonicMs();
+    this.#nextMs = endedMs + Math.min(PAUSE_MS_MAX, this.#hasFailed ? Infinity : PAUSE_FACTOR * (endedMs - beganMs));
+  }
+
+  /** Each term only grows, so the sum changes whenever one of them does. */
+  get #version(): number {
+    const { accessCatalog, settingsCatalog } = this.#node;
+    return accessCatalog.version + accessCatalog.expectedVersion + settingsCatalog.record.revision;
+  }
+}
