@@ -22,7 +22,7 @@ import { anyBoolean, arrayOf, bytesOf, mapOf, type Shaped, textOf, when, whole }
 export const USER_PREFIX = "user/";
 export const ROLE_PREFIX = "role/";
 export const TOKEN_KEY_PREFIX = "token-key/";
-export const REVOCATION_PREFIX = "token-revoked/";
+const REVOCATION_PREFIX = "token-revoked/";
 export const ACCESS_CENSUS_KEY = "access";
 
 /** The rights of a grant; persisted as bits. */
