@@ -47,12 +47,15 @@ export function valueIn(source: LedgerSource, bucket: number, key: Uint8Array): 
   return found.valueBytes.slice(found.valueStart, found.valueEnd);
 }
 
-/** The number of records that the commands up to this stamp have added. */
+/** The number of records that the commands up to this stamp have added. Throws CORRUPTION. */
 export function ledgerSize(source: LedgerSource, bucket: number, { high, low }: Stamp): number {
   const space = companionId(COMPANIONS.ledger, bucket);
   using cursor = source.cursor();
   for (cursor.seekBefore(space, LEDGER_BOUNDS[1]); cursor.valid; cursor.previous()) {
-    if (cursor.bucket !== space || cursor.key[0] !== LedgerPart.record) break;
+    if (cursor.bucket !== space) break;
+    // At a quarantined table the cursor has a key but no version. Reading the kind then throws the damage.
+    void cursor.kind;
+    if (cursor.key[0] !== LedgerPart.record) break;
     if (compareStamps(cursor.stampHigh, cursor.stampLow, high, low) <= 0) return lastNumberIn(cursor.key) + 1;
   }
   return 0;

@@ -7,6 +7,7 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { integerResult } from "../../../src/record/result.ts";
 import { encodeSetBucket, settingsKey } from "../../../src/record/system/bucket-settings-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
+import { repair, Replicas } from "../repair/replicas.ts";
 import { BUCKET, KIB, put, ShardHarness, SILENT, testOptions } from "../shard-harness.ts";
 import { StoppedTables } from "../stopped-tables.ts";
 
@@ -91,4 +92,27 @@ test("a missing record refuses additions to its ledger, and does not end the sha
   expect(harness.run(add("e"))).toMatchObject([{ code: "CORRUPTION", message: "record 1 of the ledger is missing" }]);
   harness.run(put("other", "1", { bucket: 2 }));
   expect([harness.get("e"), harness.get("other", 2)]).toEqual([null, "1"]);
+});
+
+test("a ledger whose records are in a quarantined table does not begin again at 0", () => {
+  using replicas = new Replicas(2);
+  const [whole, broken] = replicas.all;
+  const results = (command) => {
+    replicas.write(command);
+    return replicas.all.map((replica) => replica.resultsOf(replicas.lastIndex)[0]);
+  };
+  // The space of a second ledger makes the table reach beyond the last record of the first.
+  const next = BUCKET + 1;
+  const settings = encodeSetBucket(next, 0, { ...UNSET, integrity: "ledger" });
+  replicas.write(CREATE, { ...CREATE, key: settingsKey(next), value: settings });
+  for (const replica of replicas.all) replica.maintain("flush");
+  replicas.write(...["a", "b", "c"].map(add), { ...add("a"), bucket: next });
+  for (const replica of replicas.all) replica.maintain("flush");
+  broken.damage(/\.sst$/, 1, 0.02);
+  replicas.reopen(broken);
+  expect(broken.shown(["a"])).toBe("a CORRUPTION");
+  expect(ask(broken, { kind: "ledgerHead", size: null })).toMatchObject({ code: "CORRUPTION" });
+  expect(results(add("d"))).toMatchObject([integerResult(3), { code: "CORRUPTION" }]);
+  expect(repair(whole, broken)).toBe("repaired");
+  expect(results(add("e"))).toEqual([integerResult(4), integerResult(4)]);
 });
