@@ -88,6 +88,8 @@ export class SimNode {
   #isDamaged = false;
   /** The node has restarted, or will, with an empty disk. */
   isWiped = false;
+  /** One of its values was changed with valid checksums. */
+  hasDiverged = false;
   /** Removed for good. */
   isRetired = false;
   /** The member that a new node asks to join. */

@@ -91,7 +91,8 @@ export class Divergence {
   }
 
   /** False if no table has the value yet. */
-  #tamper({ disk, name }: SimNode): boolean {
+  #tamper(victim: SimNode): boolean {
+    const { disk, name } = victim;
     for (const path of disk.isDead ? [] : disk.files().filter((file) => file.endsWith(".sst"))) {
       const offset = Buffer.from(disk.spare(() => disk.readWhole(path))).indexOf(VALUE);
       if (offset < 0) continue;
@@ -99,6 +100,7 @@ export class Divergence {
         for (let bit = 0; bit < 8; bit++) if ((byte >> bit) & 1) disk.flipBit(path, offset + place, bit);
       this.#trace.note(`${name}: a value in ${path} is changed, with valid checksums`);
       this.#hasDiverged = true;
+      victim.hasDiverged = true;
       return true;
     }
     return false;

@@ -201,6 +201,8 @@ export class Nemesis {
     const others = this.#stage.nodes.filter((node) => node !== victim);
     const isKnown = others.every((node) => node.hasBound(victim.name) && victim.hasBound(node.name));
     if (this.#spoiled !== null || !isKnown || others.length < 2) return;
+    // A replica that waits for its repair makes no snapshot, so the sound ones must stay a majority.
+    if (others.length < 4 && others.some((node) => node.hasDiverged)) return;
     this.#spoiled = victim;
     victim.wipe();
     this.#restartLater(victim, random);
