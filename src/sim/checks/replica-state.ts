@@ -1,9 +1,10 @@
 /** The applied state of a replica, in a form that can be compared with that of another. */
 import { byteString, EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
-import { companionKindOf } from "../../core/companions.ts";
+import { COMPANIONS, companionKindOf } from "../../core/companions.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Stamp } from "../../core/stamp.ts";
+import { HEAD_KEY } from "../../record/feed-format.ts";
 import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { ShardReader } from "../../shard/reads/shard-reader.ts";
 import type { ReadPoint } from "../../shard/store/read-points.ts";
@@ -25,6 +26,8 @@ export function replicaState(reader: ShardReader, stamp: Stamp, buckets: Readonl
     if (isInternal || state.has(`system/${FENCE_PREFIX}${bucket}`)) continue;
     const shown = companionKindOf(bucket) === undefined ? text : (value: Uint8Array) => String(crc32(value));
     for (const [key, value] of entriesOf(reader, bucket, at)) state.set(`${bucket}/${byteString(key)}`, shown(value));
+    // The tables may already have the head that the next command wrote ahead. The changes have their numbers anyway.
+    if (companionKindOf(bucket) === COMPANIONS.feed) state.delete(`${bucket}/${byteString(HEAD_KEY)}`);
   }
   return state;
 }
