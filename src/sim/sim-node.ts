@@ -91,6 +91,8 @@ export class SimNode {
   isWiped = false;
   /** It applies from the next start. */
   rack = "";
+  /** One of its values was changed with valid checksums. */
+  hasDiverged = false;
   /** Removed for good. */
   isRetired = false;
   /** The member that a new node asks to join. */
