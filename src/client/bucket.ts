@@ -18,6 +18,7 @@ import type {
   GetOptions,
   Key,
   KeyEntry,
+  KeyOptions,
   KeyVersion,
   Ledger,
   Metadata,
@@ -61,7 +62,7 @@ import { differences, keyVersions } from "./past/history.ts";
 import { pastBucket } from "./past/past-bucket.ts";
 import { PastCalls, pointOf } from "./past/past-calls.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
-import { scanPages, wireScan } from "./scan.ts";
+import { scanPages } from "./scan.ts";
 import { update } from "./update.ts";
 import type { Values } from "./values.ts";
 import { BucketWatcher } from "./watcher.ts";
@@ -98,8 +99,8 @@ export class TypedBucket<T> implements Bucket<T> {
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
 
-  async getVersioned(key: Key, options: CallOptions = {}): Promise<Versioned<T> | undefined> {
-    checkOptions("call", options);
+  async getVersioned(key: Key, options: KeyOptions = {}): Promise<Versioned<T> | undefined> {
+    checkOptions("key", options);
     const operation = { type: "get", key: keyBytes(key), versioned: true } as const;
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
     return reply.type === "absent" ? undefined : this.#versioned(reply);
@@ -116,18 +117,18 @@ export class TypedBucket<T> implements Bucket<T> {
     return values;
   }
 
-  getManyVersioned(keys: readonly Key[], options: CallOptions = {}): Promise<(Versioned<T> | undefined)[]> {
-    return this.#getMany(keys, "call", options, (reply) => this.#versioned(reply));
+  getManyVersioned(keys: readonly Key[], options: KeyOptions = {}): Promise<(Versioned<T> | undefined)[]> {
+    return this.#getMany(keys, "key", options, (reply) => this.#versioned(reply));
   }
 
   async #getMany<Item>(
     keys: readonly Key[],
-    of: "get" | "call",
+    of: "get" | "key",
     options: ReadOptions,
     decode: (reply: ValueReply) => Item | Promise<Item>,
   ): Promise<(Item | undefined)[]> {
     checkOptions(of, options);
-    const isVersioned = of === "call";
+    const isVersioned = of === "key";
     const chosen: ReadOptions = isVersioned ? { ...options, read: "linearizable" } : options;
     return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
   }
@@ -138,8 +139,8 @@ export class TypedBucket<T> implements Bucket<T> {
     return (await this.calls.read(operation, options, "metadata", "absent")).type === "metadata";
   }
 
-  async metadata(key: Key, options: CallOptions = {}): Promise<Metadata | undefined> {
-    checkOptions("call", options);
+  async metadata(key: Key, options: KeyOptions = {}): Promise<Metadata | undefined> {
+    checkOptions("key", options);
     const operation = { type: "metadata", key: keyBytes(key), versioned: true } as const;
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
     if (reply.type === "absent") return undefined;
@@ -203,7 +204,7 @@ export class TypedBucket<T> implements Bucket<T> {
   }
 
   protected pages(options: ScanOptions): AsyncIterable<readonly ScanReplyEntry[]> {
-    return scanPages(this.calls.caller, wireScan(this.name, options), options);
+    return scanPages(this.calls.caller, this.calls.scanRequest(options), options);
   }
 
   // ---- integrity -------------------------------------------------------------------------------------------------
@@ -225,8 +226,8 @@ export class TypedBucket<T> implements Bucket<T> {
     return (await fetchVerified(this.calls, null, options, true)).head;
   }
 
-  async add(key: Key, value: T, options: CallOptions = {}): Promise<number> {
-    checkOptions("call", options);
+  async add(key: Key, value: T, options: KeyOptions = {}): Promise<number> {
+    checkOptions("key", options);
     const call = { type: "call", key: keyBytes(key), name: "add" } as const;
     const encoded = this.values.encode(value);
     const stored = encoded instanceof Uint8Array ? encoded : await encoded;
@@ -243,7 +244,7 @@ export class TypedBucket<T> implements Bucket<T> {
     return (await this.#put(key, value, options, false, "done")).version;
   }
 
-  update(key: Key, change: Updater<T>, options: CallOptions & Expiry = {}): Promise<T> {
+  update(key: Key, change: Updater<T>, options: KeyOptions & Expiry = {}): Promise<T> {
     return update(this, this.calls.caller, key, change, options);
   }
 
@@ -252,7 +253,7 @@ export class TypedBucket<T> implements Bucket<T> {
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
 
-  async putMany(entries: Iterable<readonly [Key, T]>, options: CallOptions & Expiry = {}): Promise<void> {
+  async putMany(entries: Iterable<readonly [Key, T]>, options: KeyOptions & Expiry = {}): Promise<void> {
     checkOptions("putMany", options);
     await inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options));
   }
@@ -266,8 +267,8 @@ export class TypedBucket<T> implements Bucket<T> {
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
 
-  async deleteMany(keys: readonly Key[], options: CallOptions = {}): Promise<number> {
-    checkOptions("call", options);
+  async deleteMany(keys: readonly Key[], options: KeyOptions = {}): Promise<number> {
+    checkOptions("key", options);
     let count = 0;
     await inParallel(checkedList(keys, "keys"), async (key) => {
       if (await this.delete(key, options)) count += 1;
@@ -275,29 +276,29 @@ export class TypedBucket<T> implements Bucket<T> {
     return count;
   }
 
-  async append(key: Key, piece: string | Uint8Array, options: CallOptions = {}): Promise<number> {
-    checkOptions("call", options);
+  async append(key: Key, piece: string | Uint8Array, options: KeyOptions = {}): Promise<number> {
+    checkOptions("key", options);
     const value = keyBytes(piece);
     return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
   }
 
-  increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
-  increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
-  async increment(key: Key, by: number | bigint = 1, options: CallOptions = {}): Promise<number | bigint> {
-    checkOptions("call", options);
+  increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
+  increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
+  async increment(key: Key, by: number | bigint = 1, options: KeyOptions = {}): Promise<number | bigint> {
+    checkOptions("key", options);
     const operation = { type: "increment", key: keyBytes(key), by: integer(by) } as const;
     const { value } = await this.calls.write(operation, options, "integer");
     return sumLike(by, value);
   }
 
-  async expire(key: Key, when: number | Date, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("call", options);
+  async expire(key: Key, when: number | Date, options: KeyOptions = {}): Promise<boolean> {
+    checkOptions("key", options);
     const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" } as const;
     return (await this.calls.write(operation, options, "flag")).value;
   }
 
-  async persist(key: Key, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("call", options);
+  async persist(key: Key, options: KeyOptions = {}): Promise<boolean> {
+    checkOptions("key", options);
     return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
   }
 
@@ -305,9 +306,9 @@ export class TypedBucket<T> implements Bucket<T> {
     name: string,
     key: Key,
     args: readonly CallArgument[] = [],
-    options: CallOptions = {},
+    options: KeyOptions = {},
   ): Promise<CallResult> {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const list = checkedList(args, "args").map(argumentBytes);
     const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list } as const;
     // Only the server knows whether the command writes, so it is sent with a write's session.
@@ -354,12 +355,13 @@ export class TypedBucket<T> implements Bucket<T> {
 
   /** A scan does not return versions, so this scans the keys and reads each value with its version. */
   async *#scanVersioned(options: ScanOptions): AsyncGenerator<VersionedEntry<T>, void, undefined> {
-    const { timeoutMs, signal, traceparent } = options;
+    const { timeoutMs, signal, traceparent, level } = options;
     const calling: ReadOptions = {
       read: "linearizable",
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
       ...(signal === undefined ? {} : { signal }),
       traceparent,
+      level,
     };
     for await (const page of this.pages({ ...options, keysOnly: true })) {
       for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {

@@ -61,7 +61,7 @@ export class ChannelDatabase implements Database {
 
   bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
     const values = new Values(options);
-    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
+    return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
   }
 
   snapshot(options: CallOptions = {}): Promise<Snapshot> {

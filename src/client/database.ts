@@ -9,6 +9,7 @@
  * Length: it is the whole public interface, whose types refer to each other.
  */
 import type { SettingOptions, ShownSettings } from "../core/bucket-settings.ts";
+import type { Level } from "../core/levels.ts";
 import type { Head, Proof, Trust, VerifiedHead } from "../proofs/proof.ts";
 import type { Codec } from "./codec.ts";
 import type { StandardSchema } from "./standard-schema.ts";
@@ -41,7 +42,17 @@ export interface CallOptions {
   readonly traceparent?: string | undefined;
 }
 
-export interface ReadOptions extends CallOptions {
+export type { Level };
+
+export interface KeyOptions extends CallOptions {
+  /**
+   * How many replicas of a quorum bucket must answer. Default: the level of the handle, or else the bucket's setting. A
+   * Raft bucket always asks a majority, and refuses a write at "all".
+   */
+  readonly level?: Level | undefined;
+}
+
+export interface ReadOptions extends KeyOptions {
   readonly read?: ReadMode;
 }
 
@@ -74,9 +85,9 @@ export interface Expiry {
  */
 export type Updater<T> = (value: T | undefined) => T | PromiseLike<T>;
 
-export interface PutOptions<T> extends CallOptions, Condition<T>, Expiry {}
+export interface PutOptions<T> extends KeyOptions, Condition<T>, Expiry {}
 
-export interface DeleteOptions<T> extends CallOptions, Condition<T> {}
+export interface DeleteOptions<T> extends KeyOptions, Condition<T> {}
 
 export interface Entry<T> {
   readonly key: string;
@@ -105,7 +116,9 @@ export interface Metadata {
   readonly expiresAt: Date | null;
 }
 
-export interface ScanOptions extends CallOptions {
+export interface ScanOptions extends KeyOptions {
+  /** Returns only the keys of this partition of a quorum bucket, from 0 to 63, so that workers can share a scan. */
+  readonly partition?: number | undefined;
   /** Returns only keys that begin with this prefix. */
   readonly prefix?: Key;
   /** The lower bound of the keys, inclusive. */
@@ -166,7 +179,7 @@ export type CallArgument = string | number | bigint | Uint8Array;
 /** `true` stands for OK, and null for a missing value. */
 export type CallResult = true | null | bigint | Uint8Array | readonly CallResult[];
 
-export interface CommitOptions extends CallOptions {
+export interface CommitOptions extends KeyOptions {
   /** Executes all steps or none. No read sees only some of them. */
   readonly atomic?: boolean;
 }
@@ -194,6 +207,8 @@ export interface BucketOptions<T> {
   readonly schema?: StandardSchema<T>;
   /** The default consistency of reads from this bucket. */
   readonly read?: ReadMode;
+  /** The default level of the reads and writes of this handle. */
+  readonly level?: Level | undefined;
 }
 
 export interface Bucket<T> extends BucketIntegrity<T> {
@@ -201,13 +216,13 @@ export interface Bucket<T> extends BucketIntegrity<T> {
 
   get(key: Key, options?: GetOptions): Promise<T | undefined>;
   /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
-  getVersioned(key: Key, options?: CallOptions): Promise<Versioned<T> | undefined>;
+  getVersioned(key: Key, options?: KeyOptions): Promise<Versioned<T> | undefined>;
   /** Returns the values in the order of the keys. Each key is read separately, so the result is not a snapshot. */
   getMany(keys: readonly Key[], options?: GetOptions): Promise<(T | undefined)[]>;
   /** Like `getMany`, with the version of each value for a later `ifVersion`. The reads are always linearizable. */
-  getManyVersioned(keys: readonly Key[], options?: CallOptions): Promise<(Versioned<T> | undefined)[]>;
+  getManyVersioned(keys: readonly Key[], options?: KeyOptions): Promise<(Versioned<T> | undefined)[]>;
   has(key: Key, options?: ReadOptions): Promise<boolean>;
-  metadata(key: Key, options?: CallOptions): Promise<Metadata | undefined>;
+  metadata(key: Key, options?: KeyOptions): Promise<Metadata | undefined>;
   /**
    * Returns one field of a JSON value, which the server extracts. Paths look like `address.city`, `tags[0]` or
    * `["any.name"]`. Rejects with NOT_JSON if the value is not JSON.
@@ -224,35 +239,35 @@ export interface Bucket<T> extends BucketIntegrity<T> {
    * Replaces the value with the result of `change`, and returns the new value. After a concurrent write, `change` is
    * called again with the newer value, until the timeout. The key keeps its expiry unless the options set one.
    */
-  update(key: Key, change: Updater<T>, options?: CallOptions & Expiry): Promise<T>;
+  update(key: Key, change: Updater<T>, options?: KeyOptions & Expiry): Promise<T>;
   /** Stores a value and returns the previous one. */
   swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
   /**
    * Stores many values, not atomically. If one fails, the call rejects with the first error, and others may have been
    * written.
    */
-  putMany(entries: Iterable<readonly [Key, T]>, options?: CallOptions & Expiry): Promise<void>;
+  putMany(entries: Iterable<readonly [Key, T]>, options?: KeyOptions & Expiry): Promise<void>;
   /** Deletes a key, and returns whether it existed. */
   delete(key: Key, options?: DeleteOptions<T>): Promise<boolean>;
   /** Deletes a key, and returns its previous value. */
   take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
   /** Deletes many keys, not atomically. Returns the number of keys that existed. */
-  deleteMany(keys: readonly Key[], options?: CallOptions): Promise<number>;
+  deleteMany(keys: readonly Key[], options?: KeyOptions): Promise<number>;
   /** Appends to the value, and returns its new length in bytes. */
-  append(key: Key, piece: string | Uint8Array, options?: CallOptions): Promise<number>;
+  append(key: Key, piece: string | Uint8Array, options?: KeyOptions): Promise<number>;
   /**
    * Adds to a 64-bit decimal integer, and returns the new value in the type of `by`. An absent key counts as 0. A
    * `bigint` result is exact. A `number` is rounded if the value is beyond `Number.MAX_SAFE_INTEGER` in either
    * direction.
    */
-  increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
-  increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
+  increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
+  increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
   /**
    * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
    * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
    * linearizable.
    */
-  call(name: string, key: Key, args?: readonly CallArgument[], options?: CallOptions): Promise<CallResult>;
+  call(name: string, key: Key, args?: readonly CallArgument[], options?: KeyOptions): Promise<CallResult>;
   batch(): Batch<T>;
   /**
    * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
@@ -271,9 +286,9 @@ export interface Bucket<T> extends BucketIntegrity<T> {
   changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T>>;
 
   /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
-  expire(key: Key, when: number | Date, options?: CallOptions): Promise<boolean>;
+  expire(key: Key, when: number | Date, options?: KeyOptions): Promise<boolean>;
   /** Removes the expiry. Returns false if the key does not exist or has no expiry. */
-  persist(key: Key, options?: CallOptions): Promise<boolean>;
+  persist(key: Key, options?: KeyOptions): Promise<boolean>;
   /** Returns the milliseconds until the key expires, or null if it never does. */
   ttl(key: Key, options?: ReadOptions): Promise<number | null | undefined>;
 
@@ -340,7 +355,10 @@ export interface Transaction {
   /** 1 in the first run of the function, 2 in its first repetition, and so on. */
   readonly attempt: number;
   /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
-  bucket<T = unknown>(bucket: string | Bucket<T>, options?: Omit<BucketOptions<T>, "read">): TransactionBucket<T>;
+  bucket<T = unknown>(
+    bucket: string | Bucket<T>,
+    options?: Omit<BucketOptions<T>, "read" | "level">,
+  ): TransactionBucket<T>;
   /**
    * Waits for locks on the keys, and holds them until the transaction ends. Lock contended keys before you read them,
    * so that the function need not run again.
@@ -403,7 +421,7 @@ export interface Difference<T> {
   readonly after: T | undefined;
 }
 
-export type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions">;
+export type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions" | "level" | "partition">;
 
 /** A bucket with its settings. A setting that is not set is absent. */
 export interface BucketInfo extends Partial<ShownSettings<"field">> {

@@ -1,7 +1,10 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
+import { type Level, NO_PARTITIONS, termsProblem } from "../core/levels.ts";
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import type { BinaryReply } from "../wire/binary-reply-format.ts";
+import type { ScanRequest } from "../wire/binary-request-format.ts";
 import { errorFrom } from "./transport/retry-policy.ts";
 import {
   type Call,
@@ -12,18 +15,36 @@ import {
 } from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
-import type { CallOptions, CallResult, ReadMode, ReadOptions } from "./database.ts";
+import type {
+  BucketOptions,
+  CallOptions,
+  CallResult,
+  KeyOptions,
+  ReadMode,
+  ReadOptions,
+  ScanOptions,
+} from "./database.ts";
+import { InvalidArgumentError } from "./errors.ts";
 import { wireMode } from "./keys.ts";
+import { wireScan } from "./scan.ts";
+
+export type HandleDefaults = Pick<BucketOptions<unknown>, "read" | "level">;
 
 export class KeyCalls {
   readonly bucket: string;
   readonly caller: RetryingCaller;
   readonly readMode: ReadMode;
+  readonly level: Level | undefined;
 
-  constructor(caller: RetryingCaller, bucket: string, readMode: ReadMode | undefined) {
+  constructor(caller: RetryingCaller, bucket: string, { read, level }: HandleDefaults = {}) {
     this.caller = caller;
     this.bucket = checkedText(bucket);
-    this.readMode = readMode ?? caller.settings.read;
+    this.readMode = read ?? caller.settings.read;
+    this.level = checked({ level }).level;
+  }
+
+  get isQuorum(): boolean {
+    return this.caller.routes.isQuorum(this.bucket);
   }
 
   read<Type extends OperationReply["type"]>(
@@ -32,20 +53,22 @@ export class KeyCalls {
     ...types: readonly Type[]
   ): Promise<ReplyOf<Type>> {
     const { mode, staleMs } = wireMode(options.read ?? this.readMode);
-    const { bucket } = this;
-    const isAnywhere = mode === "stale" || mode === "follower";
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
+    const isAnywhere = !isQuorum && (mode === "stale" || mode === "follower");
     const call: Call = {
       kind: "read",
+      isQuorum,
       byteCount: operation.key.length,
       leader: () => (isAnywhere ? null : this.leaderOf(operation.key)),
-      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation }),
+      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation, level }),
     };
     return this.caller.perform(call, options, types);
   }
 
   write<Type extends OperationReply["type"]>(
     operation: KeyOperation,
-    options: CallOptions,
+    options: KeyOptions,
     ...types: readonly Type[]
   ): Promise<ReplyOf<Type>> {
     return this.send(operation, false, options, types);
@@ -55,12 +78,14 @@ export class KeyCalls {
   send<Type extends OperationReply["type"]>(
     operation: KeyOperation,
     tellsVersion: boolean,
-    options: CallOptions,
+    options: KeyOptions,
     types: readonly Type[],
   ): Promise<ReplyOf<Type>> {
-    const { bucket } = this;
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
     const call: Call = {
       kind: "write",
+      isQuorum,
       byteCount: bytesOf(operation),
       leader: () => this.leaderOf(operation.key),
       request: (deadlineMs, once) => ({
@@ -72,6 +97,7 @@ export class KeyCalls {
         once,
         operation,
         tellsVersion,
+        level,
       }),
     };
     const reply = this.caller.perform(call, options, types);
@@ -92,17 +118,27 @@ export class KeyCalls {
     if (first === undefined) return [];
     let byteCount = 0;
     for (const operation of operations) byteCount += bytesOf(operation);
-    const { bucket } = this;
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
     const call: Call = {
       kind: isAtomic || first.type === "put" ? "write" : "read",
+      isQuorum,
       byteCount,
       leader: () => this.leaderOf(first.key),
       request: (deadlineMs, once) => {
-        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations } as const;
+        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations, level } as const;
         return isAtomic ? { ...batch, tellsVersion: true } : batch;
       },
     };
     return (await this.caller.perform(call, options, ["results"])).results;
+  }
+
+  /** The request of a scan of the present. */
+  scanRequest(options: ScanOptions): ScanRequest {
+    const { level = this.level, partition, ...range } = checked(options);
+    // An older node would ignore the partition, and return all keys.
+    if (partition !== undefined && this.caller.routes.isBeforeRings) throw new InvalidArgumentError(NO_PARTITIONS);
+    return { ...wireScan(this.bucket, range), level, partition };
   }
 
   /** Throws INVALID_ARGUMENT in a transaction or a read of the past, which no signed head describes. */
@@ -120,9 +156,21 @@ export class KeyCalls {
     return this.caller.perform(call, options, types);
   }
 
+  /** A quorum bucket has no leaders. The calls on one key go to the same node, which keeps their order. */
   leaderOf(key: Uint8Array): string | null {
-    return this.caller.routes.leaderOf(this.bucket, key);
+    const { nodes, routes } = this.caller;
+    return this.isQuorum ? nodes.nearNode(murmur3(key, 0, key.length, 0) >>> 0) : routes.leaderOf(this.bucket, key);
   }
+
+  #levelOf({ level }: KeyOptions): Level | undefined {
+    return level === undefined ? this.level : checked({ level }).level;
+  }
+}
+
+function checked<Options extends ScanOptions>(options: Options): Options {
+  const problem = termsProblem(options);
+  if (problem !== null) throw new InvalidArgumentError(problem);
+  return options;
 }
 
 export function callResult(reply: OperationReply): CallResult {

@@ -13,6 +13,7 @@ import type {
   DifferenceOptions,
   Expiry,
   GetOptions,
+  KeyOptions,
   LedgerOptions,
   LockOptions,
   PutOptions,
@@ -28,12 +29,13 @@ import type { ConnectOptions, TlsOptions } from "./settings.ts";
 type Names<Options> = { readonly [Name in keyof Required<Options>]: true };
 
 const CALL: Names<CallOptions> = { timeoutMs: true, signal: true, traceparent: true };
+const KEY: Names<KeyOptions> = { ...CALL, level: true };
 const CONDITION: Names<Condition<unknown>> = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
 const EXPIRY: Names<Expiry> = { ttlMs: true, expiresAt: true, keepTtl: true };
-const READ: Names<ReadOptions> = { ...CALL, read: true };
-const PUT: Names<PutOptions<unknown>> = { ...CALL, ...CONDITION, ...EXPIRY };
+const READ: Names<ReadOptions> = { ...KEY, read: true };
+const PUT: Names<PutOptions<unknown>> = { ...KEY, ...CONDITION, ...EXPIRY };
 const RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true } as const;
-const SCAN: Names<ScanOptions> = { ...CALL, ...RANGE, versions: true };
+const SCAN: Names<ScanOptions> = { ...KEY, ...RANGE, versions: true, partition: true };
 const namesOf = (rows: readonly BucketSetting[]) =>
   Object.fromEntries(
     rows.flatMap(({ name, field }) => [
@@ -66,14 +68,15 @@ const CONNECT: Names<ConnectOptions> = {
 
 const OPTIONS = {
   call: CALL,
+  key: KEY,
   read: READ,
   get: { ...READ, verify: true } satisfies Names<GetOptions>,
   prove: { ...CALL, verify: true } satisfies Names<VerifyOptions>,
   ledger: { ...CALL, from: true, limit: true, follow: true } satisfies Names<LedgerOptions>,
   put: PUT,
-  putMany: { ...CALL, ...EXPIRY },
-  update: { ...CALL, ...EXPIRY },
-  delete: { ...CALL, ...CONDITION },
+  putMany: { ...KEY, ...EXPIRY },
+  update: { ...KEY, ...EXPIRY },
+  delete: { ...KEY, ...CONDITION },
   scan: SCAN,
   count: { ...CALL, prefix: true, start: true, end: true } satisfies Names<CountOptions>,
   changes: {
@@ -91,8 +94,8 @@ const OPTIONS = {
   "batch.delete": CONDITION,
   "batch.check": CONDITION,
   lock: { bucket: true, shared: true } satisfies Names<LockOptions>,
-  commit: { ...CALL, atomic: true } satisfies Names<CommitOptions>,
-  bucket: { codec: true, schema: true, read: true } satisfies Names<BucketOptions<unknown>>,
+  commit: { ...KEY, atomic: true } satisfies Names<CommitOptions>,
+  bucket: { codec: true, schema: true, read: true, level: true } satisfies Names<BucketOptions<unknown>>,
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
   "buckets.drop": { ...CALL, force: true },

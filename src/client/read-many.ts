@@ -33,8 +33,8 @@ export async function readMany<Item>(
     );
     for (const [i, { key, place }] of group.entries()) {
       let reply = replies[i];
-      // The values together are too long for one reply.
-      if (reply?.type === "error" && reply.code === "TOO_LARGE") {
+      // The values together are too long for one reply, or another node may reach more replicas.
+      if (reply?.type === "error" && (reply.code === "TOO_LARGE" || (calls.isQuorum && reply.retry === "safe"))) {
         reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
       }
       if (reply?.type === "error") throw errorFrom(reply);

@@ -4,6 +4,7 @@
  */
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
+import { NO_PARTITIONS } from "../core/levels.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
 import type { ScanReplyEntry } from "../wire/binary-messages.ts";
 import type { BinaryReply } from "../wire/binary-reply-format.ts";
@@ -78,8 +79,12 @@ class Walk {
   async #page(patience: Patience): Promise<Page> {
     let avoided: Channel | null = null;
     let last: EnvelopeError | null = null;
+    const { nodes, routes } = this.#caller;
+    const isQuorum = routes.isQuorum(this.#request.bucket);
+    const refusers = new Set<string>();
+    let preferred = isQuorum && this.#stream === null ? nodes.nearNode() : null;
     for (let attempt = 0; ; attempt++) {
-      const stream: PageStream = this.#stream ?? (await this.#open(avoided, patience));
+      const stream: PageStream = this.#stream ?? (await this.#open(preferred, avoided, patience));
       const outcome = await stream.next(patience);
       if (outcome === null) throw impatienceError(patience, false, last);
       const verdict = judge(outcome, true);
@@ -88,15 +93,20 @@ class Walk {
       if (verdict.kind === "failed") throw verdict.error;
       last = verdict.error;
       avoided = stream.channel;
-      await patience.sleep(this.#caller.nodes.pauseMs(attempt));
+      preferred = null;
+      if (isQuorum && last.code === "NO_QUORUM") {
+        preferred = await nodes.otherThan(refusers.add(avoided.node), patience);
+        if (preferred === null) throw last;
+      } else await patience.sleep(nodes.pauseMs(attempt));
     }
   }
 
-  async #open(avoided: Channel | null, patience: Patience): Promise<PageStream> {
+  async #open(preferred: string | null, avoided: Channel | null, patience: Patience): Promise<PageStream> {
     const { nodes, settings } = this.#caller;
     const queue = ScanQueue.of(nodes);
     for (;;) {
       const channel =
+        (preferred === null ? null : nodes.channelThat((other) => other.node === preferred && hasRoom(other))) ??
         nodes.channelThat((other) => other !== avoided && hasRoom(other)) ??
         // The node may still be busy with a scan that has just been closed here.
         nodes.channelThat(hasRoom) ??
@@ -247,6 +257,7 @@ function pageOf(reply: BinaryReply): Page {
 
 export function wireScan(bucket: string, options: ScanOptions): ScanRequest {
   const { prefix, start, end, reverse, limit, keysOnly } = options;
+  if (options.partition !== undefined) throw new InvalidArgumentError(NO_PARTITIONS);
   if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 1)) {
     throw new InvalidArgumentError("limit is a whole number from 1");
   }

@@ -5,6 +5,7 @@
  */
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../core/bucket-settings.ts";
+import type { Level } from "../core/levels.ts";
 import type { Profile } from "../record/system/catalog-format.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import type { Interest } from "../record/notice-format.ts";
@@ -102,8 +103,8 @@ export interface Keys {
   page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void;
   /** Reads one page of the keys and values of one shard: entries. */
   scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
-  /** Picks a random key of one shard: bytes or nil. */
-  sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number): void;
+  /** Picks a random key of one shard: bytes or nil. Only a quorum bucket uses `level`. */
+  sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number, level?: Level): void;
   /**
    * Returns the time by which a key expires and from which its time to live is counted: the wall clock, or the newest
    * stamp that this node has seen in the key's shard if that is later.
@@ -117,6 +118,8 @@ export interface Buckets {
   ref(name: string): BucketRef;
   /** The live buckets that this node knows, sorted by name. */
   list(): readonly BucketRef[];
+  /** The names of the quorum buckets, and the epoch of the ring in which this node has seen them; 0 without a ring. */
+  inRing(): { readonly epoch: number; readonly buckets: readonly string[] };
   /** Looks up one name, linearizably: ok once `ref(name)` is up to date, or NO_BUCKET. */
   lookUp(name: string, waiter: Waiter, tag: number): void;
   /** Reads the whole catalog, linearizably: ok once `list()` is up to date. */

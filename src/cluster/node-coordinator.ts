@@ -6,7 +6,7 @@ import { gather } from "../core/waiting.ts";
 import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
-import type { ConnectionOrdering } from "./api/operation.ts";
+import { type ConnectionOrdering, withTerms } from "./api/operation.ts";
 import type { BucketRef, Waiter } from "./api/request.ts";
 import { BackupAdmin } from "./catalog/backup-admin.ts";
 import { NodeChanges } from "./changes/node-changes.ts";
@@ -54,7 +54,8 @@ export class NodeCoordinator implements Coordinator {
     this.dispatcher = dispatcher;
     this.commits = commits;
     this.quorum = new NodeQuorum(node, dispatcher, keyUse);
-    dispatcher.onQuorumBucket = (operation, bucket) => this.quorum.keys.takeOver(operation, bucket);
+    dispatcher.onQuorumBucket = (operation, bucket) =>
+      withTerms(operation.ordering, operation.terms, () => this.quorum.keys.takeOver(operation, bucket));
     this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
     this.members = membersOf(node);
     this.status = statusOf(node, this.#router);
@@ -86,7 +87,7 @@ export class NodeCoordinator implements Coordinator {
 const resolving = (waiter: Waiter, tag: number) => (result: Result) => waiter.resolve(tag, result);
 
 function bucketsOf(
-  { catalog, features, health, settings: { defaultIntegrity } }: NodeParts,
+  { catalog, features, health, ring, settings: { defaultIntegrity } }: NodeParts,
   { buckets }: Dispatcher,
   keeper: RingKeeper,
 ): Buckets {
@@ -117,6 +118,7 @@ function bucketsOf(
   return {
     ref: (name) => catalog.ref(name),
     list: () => catalog.list(),
+    inRing: () => ({ epoch: ring.epoch, buckets: ring.current?.record.buckets.map(({ name }) => name) ?? [] }),
     lookUp(name, waiter, tag) {
       // A client that chooses a quorum bucket must not wait for a majority, so this node's own ring answers.
       const isQuorum = catalog.ref(catalog.ref(name).selects ?? name).settings.consistency === "quorum";

@@ -32,7 +32,7 @@ import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { Lane } from "./routing/lane.ts";
 import type { Keys } from "./coordinator.ts";
-import { ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "./api/operation.ts";
+import { ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering, termsOf, withTerms } from "./api/operation.ts";
 import { expiryBy, transactionBy, waiterBy } from "./routing/own-times.ts";
 import type { KeyRead, ReadTerms } from "./reads/read-batch.ts";
 import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./routing/transaction-command.ts";
@@ -152,7 +152,9 @@ export class Router implements Keys {
     if (isFree && this.#transactAtOnce(origin, transaction, keys, options)) return;
     const owned = ownedTransaction(transaction);
     const ownedKeys = transactionKeys(owned);
-    const start = (done: () => void): void => {
+    const terms = termsOf(ordering);
+    const start = (done: () => void): void => withTerms(ordering, terms, () => begin(done));
+    const begin = (done: () => void): void => {
       if (!isFree && this.#transactAtOnce(origin, owned, ownedKeys, options)) return done();
       this.keyUse.countTransaction(bucket.name, owned);
       this.commits.run(ordering, transactionJob(bucket.name, owned, options), (result) => {
@@ -287,8 +289,9 @@ export class Router implements Keys {
   }
 
   #writeLater(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void {
+    const terms = termsOf(ordering);
     const start = (done: () => void): void => {
-      this.write(ordering, bucket, write, waiter, tag);
+      withTerms(ordering, terms, () => this.write(ordering, bucket, write, waiter, tag));
       done();
     };
     inKeyOrder(ordering, [copyOf(write.key)], start, true);

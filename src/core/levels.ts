@@ -35,6 +35,24 @@ export function unknownLevel(text: string): string {
   return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
 }
 
+/** Why a request's level or partition is invalid, or null. Either may be left out. */
+export function termsProblem({
+  level,
+  partition,
+}: {
+  readonly level?: unknown;
+  readonly partition?: unknown;
+}): string | null {
+  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
+    return unknownLevel(String(level));
+  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
+  return partition === undefined || isPartition
+    ? null
+    : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
+}
+
+export const NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
+
 /** The message for an operation that a quorum bucket cannot execute. */
 export function needsOneOrder(what: string, instead = "a bucket with the consistency raft"): string {
   return `${what} needs one order of writes, which a quorum bucket does not have; use ${instead}`;

@@ -2,12 +2,12 @@
 import type { Bucket, BucketOptions, Database, Entry, Key, KeyEntry, ScanOptions } from "../client/database.ts";
 import type { ServeOptions } from "./options.ts";
 
-export type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal">;
+export type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal" | "level" | "partition">;
 
 /**
  * A bucket with synchronous reads. They see every acknowledged write, and throw the errors with which `get` and `scan`
- * reject. They throw INVALID_ARGUMENT if the database has `workers`, or if the bucket's schema validates
- * asynchronously.
+ * reject. They throw INVALID_ARGUMENT if the database has `workers`, if the bucket's schema validates
+ * asynchronously, or if it is a quorum bucket.
  */
 export interface EmbeddedBucket<T> extends Bucket<T> {
   getSync(key: Key): T | undefined;

@@ -72,7 +72,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
   /** Reads pages directly as long as it can, and requests the rest. */
   protected override async *pages(options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
     const reader = this.#reader;
-    let scan: ScanRequest | null = wireScan(this.name, options);
+    let scan: ScanRequest | null = this.calls.scanRequest(options);
     const { caller } = this.calls;
     const queue = ScanQueue.of(reader);
     if (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) {
@@ -84,7 +84,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
       }
     }
     const isInOrder = this.#writes.count === 0 && !caller.admission.isQueueing;
-    const isDirect = isInOrder && options.signal === undefined && options.timeoutMs === undefined;
+    const isDirect = isInOrder && (options.signal ?? options.timeoutMs ?? options.partition) === undefined;
     const moment = new DirectMoment();
     try {
       while (isDirect && scan !== null) {

@@ -121,10 +121,13 @@ export class DirectReader {
   }
 
   #isReadable(bucket: BucketRef): boolean {
-    return bucket.id !== 0 && !this.#caller.isClosed && this.#core.failure === null;
+    return (
+      bucket.id !== 0 && bucket.settings.consistency === "raft" && !this.#caller.isClosed && this.#core.failure === null
+    );
   }
 
-  #refuseImpossible({ id, name }: BucketRef, key: Uint8Array): void {
+  #refuseImpossible(bucket: BucketRef, key: Uint8Array): void {
+    const { id, name } = bucket;
     const { reads, failure, settings } = this.#core;
     if (this.#caller.isClosed) throw new ShuttingDownError("the database was closed");
     if (failure !== null) throw classified(failure);
@@ -133,6 +136,8 @@ export class DirectReader {
     const problem = bucketNameProblem(name) ?? problemWith({ type: "get", key, versioned: false }, settings, false);
     if (problem?.type === "error") throw errorFrom(problem);
     if (id === 0) throw new NoBucketError(`no such bucket: ${name}`);
+    if (bucket.settings.consistency === "quorum")
+      throw new InvalidArgumentError("a quorum bucket has no getSync and scanSync; use get and scan");
     if (reads.isWorking) throw new UnavailableError("the database cannot be read from its own logger");
   }
 

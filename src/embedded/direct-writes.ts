@@ -4,8 +4,8 @@
  * that is invalid, has to wait or has to be repeated becomes an ordinary request. Main thread.
  */
 import type { PlainRequest, RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
-import type { CallOptions, ReadMode } from "../client/database.ts";
-import { bytesOf, isConditional, KeyCalls } from "../client/key-calls.ts";
+import type { CallOptions, KeyOptions } from "../client/database.ts";
+import { bytesOf, type HandleDefaults, isConditional, KeyCalls } from "../client/key-calls.ts";
 import type { Patience } from "../client/transport/patience.ts";
 import { impatienceError, judge, lostError } from "../client/transport/retry-policy.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
@@ -43,24 +43,31 @@ interface OpenWrite {
   readonly reject: (error: Error) => void;
 }
 
-/** The calls of one bucket. A write without a condition, a signal or a timeout of its own is tried directly. */
+/**
+ * The calls of one bucket. A write without a condition, a level, a signal or a timeout of its own is tried directly.
+ */
 export class DirectCalls extends KeyCalls {
   readonly ref: BucketRef;
   readonly #writer: DirectWriter;
 
-  constructor(writer: DirectWriter, bucket: string, readMode: ReadMode | undefined) {
-    super(writer.host.caller, bucket, readMode);
+  constructor(writer: DirectWriter, bucket: string, defaults: HandleDefaults) {
+    super(writer.host.caller, bucket, defaults);
     this.#writer = writer;
     this.ref = writer.host.core.node.coordinator.buckets.ref(bucket);
+  }
+
+  override get isQuorum(): boolean {
+    return this.ref.settings.consistency === "quorum";
   }
 
   override send<Type extends OperationReply["type"]>(
     operation: KeyOperation,
     tellsVersion: boolean,
-    options: CallOptions,
+    options: KeyOptions,
     types: readonly Type[],
   ): Promise<ReplyOf<Type>> {
-    const isPlain = options.signal === undefined && options.timeoutMs === undefined && !isConditional(operation);
+    const { signal, timeoutMs, level = this.level } = options;
+    const isPlain = signal === undefined && timeoutMs === undefined && level === undefined && !isConditional(operation);
     const reply = isPlain && isWrite(operation) ? this.#writer.write(this, operation, tellsVersion) : null;
     return (reply as Promise<ReplyOf<Type>> | null) ?? super.send(operation, tellsVersion, options, types);
   }

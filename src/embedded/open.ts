@@ -139,7 +139,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   override bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): EmbeddedBucket<T> {
     const chosen = options?.codec === bytes ? { ...options, codec: OWN_BYTES as Codec<T> } : options;
     const values = new Values(chosen);
-    const calls = new DirectCalls(this.#writer, name, options.read);
+    const calls = new DirectCalls(this.#writer, name, options);
     return new DirectBucket(calls, values, this.#reader, this.#writer.host.writes);
   }
 

@@ -102,6 +102,8 @@ export interface OperationRequest {
   readonly operation: KeyOperation;
   /** For writes: `done` and `integer` return the version that the write has made. */
   readonly tellsVersion?: boolean;
+  /** For a quorum bucket (core/levels.ts). Default: the bucket's setting. */
+  readonly level?: string | undefined;
 }
 
 /**
@@ -121,6 +123,12 @@ export interface BatchRequest {
   readonly operations: readonly KeyOperation[];
   /** As for an operation. All keys that an atomic batch writes get the same version. */
   readonly tellsVersion?: boolean;
+  readonly level?: string | undefined;
+  /**
+   * In a quorum bucket, the put or delete at position i gets the version `stamp + i` and keeps it. Such a batch may be
+   * repeated, because a late copy loses to every later write.
+   */
+  readonly stamp?: bigint | undefined;
 }
 
 /** Settings of a bucket (core/bucket-settings.ts): the name of each, and its value as text. */

@@ -37,6 +37,7 @@ import {
   messages,
   oneOf,
   openFields,
+  optional,
   orNil,
   type Packed,
   struct,
@@ -247,6 +248,10 @@ const topology = struct({
   members: listOf(member),
   /** For each shard the position of its leader in `members`; −1 if it is unknown. */
   leaders: listOf(integer),
+  /**
+   * The quorum buckets in which the client has a right. Among the reports of several nodes, the highest epoch is right.
+   */
+  ring: optional(struct({ epoch: count, buckets: listOf(words) })),
 });
 
 const TOPOLOGY: Packed<{ readonly type: "topology"; readonly topology: Topology }> = {

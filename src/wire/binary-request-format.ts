@@ -3,8 +3,9 @@
  * order. Numbers are never reused. The comment of a row begins with its reply, unless that is `done`.
  * docs/reference/protocol.md describes the same for authors of clients.
  *
- *   operation    [deadlineMs, bucket str, mode, staleMs, once, operation, tellsVersion bool?]
- *   batch        [deadlineMs, bucket str, mode, staleMs, once, isAtomic bool, [operation…], tellsVersion bool?]
+ *   operation    [deadlineMs, bucket str, mode, staleMs, once, operation, tail…]
+ *   batch        [deadlineMs, bucket str, mode, staleMs, once, isAtomic bool, [operation…], tail…]
+ *   tail         tellsVersion bool?, level str?, and in a batch stamp uint?
  *   credentials  [1, user str, password str] | [2, token str]
  *
  * Every request except `credit`, `cancel` and `trace` gets exactly one reply with its id. A scan gets pages up to the
@@ -36,6 +37,7 @@ import {
   messages,
   oneOf,
   openFields,
+  optional,
   orNil,
   type Packed,
   struct,
@@ -63,6 +65,9 @@ const credits = count32;
 const name = text(NAME_BYTES_MAX);
 const bucket = name;
 const mode = oneOf<BinaryReadMode>(["linearizable", "lease", "follower", "stale"]);
+/** A text, so that an unknown level gets the same error as in the other protocols. */
+const level = optional(name);
+const stamp = optional(unsigned64);
 const once: Packed<Once | null> = { write: encodeOnce, read: decodeOnce };
 const operation = { write: encodeOperation, read: decodeOperation };
 const operations = listOf(operation);
@@ -129,7 +134,7 @@ const OPERATION: Packed<OperationRequest> = {
   write(into, request) {
     packHead(into, 6, request);
     encodeOperation(into, request.operation);
-    if (request.tellsVersion === true) packBoolean(into, true);
+    packTail(into, request);
   },
   read(from) {
     const extra = openFields(from, 6);
@@ -150,7 +155,7 @@ const BATCH: Packed<BatchRequest> = {
     packHead(into, 7, request);
     packBoolean(into, request.isAtomic);
     operations.write(into, request.operations);
-    if (request.tellsVersion === true) packBoolean(into, true);
+    packTail(into, request);
   },
   read(from, operationsMax) {
     const extra = openFields(from, 7);
@@ -168,7 +173,7 @@ const BATCH: Packed<BatchRequest> = {
 };
 
 function packHead(into: ByteWriter, fieldCount: number, request: OperationRequest | BatchRequest): void {
-  packArray(into, request.tellsVersion === true ? fieldCount + 1 : fieldCount);
+  packArray(into, fieldCount + tailCount(request));
   packInteger(into, request.deadlineMs);
   packText(into, request.bucket);
   mode.write(into, request.mode);
@@ -176,11 +181,34 @@ function packHead(into: ByteWriter, fieldCount: number, request: OperationReques
   encodeOnce(into, request.once);
 }
 
-/** Reads the optional `tellsVersion`, and skips unknown fields. */
-function closeRequest<Request>(from: PackReader, extra: number, request: Request): Request {
-  const tellsVersion = extra > 0 && from.yes();
-  closeFields(from, tellsVersion ? extra - 1 : extra);
-  return tellsVersion ? { ...request, tellsVersion } : request;
+type Tail = Pick<BatchRequest, "tellsVersion" | "level" | "stamp">;
+
+function tailCount(tail: Tail): number {
+  return tail.stamp !== undefined ? 3 : tail.level !== undefined ? 2 : Number(tail.tellsVersion === true);
+}
+
+function packTail(into: ByteWriter, tail: Tail): void {
+  const fieldCount = tailCount(tail);
+  if (fieldCount > 0) packBoolean(into, tail.tellsVersion === true);
+  if (fieldCount > 1) level.write(into, tail.level);
+  if (fieldCount > 2) stamp.write(into, tail.stamp);
+}
+
+/** Reads the optional fields, and skips unknown ones. */
+function closeRequest<Request extends OperationRequest | BatchRequest>(
+  from: PackReader,
+  extra: number,
+  request: Request,
+): Request {
+  if (extra === 0) return request;
+  const tail: { -readonly [Name in keyof Tail]: Tail[Name] } = request;
+  if (from.yes()) tail.tellsVersion = true;
+  else from.skip();
+  const knownCount = Math.min(extra, request.type === "batch" ? 3 : 2);
+  if (knownCount > 1) tail.level = level.read(from);
+  if (knownCount > 2) tail.stamp = stamp.read(from);
+  closeFields(from, extra - knownCount);
+  return request;
 }
 
 const TRANSACTION_REQUESTS = {
@@ -274,7 +302,7 @@ const REQUESTS = {
   /** `results`. */
   batch: [4, BATCH],
   /** `page`, as long as there are credits: the keys of all shards, in key order or reversed. */
-  scan: [5, { deadlineMs, bucket, ...SCAN, ...PAGES }],
+  scan: [5, { deadlineMs, bucket, ...SCAN, ...PAGES, level, partition: optional(count) }],
   /** No reply. Allows this many more pages of a scan or watch. */
   credit: [6, { target, credits }],
   /** No reply. The target is answered CANCELLED unless its reply has been sent. */

@@ -22,6 +22,7 @@ import {
 } from "./message-pack.ts";
 
 export interface Packed<Value> {
+  readonly isOptional?: true;
   write(into: ByteWriter, value: Value): void;
   /** Byte strings are views. `itemsMax` limits the lists that have no limit of their own. Throws PROTOCOL. */
   read(from: PackReader, itemsMax?: number): Value;
@@ -30,7 +31,12 @@ export interface Packed<Value> {
 export type Unpacked<Of> = Of extends Packed<infer Value> ? Value : never;
 
 type Fields = Readonly<Record<string, Packed<unknown>>>;
-type Values<Table> = { readonly [Name in keyof Table]: Unpacked<Table[Name]> };
+type OptionalNames<Table> = {
+  [Name in keyof Table]: Table[Name] extends { readonly isOptional: true } ? Name : never;
+}[keyof Table];
+type Values<Table> = { readonly [Name in Exclude<keyof Table, OptionalNames<Table>>]: Unpacked<Table[Name]> } & {
+  readonly [Name in OptionalNames<Table>]?: Unpacked<Table[Name]>;
+};
 
 type Typed = { readonly type: string };
 /** The body of a frequent message is encoded by hand, because a loop over fields takes longer. It includes `type`. */
@@ -81,6 +87,15 @@ export function orNil<Value>(field: Packed<Value>): Packed<Value | null> {
   };
 }
 
+/** A field at the end of a struct that earlier releases lack. It is left out, or nil if a later one is present. */
+export function optional<Value>(field: Packed<Value>): Packed<Value | undefined> & { readonly isOptional: true } {
+  return {
+    isOptional: true,
+    write: (into, value) => (value === undefined ? packNil(into) : field.write(into, value)),
+    read: (from) => (from.nil() ? undefined : field.read(from)),
+  };
+}
+
 /** The reader itself refuses more items than there are bytes, so a list needs no limit to be safe. */
 export function listOf<Value>(field: Packed<Value>, ownMax?: number): Packed<readonly Value[]> {
   return {
@@ -99,16 +114,23 @@ export function listOf<Value>(field: Packed<Value>, ownMax?: number): Packed<rea
 /** With `type`, a decoded value begins with that property, which is not on the wire. */
 export function struct<Table extends Fields>(fields: Table, type?: string): Packed<Values<Table>> {
   const entries = Object.entries(fields);
+  const requiredCount = entries.filter(([, field]) => field.isOptional !== true).length;
   return {
-    write(into, value) {
-      packArray(into, entries.length);
-      for (const [name, field] of entries) field.write(into, value[name]);
+    write(into, given) {
+      const value = given as Readonly<Record<string, unknown>>;
+      let count = entries.length;
+      while (count > requiredCount && value[entries[count - 1]![0]] === undefined) count--;
+      packArray(into, count);
+      for (const [name, field] of entries) if (count-- > 0) field.write(into, value[name]);
     },
     read(from, itemsMax) {
-      const extra = openFields(from, entries.length);
+      let left = requiredCount + openFields(from, requiredCount);
       const value: Record<string, unknown> = type === undefined ? {} : { type };
-      for (const [name, field] of entries) value[name] = field.read(from, itemsMax);
-      closeFields(from, extra);
+      for (const [name, field] of entries) {
+        const item = left-- > 0 ? field.read(from, itemsMax) : undefined;
+        if (item !== undefined) value[name] = item;
+      }
+      closeFields(from, left);
       return value as Values<Table>;
     },
   };

@@ -8,7 +8,9 @@ import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve } from "./http/served.ts";
 
 /** A valid value of each setting that is a text. */
-const TEXTS = { durability: "interval:250", placement: "single", integrity: "state" };
+const TEXTS = { durability: "interval:250", placement: "single", integrity: "state", consistency: "quorum" };
+/** The settings that only a quorum bucket has. */
+const OF_QUORUM = { replicas: 5, readLevel: "one", writeLevel: "local_quorum" };
 
 let served: Served;
 let resp: RespPeer;
@@ -72,8 +74,8 @@ const PORTS: Record<string, Port> = {
 
 /** RESP reads what every other port has set. */
 test.each(Object.keys(PORTS))("%s sets and shows every setting", async (port) => {
-  // A batch needs a ledger, so the next test sets it.
-  for (const row of BUCKET_SETTINGS.filter(({ name }) => name !== "batch")) {
+  // A batch needs a ledger, and some settings a quorum bucket, so other tests set them.
+  for (const row of BUCKET_SETTINGS.filter(({ name }) => name !== "batch" && !(name in OF_QUORUM))) {
     const bucket = `${port}-${row.name}`;
     const values = row.isChangeable ? [70_000, 80_000] : [TEXTS[row.name] ?? 70_000];
     for (const [at, value] of values.entries()) {
@@ -83,6 +85,26 @@ test.each(Object.keys(PORTS))("%s sets and shows every setting", async (port) =>
         expect(`${bucket} ${await get(bucket, row)}`).toBe(`${bucket} ${value}`);
     }
   }
+});
+
+test.each(Object.keys(PORTS))("%s creates a quorum bucket with its settings, and changes its levels", async (port) => {
+  const bucket = `${port}-ring`;
+  const settings = { consistency: "quorum", ...OF_QUORUM };
+  const more = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }));
+  if (port === "resp")
+    await resp.ask(`BUCKET CREATE ${bucket} CONSISTENCY quorum REPLICAS 5 READ one WRITE local_quorum`);
+  else if (port === "rest") await served.ask(`PUT /v1/buckets/${bucket}`, settings);
+  else if (port === "grpc") await grpc("CreateBucket", { bucket, more });
+  else await (port === "client" ? client : served.database).buckets.create(bucket, settings);
+  for (const row of BUCKET_SETTINGS.filter(({ name }) => name in settings)) {
+    expect(String(await PORTS[port].get(bucket, row))).toBe(String(settings[row.name]));
+    if (!row.isChangeable) continue;
+    await PORTS[port].set(bucket, row, "all", false);
+    expect(await PORTS.resp.get(bucket, row)).toBe("all");
+  }
+  expect(await resp.ask(`BUCKET INFO ${bucket}`)).not.toContain("shard");
+  expect(await PORTS.client.get(bucket, { field: "shard" })).toBeUndefined();
+  expect(await PORTS.rest.get(bucket, { name: "shard" })).toBeUndefined();
 });
 
 test("every port creates a ledger with its batch, and drops it only by force", async () => {

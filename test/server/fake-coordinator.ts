@@ -148,6 +148,7 @@ export class FakeCoordinator implements Coordinator {
       return found;
     },
 
+    inRing: () => ({ epoch: 0, buckets: [] }),
     list: () => {
       return [...this.#buckets.values()].filter(({ id }) => id !== 0).sort((a, b) => (a.name < b.name ? -1 : 1));
     },

@@ -77,7 +77,8 @@ test("a body cut short anywhere is no message", () => {
 });
 
 test("fields that a later version adds are passed over", () => {
-  const later = [{ deep: [1, "x", new Uint8Array(300)] }, -1, 1.5, null, true, 2 ** 40];
+  // A later version sends nil for the optional fields before its own.
+  const later = [null, null, null, { deep: [1, "x", new Uint8Array(300)] }, -1, 1.5, null, true, 2 ** 40];
   for (const { bytes, message, decode } of BODIES) {
     const fields = foreignDecode(bytes, { useBigInt64: true }) as unknown[];
     expect(decode(foreignEncode([...fields, ...later], { useBigInt64: true }))).toEqual(message as object);

@@ -1,4 +1,5 @@
 /** Messages of every type with every form of their fields, for tests of the binary protocol. */
+import { wireScan } from "../../src/client/scan.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { KeyOperation } from "../../src/wire/binary-messages.ts";
 import type { BinaryReply, Topology } from "../../src/wire/binary-reply-format.ts";
@@ -59,6 +60,8 @@ export const SAMPLE_OPERATIONS: readonly KeyOperation[] = [
 ];
 
 const OPERATION_FRAME = { deadlineMs: 250, bucket: "users", mode: "linearizable", staleMs: 0, once: null } as const;
+
+const IN_RING = { deadlineMs: 0, bucket: "carts", mode: "linearizable", staleMs: 0, once: null } as const;
 
 export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   {
@@ -138,6 +141,10 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
     pageEntries: 0,
     credits: 1,
   },
+  ...[{ level: "one" }, { partition: 0 }].map((terms) => ({ ...wireScan("carts", {}), ...terms })),
+  { ...IN_RING, type: "operation", operation: SAMPLE_OPERATIONS[0], level: "one" },
+  { ...IN_RING, type: "batch", isAtomic: false, operations: [], stamp: 2n ** 57n },
+  { ...IN_RING, type: "batch", isAtomic: false, operations: [], tellsVersion: true, level: "all" },
   { type: "credit", target: 7, credits: 300 },
   { type: "cancel", target: 0xffff_ffff },
   {
@@ -220,6 +227,17 @@ const TOPOLOGY: Topology = {
 };
 
 export const SAMPLE_REPLIES: readonly BinaryReply[] = [
+  {
+    type: "topology",
+    topology: {
+      version: 1,
+      shardCount: 1,
+      pointsPerShard: 1,
+      members: [],
+      leaders: [-1],
+      ring: { epoch: 2, buckets: ["carts"] },
+    },
+  },
   {
     type: "welcome",
     version: 1,

@@ -85,7 +85,14 @@ export class KeyLink implements AsyncDisposable {
   async #openWriter(): Promise<SessionWriter | null> {
     if (!(await this.#text("INFO", "server")).includes("envelopedb_version:")) return null;
     const bucket = this.#options.bucket ?? (await this.#defaultBucket());
-    return SessionWriter.open({ ...this.#options, targets: [...this.#client.targets] }, bucket);
+    return SessionWriter.open({ ...this.#options, targets: [...this.#client.targets] }, bucket, () => this.#serverMs());
+  }
+
+  async #serverMs(): Promise<number> {
+    const [time] = await this.read([["TIME"]]);
+    if (time?.kind === "error") throw refusal(`${time.code} ${time.message}`);
+    const [seconds, micros] = textsOf(time!);
+    return Number(seconds) * 1000 + Number(micros) / 1000;
   }
 
   /** A user may have a bucket of their own, in which RESP connections start. */

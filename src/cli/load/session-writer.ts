@@ -3,14 +3,18 @@
  * next target under the same sequence number, so the abandoned copy has no effect, however late it arrives.
  *
  * The keys of each shard go in atomic batches, one after the other, so the later of two writes to a key wins.
+ *
+ * A quorum bucket has neither sessions nor atomic batches. There each write gets its stamp here, once, and every copy
+ * carries the same stamp. So a late copy loses to every later write.
  */
-import { RetryingCaller } from "../../client/transport/retrying-caller.ts";
+import { type Call, plainCall, RetryingCaller } from "../../client/transport/retrying-caller.ts";
 import type { Channel, ChannelEvents } from "../../client/transport/channel.ts";
 import { KeyCalls } from "../../client/key-calls.ts";
 import { openSocketChannel } from "../../client/transport/open-socket.ts";
 import { errorFrom } from "../../client/transport/retry-policy.ts";
 import { type Settings, settingsOf } from "../../client/settings.ts";
 import type { Target } from "../../client/target.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { outcomeOf, type RetryOptions, withRetries } from "../resp/retries.ts";
 import type { KeyWrite } from "../export/key-entry.ts";
@@ -22,6 +26,8 @@ const BATCH_KEYS_MAX = 256;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** A quota counts an overwrite as growth until the bucket is counted again, so a refusal may pass within this time. */
 const QUOTA_WAIT_MS = 10_000;
+/** The batches that are under way at once in a quorum bucket; a power of two. */
+const QUORUM_GROUPS = 4;
 const SESSION_TTL_MS_MIN = 120_000;
 /** These refusals may concern only some keys of a batch. Every other error ends the tool's work. */
 const OF_KEYS: ReadonlySet<ErrorCode> = new Set([
@@ -47,29 +53,20 @@ export class SessionWriter {
   readonly #calls: KeyCalls;
   readonly #closing = new AbortController();
   readonly #call: { readonly signal: AbortSignal } = { signal: this.#closing.signal };
+  readonly #serverMs: () => Promise<number>;
+  /** The server's clock minus `performance.now()`. This machine's wall clock may be wrong. */
+  #clockOffset: Promise<number> | null = null;
+  #nextStamp = 0n;
 
-  private constructor(options: LinkOptions, calls: KeyCalls) {
+  private constructor(options: LinkOptions, calls: KeyCalls, serverMs: () => Promise<number>) {
+    this.#serverMs = serverMs;
     this.#options = options;
     this.#calls = calls;
   }
 
-  /** Uses one target at a time. Addresses that the cluster reports are ignored: from here they may lead elsewhere. */
-  static async open(options: LinkOptions, bucket: string): Promise<SessionWriter> {
-    const { targets } = options;
-    const settings = settingsFor(options);
-    let opened = 0;
-    const open = (_: string, events: ChannelEvents): Promise<Channel> =>
-      openSocketChannel(settings, targets[opened++ % targets.length]!.address, {
-        closed: (reason) => events.closed(reason),
-        learned: (topology) =>
-          events.learned({ ...topology, members: topology.members.map((one) => ({ ...one, clientAddress: "" })) }),
-      });
-    const retrying = (error: EnvelopeError, channel: Channel): void => {
-      options.onRetry(`${channel.node}: ${error.code} ${error.message}`);
-      if (targets.length > 1) channel.close("the next target is tried");
-    };
-    const caller = await withRetries(options, () => RetryingCaller.connect(settings, open, retrying));
-    return new SessionWriter(options, new KeyCalls(caller, bucket, undefined));
+  /** `serverMs` reads the server's clock. It is called only for a quorum bucket. */
+  static async open(options: LinkOptions, bucket: string, serverMs: () => Promise<number>): Promise<SessionWriter> {
+    return new SessionWriter(options, new KeyCalls(await toolCaller(options), bucket), serverMs);
   }
 
   /** For each key, null if it was written, or the reason of its refusal. */
@@ -77,7 +74,10 @@ export class SessionWriter {
     const problems = new Map<KeyWrite, string>();
     const { routes } = this.#calls.caller;
     // Until the bucket's seed is known, all keys form one group, whose batches are transactions over shards.
-    const groups = Map.groupBy(writes, ({ key }) => routes.shardOf(this.#calls.bucket, key));
+    const { bucket, isQuorum } = this.#calls;
+    const groups = Map.groupBy(writes, ({ key }) =>
+      isQuorum ? murmur3(key, 0, key.length, 0) & (QUORUM_GROUPS - 1) : routes.shardOf(bucket, key),
+    );
     await Promise.all(
       Array.from(groups.values(), async (group) => {
         for (const batch of batchesOf(group)) await this.#writeBatch(batch, problems);
@@ -105,6 +105,7 @@ export class SessionWriter {
 
   /** A refused batch is halved until the refusal belongs to one key. */
   async #writeBatch(batch: readonly KeyWrite[], problems: Map<KeyWrite, string>): Promise<void> {
+    if (this.#calls.isQuorum) return this.#writeStamped(batch, problems);
     const refusal = await outcomeOf(withRetries(this.#options, () => this.#send(batch.map(operationOf))));
     if (refusal === undefined) return;
     if (!OF_KEYS.has(refusal.code)) throw refusal;
@@ -114,6 +115,35 @@ export class SessionWriter {
       await this.#writeBatch(batch.slice(0, batch.length / 2), problems);
       await this.#writeBatch(batch.slice(batch.length / 2), problems);
     }
+  }
+
+  /** The batch may be repeated like a read, so the caller also waits for missing replicas. */
+  async #writeStamped(batch: readonly KeyWrite[], problems: Map<KeyWrite, string>): Promise<void> {
+    const { caller, bucket } = this.#calls;
+    const stamp = await this.#takeStamps(batch.length);
+    const head = { type: "batch", bucket, mode: "linearizable", staleMs: 0, once: null, isAtomic: false } as const;
+    const call: Call = {
+      ...plainCall("read", { ...head, operations: batch.map(operationOf), stamp }),
+      failsAsWhole: true,
+    };
+    const send = () => caller.perform(call, this.#call, ["results"]).catch(throwForRetries);
+    const reply = await outcomeOf(withRetries(this.#options, send));
+    // Only a single write can be too large for a request.
+    if (reply instanceof EnvelopeError && reply.code !== "TOO_LARGE") throw reply;
+    for (const [i, write] of batch.entries()) {
+      const result = reply instanceof EnvelopeError ? reply : reply.results[i]!;
+      if ("code" in result) problems.set(write, `${result.code} ${result.message}`);
+    }
+  }
+
+  /** The first of `count` consecutive stamps, which are above those of all writes that the server has made so far. */
+  async #takeStamps(count: number): Promise<bigint> {
+    this.#clockOffset ??= this.#serverMs().then((ms) => ms + 1 - performance.now());
+    const offsetMs = await this.#clockOffset;
+    const now = BigInt(Math.ceil(performance.now() + offsetMs)) << 16n;
+    const first = now > this.#nextStamp ? now : this.#nextStamp;
+    this.#nextStamp = first + BigInt(count);
+    return first;
   }
 
   /** A quota that stays used up ends the work, so that an import can be resumed at this key. */
@@ -135,13 +165,36 @@ export class SessionWriter {
         if (failed !== undefined) throw errorFrom(failed);
       }
     } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      // `withRetries` would repeat these under a new sequence number.
-      if (cause.retry === "unknown") throw new EnvelopeError("DEADLINE_EXCEEDED", `no progress: ${cause.message}`);
-      // The client does not wait for room on a disk, but a tool does.
-      throw cause.code === "DISKFULL" ? new EnvelopeError("UNAVAILABLE", cause.message) : cause;
+      throwForRetries(cause);
     }
   }
+}
+
+/** Throws the error in the form from which `withRetries` draws the right conclusion. */
+function throwForRetries(cause: unknown): never {
+  if (!(cause instanceof EnvelopeError)) throw cause;
+  // `withRetries` would repeat these under a new sequence number.
+  if (cause.retry === "unknown") throw new EnvelopeError("DEADLINE_EXCEEDED", `no progress: ${cause.message}`);
+  // The client does not wait for room on a disk, but a tool does.
+  throw cause.code === "DISKFULL" ? new EnvelopeError("UNAVAILABLE", cause.message) : cause;
+}
+
+/** Uses one target at a time. Addresses that the cluster reports are ignored: from here they may lead elsewhere. */
+export function toolCaller(options: LinkOptions): Promise<RetryingCaller> {
+  const { targets } = options;
+  const settings = settingsFor(options);
+  let opened = 0;
+  const open = (_: string, events: ChannelEvents): Promise<Channel> =>
+    openSocketChannel(settings, targets[opened++ % targets.length]!.address, {
+      closed: (reason) => events.closed(reason),
+      learned: (topology) =>
+        events.learned({ ...topology, members: topology.members.map((one) => ({ ...one, clientAddress: "" })) }),
+    });
+  const retrying = (error: EnvelopeError, channel: Channel): void => {
+    options.onRetry(`${channel.node}: ${error.code} ${error.message}`);
+    if (targets.length > 1) channel.close("the next target is tried");
+  };
+  return withRetries(options, () => RetryingCaller.connect(settings, open, retrying));
 }
 
 function settingsFor({ targets, giveUpAfterMs, connectTimeoutMs }: LinkOptions): Settings {

@@ -14,7 +14,7 @@ export class PastCalls extends KeyCalls {
 
   /** `point` throws if the moment has been closed. */
   constructor(caller: RetryingCaller, bucket: string, point: () => PastPoint) {
-    super(caller, bucket, undefined);
+    super(caller, bucket);
     this.#point = point;
   }
 

@@ -37,7 +37,10 @@ export class AttemptView implements Transaction {
     this.attempt = attempt;
   }
 
-  bucket<T = unknown>(bucket: string | Bucket<T>, options: Omit<BucketOptions<T>, "read"> = {}): TransactionBucket<T> {
+  bucket<T = unknown>(
+    bucket: string | Bucket<T>,
+    options: Omit<BucketOptions<T>, "read" | "level"> = {},
+  ): TransactionBucket<T> {
     const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf<T>(bucket) : new Values(options);
     const name = nameOf(bucket);
     this.#buckets.add(name);
@@ -83,7 +86,7 @@ class AttemptCalls extends KeyCalls {
   readonly attempt: TransactionAttempt;
 
   constructor(caller: RetryingCaller, bucket: string, attempt: TransactionAttempt) {
-    super(caller, bucket, "linearizable");
+    super(caller, bucket, { read: "linearizable" });
     this.attempt = attempt;
   }
 

@@ -14,6 +14,10 @@ import { NodePool, type PoolEvents } from "./node-pool.ts";
 import type { Patience } from "./patience.ts";
 import type { Settings } from "../settings.ts";
 
+/** After a refusal, a call waits this long for connections to other nodes that are being opened. */
+const OPENING_WAIT_MS = 250;
+const OPENING_LOOK_MS = 10;
+
 type Found = Channel | EnvelopeError;
 
 interface Waiter {
@@ -31,6 +35,9 @@ export class Nodes {
   #waiters = new Set<Waiter>();
   #timer: ReturnType<typeof setTimeout> | null = null;
   #turn = 0;
+  #members: Topology["members"] = [];
+  /** The members in the racks of the nodes that the settings name. */
+  #near: readonly NodePool[] = [];
   #isClosed = false;
 
   constructor(settings: Settings, open: OpenChannel, learned: (topology: Topology) => void) {
@@ -62,6 +69,28 @@ export class Nodes {
     const other = this.channelThat((open) => open !== avoided);
     if (other !== null || avoided === null) return other;
     return this.#pools.some((pool) => pool.has(avoided)) ? avoided : null;
+  }
+
+  /**
+   * The connected node that a number selects among the near ones, or null. LOCAL_QUORUM means the rack of the node that
+   * gets a request, so the calls of a quorum bucket stay in the racks that the program has chosen.
+   */
+  nearNode(number: number = this.#random.below(2 ** 30)): string | null {
+    for (let i = 0; i < this.#near.length; i++) {
+      const channel = this.#near[(number + i) % this.#near.length]!.pick();
+      if (channel !== null) return channel.node;
+    }
+    return null;
+  }
+
+  /** A connected node that has none of these names, if possible a near one. Null if there is none. */
+  async otherThan(names: ReadonlySet<string>, patience: Patience): Promise<string | null> {
+    for (const endMs = performance.now() + OPENING_WAIT_MS; ; await patience.sleep(OPENING_LOOK_MS)) {
+      const others = [...this.#near, ...this.#pools].filter(({ name }) => !names.has(name ?? ""));
+      const found = others.find((pool) => pool.pick() !== null);
+      if (found !== undefined) return found.name;
+      if (patience.over !== null || performance.now() > endMs || !others.some((pool) => pool.isOpening)) return null;
+    }
   }
 
   /**
@@ -114,12 +143,21 @@ export class Nodes {
     this.#pools = this.#pools.filter(
       (pool) => pool.isOpen || pool.isOpening || this.#settings.nodes.includes(pool.address) || isMember(pool),
     );
+    this.#members = members;
+    this.#findNear();
+  }
+
+  #findNear(): void {
+    const rackOf = (pool: NodePool): string | undefined => this.#members.find(({ name }) => name === pool.name)?.rack;
+    const racks = new Set(this.#pools.filter(({ address }) => this.#settings.nodes.includes(address)).map(rackOf));
+    this.#near = this.#pools.filter((pool) => rackOf(pool) !== undefined && racks.has(rackOf(pool)));
   }
 
   #opened(pool: NodePool, channel: Channel): void {
     this.#pools = this.#pools.filter(
       (other) => other === pool || other.name !== pool.name || other.isOpen || other.isOpening,
     );
+    this.#findNear();
     this.#resolveWaiters(channel, () => true);
   }
 

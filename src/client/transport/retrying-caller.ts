@@ -33,6 +33,11 @@ export type CallKind =
 
 export interface Call {
   readonly kind: CallKind;
+  /**
+   * The call concerns a quorum bucket. A write has no session then, so it is repeated only if it was certainly not
+   * executed. After NO_QUORUM every other node is asked once, and then the caller gets the refusal.
+   */
+  readonly isQuorum?: boolean;
   /** Bytes of keys and values. */
   readonly byteCount: number;
   /** The node that can answer without forwarding; null if any will do. */
@@ -123,7 +128,7 @@ export class RetryingCaller {
     try {
       isAdmitted = this.admission.enters(call.byteCount) || (await this.admission.waits(call.byteCount, patience));
       if (!isAdmitted) throw impatienceError(patience, false, null);
-      const reply = await (call.kind === "write" && this.settings.exactlyOnce
+      const reply = await (call.kind === "write" && this.settings.exactlyOnce && call.isQuorum !== true
         ? this.#performOnce(call, patience)
         : this.#attempts(call, null, patience));
       return expected(reply, types);
@@ -171,9 +176,11 @@ export class RetryingCaller {
     /** The error of an attempt that may have been executed. */
     let doubt: EnvelopeError | null = null;
     let last: EnvelopeError | null = null;
+    let refusers: Set<string> | undefined;
+    let next: string | null = null;
     for (let attempt = 0; ; attempt++) {
       const channel: Channel =
-        this.nodes.channelTo(call.leader(), avoided) ?? (await this.#anyChannel(patience, doubt));
+        this.nodes.channelTo(next ?? call.leader(), avoided) ?? (await this.#anyChannel(patience, doubt));
       const outcome = await exchange(channel, call.request(patience.remainingMs, granted?.once ?? null), patience);
       if (outcome.kind === "impatient") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
@@ -189,7 +196,11 @@ export class RetryingCaller {
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);
-      await patience.sleep(this.nodes.pauseMs(attempt));
+      if (call.isQuorum === true && error.code === "NO_QUORUM") {
+        refusers = (refusers ?? new Set<string>()).add(channel.node);
+        next = await this.nodes.otherThan(refusers, patience);
+        if (next === null) throw error;
+      } else await patience.sleep(this.nodes.pauseMs(attempt));
       if (patience.over !== null) throw impatienceError(patience, doubt !== null, last);
     }
   }

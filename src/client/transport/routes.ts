@@ -21,6 +21,8 @@ export class Routes {
   readonly #places = new Map<string, KnownPlace>();
   #topology: Topology | null = null;
   #tokens: TokenTable | null = null;
+  #ringEpoch = 0;
+  #quorumBuckets: ReadonlySet<string> = new Set();
 
   /** `ask` returns the place of a bucket; null if there is no such bucket, or it is unknown. */
   constructor(ask: (bucket: string) => Promise<BucketPlace | null>) {
@@ -29,12 +31,25 @@ export class Routes {
 
   learn(topology: Topology): void {
     this.#topology = topology;
-    const { shardCount, pointsPerShard } = topology;
+    const { shardCount, pointsPerShard, ring } = topology;
+    if (ring !== undefined && ring.epoch >= this.#ringEpoch) {
+      this.#ringEpoch = ring.epoch;
+      this.#quorumBuckets = new Set(ring.buckets);
+    }
     const isKnown = this.#tokens?.shardCount === shardCount && this.#tokens.pointsPerShard === pointsPerShard;
     if (isKnown) return;
     // Without the ring any node is used.
     const isDrawn = pointsPerShard >= 1 && shardCount * pointsPerShard <= POINTS_DRAWN_MAX;
     this.#tokens = isDrawn ? new TokenTable(shardCount, pointsPerShard) : null;
+  }
+
+  isQuorum(bucket: string): boolean {
+    return this.#quorumBuckets.size > 0 && this.#quorumBuckets.has(bucket);
+  }
+
+  /** Whether the last report came from a build without quorum buckets. */
+  get isBeforeRings(): boolean {
+    return this.#topology !== null && this.#topology.ring === undefined;
   }
 
   /** The name of the node that leads the key's shard; null if unknown. Requests the bucket's place for later calls. */

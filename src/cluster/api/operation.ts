@@ -9,7 +9,7 @@ import type { Stamp } from "../../core/stamp.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
 import { errorResult } from "../../record/result.ts";
 import type { KeyOrder } from "./key-order.ts";
-import type { BucketRef, Ordering, Proof, ReadMode, Waiter } from "./request.ts";
+import type { BucketRef, Ordering, Proof, QuorumTerms, ReadMode, Waiter } from "./request.ts";
 import { Write } from "./write.ts";
 
 /** A request to the main thread of a shard's leader (leader-calls.ts). */
@@ -41,6 +41,8 @@ export interface Operation {
   /** A read's consistency, and the permitted age of its value in the mode `stale`. */
   readonly readMode: ReadMode;
   readonly staleMs: number;
+  /** The terms of the connection when the operation arrived. */
+  readonly terms: QuorumTerms;
   readonly waiter: Waiter;
   readonly tag: number;
   /**
@@ -118,6 +120,23 @@ export class ConnectionOrdering implements Ordering {
   hasFollowerReads(shard: number): boolean {
     return this.#followerReads.length > 0 && this.#followerReads[shard]! > 0;
   }
+}
+
+const NO_TERMS: QuorumTerms = { readLevel: null, writeLevel: null, fixedStamp: null };
+
+/** A copy for an operation that has to wait, because the connection's next request may have other terms. */
+export function termsOf(ordering: QuorumTerms | null): QuorumTerms {
+  if (ordering === null || (ordering.readLevel ?? ordering.writeLevel ?? ordering.fixedStamp) === null) return NO_TERMS;
+  return { readLevel: ordering.readLevel, writeLevel: ordering.writeLevel, fixedStamp: ordering.fixedStamp };
+}
+
+/** Submits an operation that has waited, under the terms with which it arrived. */
+export function withTerms(ordering: ConnectionOrdering | null, terms: QuorumTerms, submit: () => void): void {
+  if (ordering === null) return submit();
+  const present = termsOf(ordering);
+  Object.assign(ordering, terms);
+  submit();
+  Object.assign(ordering, present);
 }
 
 /** The result of an operation whose connection ended before it was executed. */

@@ -10,7 +10,7 @@ import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/t
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
-import { needsOneOrder } from "../../core/levels.ts";
+import { type Level, needsOneOrder } from "../../core/levels.ts";
 import { ABANDONED, ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "../api/operation.ts";
 import { Attempt, type Ending } from "./attempt.ts";
 import { runBucketWork, runJob } from "./job-steps.ts";
@@ -88,10 +88,12 @@ export class Commits {
 
   *#run(ordering: ConnectionOrdering, task: Task, answer: Done): Steps<void> {
     if (!this.#node.features.isAgreed(Feature.twoPhaseCommit)) return answer(NOT_AGREED);
+    // The connection's next request may have another level.
+    const { writeLevel } = ordering;
     if (isLarge(task) && this.#openKeys >= OPEN_KEYS_MAX) yield (resume) => this.#waitingForRoom.push(resume);
     this.#openKeys += task.keyCount;
     this.#counts.transactions_open += 1;
-    const result = yield* this.#attempts(ordering, task);
+    const result = yield* this.#attempts(ordering, task, writeLevel);
     this.#openKeys -= task.keyCount;
     this.#counts.transactions_open -= 1;
     this.#counts[result.kind === "error" ? "transactions_failed" : "transactions_committed"] += 1;
@@ -103,7 +105,7 @@ export class Commits {
     while (this.#openKeys < OPEN_KEYS_MAX && this.#waitingForRoom.length > 0) this.#waitingForRoom.shift()?.();
   }
 
-  *#attempts(ordering: ConnectionOrdering, task: Task): Steps<Result> {
+  *#attempts(ordering: ConnectionOrdering, task: Task, writeLevel: Level | null): Steps<Result> {
     const node = this.#node;
     const deadlineMs = node.time.monotonicMs() + node.settings.requestTimeoutMs;
     const { isUnlogged } = task;
@@ -113,7 +115,7 @@ export class Commits {
       const error = (yield this.#lookUps(task, ordering, fencedIn)).find(({ kind }) => kind === "error");
       if (error !== undefined) return error;
       if ([...task.buckets].some((name) => node.catalog.ref(name).settings.consistency === "quorum")) return NO_ORDER;
-      if (!isUnlogged && ordering.writeLevel === "all") return ALL_NEEDS_QUORUM_BUCKET;
+      if (!isUnlogged && writeLevel === "all") return ALL_NEEDS_QUORUM_BUCKET;
       const id = this.#nextId();
       const attempt = new Attempt({
         node,

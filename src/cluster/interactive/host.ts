@@ -1,9 +1,10 @@
 /** The node, errors and way of waiting that the parts of an interactive transaction share. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
+import { needsOneOrder } from "../../core/levels.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../coordinator.ts";
-import type { Waiter } from "../api/request.ts";
+import type { BucketRef, Waiter } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 
 export interface Host {
@@ -14,6 +15,14 @@ export interface Host {
 
 /** The memory of a key in a transaction, besides its bytes. */
 export const KEY_COST_BYTES = 256;
+
+/** The ref of a bucket that a transaction may use. Throws INVALID_ARGUMENT for a quorum bucket. */
+export function raftBucket({ coordinator }: Host, name: string): BucketRef {
+  const bucket = coordinator.buckets.ref(name);
+  if (bucket.settings.consistency === "quorum")
+    throw new EnvelopeError("INVALID_ARGUMENT", needsOneOrder("a transaction"));
+  return bucket;
+}
 
 /** Makes `count` requests at once. `take` gets each result while its bytes are valid. Throws the first error. */
 export function* askAll(

@@ -10,7 +10,7 @@ import { type BucketKey, nameOf } from "../../keys/overlay.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { CallType } from "../api/operation.ts";
 import type { Steps } from "../commit/steps.ts";
-import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
+import { askAll, type Host, KEY_COST_BYTES, raftBucket, throwIfError } from "./host.ts";
 import { LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 
@@ -103,7 +103,7 @@ export class LockSet {
     const calls: ShardKeys[] = [];
     const open = new Map<number, ShardKeys>();
     for (const { bucket, key, isExclusive } of locks) {
-      const ref = coordinator.buckets.ref(bucket);
+      const ref = raftBucket(this.#host, bucket);
       const shard = node.tokens.shardOf(ref, key, 0, key.length);
       let call = open.get(shard);
       if (call === undefined || call.keys.length === KEYS_OF_CALL_MAX) {

@@ -14,7 +14,7 @@ import { runSteps, type Steps } from "../commit/steps.ts";
 import type { Ordering } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
-import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
+import { askAll, type Host, KEY_COST_BYTES, raftBucket, throwIfError } from "./host.ts";
 import type { InteractiveTransaction, PageQuery, TransactionTerms } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
@@ -168,10 +168,13 @@ export class OpenTransaction implements InteractiveTransaction {
   }
 
   *#execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number): Steps<Result> {
+    raftBucket(this.#host, bucket);
     const missing = this.#openDraft().missingKeys(bucket, groups);
     for (let start = 0; start < missing.length; start += PORTION_KEYS) {
       const keys = missing.slice(start, start + PORTION_KEYS);
       const found = yield* this.#reads.read(keys);
+      // The node may have learned the kind of the bucket only from these reads.
+      raftBucket(this.#host, bucket);
       for (const [i, key] of keys.entries()) this.#openDraft().load(key, found[i]!);
     }
     const results = this.#openDraft().execute(bucket, groups, resultBytesMax, (key) =>
@@ -181,7 +184,7 @@ export class OpenTransaction implements InteractiveTransaction {
   }
 
   *#range(bucket: string, query: PageQuery): Steps<Result> {
-    return yield* rangePage(this.#reads, this.#host.coordinator.buckets.ref(bucket), query, this.#openDraft().overlay);
+    return yield* rangePage(this.#reads, raftBucket(this.#host, bucket), query, this.#openDraft().overlay);
   }
 
   *#lock(locks: readonly WantedLock[]): Steps<Result> {

@@ -5,7 +5,7 @@
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import { needsOneOrder } from "../../core/levels.ts";
+import { type Level, needsOneOrder } from "../../core/levels.ts";
 import { stampMs } from "../../core/stamp.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
@@ -35,7 +35,10 @@ const PORTION_KEYS = 512;
 const SAMPLE_KEYS = 1024;
 
 const NO_TRANSACTION = invalid(
-  needsOneOrder("a transaction or a condition", "plain reads and writes, or a bucket with the consistency raft"),
+  needsOneOrder(
+    "a transaction, an atomic batch or a condition",
+    "plain reads and writes, or a bucket with the consistency raft",
+  ),
 );
 const NO_PAST = invalid(
   needsOneOrder("a snapshot, history or change feed", "a scan, or a bucket with the consistency raft"),
@@ -102,7 +105,8 @@ export class QuorumKeys {
   /** Takes only one command on several keys, such as MSET. It works key by key, and is not atomic. */
   transact(ordering: ConnectionOrdering, ref: BucketRef, transaction: Transaction, waiter: Waiter, tag: number): void {
     const { operations, conditions, isBulk } = transaction;
-    if (isBulk !== true || conditions.length > 0) return waiter.resolve(tag, NO_TRANSACTION);
+    const isOneCommand = isBulk === true && operations.every(({ bucket }) => bucket === undefined);
+    if (!isOneCommand || conditions.length > 0) return waiter.resolve(tag, NO_TRANSACTION);
     const bulk = { count: operations.length, operationAt: (place: number) => operations[place]! };
     run(this.#bulk(ordering, ref, bulk, bulk.count, (result) => waiter.resolve(tag, result)));
   }
@@ -141,12 +145,12 @@ export class QuorumKeys {
     this.#scan(ref, scan, resultOf, waiter, tag);
   }
 
-  sample(ref: BucketRef, _shard: number, waiter: Waiter, tag: number): void {
+  sample(ref: BucketRef, _shard: number, waiter: Waiter, tag: number, level?: Level): void {
     const resultOf: PageQuery["resultOf"] = (entries, lastKey) => {
       if (entries.length === 0) return lastKey === null ? NIL : null;
       return { kind: "bytes", bytes: entries[this.#operations.parts.node.random.below(entries.length)]!.key };
     };
-    this.#scan(ref, firstKeys(SAMPLE_KEYS), resultOf, waiter, tag);
+    this.#scan(ref, { ...firstKeys(SAMPLE_KEYS), level }, resultOf, waiter, tag);
   }
 
   timeOf(): number {
@@ -244,8 +248,11 @@ function refusalOf(type: number): Result {
 }
 
 const UNNAMED_WRITES: ReadonlyMap<number, string> = new Map([
-  [CommandType.conditionalPut, "SET with NX, XX, GET or KEEPTTL"],
+  [
+    CommandType.conditionalPut,
+    "a put with a condition, the old value or a kept expiry (SET with NX, XX, GET or KEEPTTL)",
+  ],
   [CommandType.expire, "EXPIRE with NX, XX, GT or LT"],
   [CommandType.getExpire, "GETEX"],
-  [CommandType.increment, "INCR"],
+  [CommandType.increment, "a counter (INCR)"],
 ]);

@@ -19,6 +19,7 @@ import {
   isAbandoned,
   keyOf,
   type Operation,
+  termsOf,
   withBucket,
   type Work,
 } from "../api/operation.ts";
@@ -87,6 +88,7 @@ export class Dispatcher implements SystemAccess {
       afterOwnWrite: ordering === null || ordering.hasUnderway(shard),
       readMode: ordering?.readMode ?? "linearizable",
       staleMs: ordering?.staleMs ?? 0,
+      terms: termsOf(ordering),
       waiter,
       tag,
       deadlineMs: this.#node.time.monotonicMs() + this.#node.settings.requestTimeoutMs,
@@ -147,7 +149,7 @@ export class Dispatcher implements SystemAccess {
       return;
     }
     if (bucket?.settings.consistency === "quorum") return this.onQuorumBucket(operation, bucket);
-    if (bucket !== null && operation.work.kind === "write" && operation.ordering?.writeLevel === "all")
+    if (bucket !== null && operation.work.kind === "write" && operation.terms.writeLevel === "all")
       return operation.waiter.resolve(operation.tag, ALL_NEEDS_QUORUM_BUCKET);
     this.lookUps.begun(operation);
     this.#node.lanes[shard]!.submit(operation);

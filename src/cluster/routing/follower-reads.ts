@@ -23,7 +23,15 @@ import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
-import { ABANDONED, bucketOf, type ConnectionOrdering, isAbandoned, keyOf, type Operation } from "../api/operation.ts";
+import {
+  ABANDONED,
+  bucketOf,
+  type ConnectionOrdering,
+  isAbandoned,
+  keyOf,
+  type Operation,
+  termsOf,
+} from "../api/operation.ts";
 import type { KeyRead } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
@@ -195,6 +203,7 @@ export class FollowerReads {
       afterOwnWrite: false,
       readMode: "linearizable",
       staleMs: 0,
+      terms: termsOf(null),
       waiter: { resolve: (_, result) => this.#answered(batch, result) },
       tag: 0,
       deadlineMs: batch.madeMs + this.#timeoutMs,

@@ -127,6 +127,11 @@ export function noSuchBucket(name: string): EnvelopeError {
   return new EnvelopeError("NO_BUCKET", `no such bucket '${name}'`);
 }
 
+/** The shard of a bucket that lies in a single one. A quorum bucket lies in none. */
+export function shownShard({ shard, settings }: BucketRef): { readonly shard?: number } {
+  return shard === null || settings.consistency === "quorum" ? {} : { shard };
+}
+
 function lookUp({ coordinator: { buckets } }: Actor, name: string, done: Done<BucketRef>): void {
   const found: Done = (error) => done(error ?? (buckets.ref(name).id === 0 ? noSuchBucket(name) : buckets.ref(name)));
   buckets.lookUp(name, waiterFor(found, "NO_BUCKET"), 0);

@@ -98,7 +98,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   /** A connection has one hello, so a client without a login must reconnect when the node begins to require one. */
   principalChanged(): void {
-    this.session.transactions.rightsChanged();
+    this.session.rightsChanged();
     if (this.login.isStranger && this.session.isGreeted) this.abort("a user was added, so a login is required now");
     else this.share.become(this.login.tenantName(this.session.keys.bucketName));
   }

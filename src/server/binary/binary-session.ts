@@ -70,7 +70,9 @@ export class BinarySession {
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
   readonly watches: ClientWatches;
-  readonly #tellTopology = (topology: Topology): void => this.#sink.reply(NO_REQUEST, { type: "topology", topology });
+  readonly #tellTopology = (topology: Topology): void =>
+    this.#sink.reply(NO_REQUEST, { type: "topology", topology: this.#visible(topology) });
+  #watchesTopology = false;
   #greeting: "due" | "under way" | "done" = "due";
 
   constructor(services: BinaryServices, sink: ReplySink, guard: Guard) {
@@ -138,6 +140,13 @@ export class BinarySession {
     this.#greeting = "done";
   }
 
+  /** The client may now see other quorum buckets. */
+  rightsChanged(): void {
+    this.transactions.rightsChanged();
+    if (this.#watchesTopology && this.#coordinator.buckets.inRing().epoch > 0)
+      this.#tellTopology(this.#services.topology.current());
+  }
+
   /** The client has disconnected. */
   end(): void {
     this.#pending.close();
@@ -171,10 +180,16 @@ export class BinarySession {
     this.clientName = shown(hello.clientName);
     this.clientVersion = shown(hello.clientVersion);
     const node = this.#coordinator.status.nodeName;
-    const facts = { version, serverVersion, node, compression, limits, topology: topology.current() };
+    const facts = { version, serverVersion, node, compression, limits, topology: this.#visible(topology.current()) };
     this.#pending.finish(pending, { type: "welcome", ...facts });
     this.#sink.agreed(compression);
+    this.#watchesTopology = hello.watchesTopology;
     if (hello.watchesTopology) topology.add(this.#tellTopology);
+  }
+
+  #visible(topology: Topology): Topology {
+    const { epoch = 0, buckets = [] } = topology.ring ?? {};
+    return { ...topology, ring: { epoch, buckets: buckets.filter((name) => this.#guard.principal.sees(name)) } };
   }
 
   #carryOut(id: number, request: Exclude<BinaryRequest, Untimed>, deadlineMs: number): void {
@@ -193,7 +208,7 @@ export class BinarySession {
       case "ping":
         return this.#sink.reply(id, { type: "pong" });
       case "topology":
-        return this.#sink.reply(id, { type: "topology", topology: this.#services.topology.current() });
+        return this.#sink.reply(id, { type: "topology", topology: this.#visible(this.#services.topology.current()) });
       case "status":
         return this.#sink.reply(id, this.#status());
       case "openSession":

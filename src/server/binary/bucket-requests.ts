@@ -19,6 +19,7 @@ import {
   emptyBucket,
   listBuckets,
   measureBucket,
+  shownShard,
   type CountedBucket,
 } from "../admin/buckets.ts";
 import type { Guard } from "./guard.ts";
@@ -122,7 +123,8 @@ function errorReply(error: EnvelopeError): ErrorReply {
 }
 
 function described(buckets: readonly BucketRef[], keyCount = NOT_COUNTED): BinaryReply {
-  const description = ({ name, id, seed, shard, settings, hasShardSettings }: BucketRef): BucketDescription => {
+  const description = (bucket: BucketRef): BucketDescription => {
+    const { name, id, seed, settings, hasShardSettings } = bucket;
     const { durability, historyMs, changesMs, ...others } = settings;
     const more = settingTexts(settingsWhere(others, isSet));
     const later = { ...(hasShardSettings && { historyMs, changesMs }), ...(more.length > 0 && { more }) };
@@ -133,7 +135,7 @@ function described(buckets: readonly BucketRef[], keyCount = NOT_COUNTED): Binar
       durability: durabilityText(durability),
       keyCount,
       ...later,
-      ...(shard !== null && { shard }),
+      ...shownShard(bucket),
     };
   };
   return { type: "buckets", buckets: buckets.map(description) };

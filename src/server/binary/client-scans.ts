@@ -2,8 +2,10 @@
  * The scans of one client of the binary protocol. Each is an unanswered request until its last page has been sent, and
  * holds a page of every shard. Main thread only.
  */
+import { parseLevel, termsProblem } from "../../core/levels.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
+import { onlyInRing } from "../scan/key-walk.ts";
 import { viewAt, whenOf } from "../scan/past-points.ts";
 import { OneMomentScan } from "./one-moment-scan.ts";
 import type { SessionParts } from "./pending-requests.ts";
@@ -34,6 +36,8 @@ export class ClientScans {
   start(id: number, request: ScanRequest | ScanAtRequest, deadlineMs: number): void {
     const problem = bucketNameProblem(request.bucket);
     if (problem !== null) return this.#session.sink.reply(id, problem);
+    const invalid = request.type === "scan" ? termsProblem(request) : null;
+    if (invalid !== null) return this.#session.sink.reply(id, failure("INVALID_ARGUMENT", invalid));
     if (this.#count >= SCANS_OF_CONNECTION_MAX) return this.#session.sink.reply(id, TOO_MANY);
     const pending = this.#session.pending.beginOther(id, deadlineMs, false);
     const bucket = this.#session.coordinator.buckets.ref(request.bucket);
@@ -88,11 +92,20 @@ export class ClientScans {
   }
 
   #sourceOf(request: ScanRequest | ScanAtRequest): ScanSource {
-    const { moments, status, buckets } = this.#session.coordinator;
+    const { coordinator } = this.#session;
+    const { moments, status, buckets } = coordinator;
     if (request.type === "scan") {
-      if (moments.isLocal) return new OneMomentScan(this.#session.coordinator, request.limit);
-      const keys = this.#session.coordinator.keysOf(buckets.ref(request.bucket));
-      return { shardCount: status.shardCount, scan: keys.scan.bind(keys) };
+      const { partition } = request;
+      const isQuorum = buckets.ref(request.bucket).settings.consistency === "quorum";
+      if (moments.isLocal && !isQuorum && partition === undefined) return new OneMomentScan(coordinator, request.limit);
+      const level = parseLevel(request.level ?? "") ?? undefined;
+      return {
+        shardCount: status.shardCount,
+        scan(bucket, shard, scan, waiter, tag) {
+          const checked = partition === undefined ? waiter : onlyInRing(bucket, waiter);
+          coordinator.keysOf(bucket).scan(bucket, shard, { ...scan, level, partition }, checked, tag);
+        },
+      };
     }
     const { at, since } = request;
     return since === null

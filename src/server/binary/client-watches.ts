@@ -4,6 +4,7 @@
  * thread only.
  */
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
+import { needsOneOrder } from "../../core/levels.ts";
 import type { ErrorReply } from "../../wire/binary-messages.ts";
 import type { WatchRequest } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
@@ -25,6 +26,11 @@ interface OpenWatch {
   credits: number;
 }
 
+const NO_FEED = failure(
+  "INVALID_ARGUMENT",
+  needsOneOrder("a watch of changes", "scans, or a bucket with the consistency raft"),
+);
+
 export class ClientWatches {
   readonly #session: SessionParts;
   readonly #watches = new Map<number, OpenWatch>();
@@ -40,22 +46,20 @@ export class ClientWatches {
     const isFull = this.#watches.size >= WATCHES_MAX || this.#keyBytes + asked.key.length > KEY_BYTES_MAX;
     const problem = bucketNameProblem(asked.bucket) ?? (isFull ? TOO_MANY : null);
     if (problem !== null) return this.#session.sink.reply(id, problem);
+    const bucket = this.#session.coordinator.buckets.ref(asked.bucket);
+    if (bucket.settings.consistency === "quorum") return this.#session.sink.reply(id, NO_FEED);
     const request = { ...asked, key: asked.key.slice() };
-    const running = this.#session.coordinator.changes.watch(
-      this.#session.coordinator.buckets.ref(request.bucket),
-      request,
-      {
-        mayLeave: () => this.#mayLeave(watch),
-        page: (changes, token) => {
-          // The user may have lost the right since the watch began.
-          const objection = this.#session.guard.objection(request);
-          if (objection !== null) return this.#end(id, objection);
-          watch.credits -= 1;
-          this.#session.sink.reply(id, { type: "changes", token, changes });
-        },
-        failed: (code, message) => this.#end(id, failure(code, message, readRetry(code))),
+    const running = this.#session.coordinator.changes.watch(bucket, request, {
+      mayLeave: () => this.#mayLeave(watch),
+      page: (changes, token) => {
+        // The user may have lost the right since the watch began.
+        const objection = this.#session.guard.objection(request);
+        if (objection !== null) return this.#end(id, objection);
+        watch.credits -= 1;
+        this.#session.sink.reply(id, { type: "changes", token, changes });
       },
-    );
+      failed: (code, message) => this.#end(id, failure(code, message, readRetry(code))),
+    });
     const watch: OpenWatch = { running, credits: request.credits };
     this.#watches.set(id, watch);
     this.#keyBytes += request.key.length;

@@ -5,7 +5,9 @@
 import type { BucketRef, Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { Write, type WriteOptions } from "../../cluster/api/write.ts";
+import { parseLevel, termsProblem } from "../../core/levels.ts";
 import { ownedSession } from "../../core/sessions.ts";
+import { stampOfNumber } from "../../core/stamp.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -35,6 +37,8 @@ import { failure, formOf, operationReply, type ReplyForm, writtenReply } from ".
 /** Reads are gathered while their expected size is below this. Large values are sent one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;
 const STALE_MS_MAX = 86_400_000;
+/** The positions of a batch can be added to a lower stamp without an overflow. */
+const STAMP_MAX = 2n ** 63n;
 /** Room in a frame besides values. */
 const REPLY_SLACK_BYTES = 4096;
 
@@ -65,6 +69,8 @@ export class KeyRequests implements Waiter {
   #ownedSession = 0;
   #mode: BinaryReadMode = "linearizable";
   #staleMs = 0;
+  #level: string | undefined;
+  #stamp: bigint | undefined;
   #batch: BatchRun | null = null;
 
   constructor({ coordinator, clock, limits, pending, sink, guard }: SessionParts) {
@@ -108,11 +114,12 @@ export class KeyRequests implements Waiter {
 
   operation(id: number, request: OperationRequest, deadlineMs: number): void {
     const { operation, mode, staleMs } = request;
-    const problem = this.#problem(request.bucket, mode, staleMs) ?? problemWith(operation, this.#limits, false);
+    const problem = this.#problem(request) ?? problemWith(operation, this.#limits, false);
     if (problem !== null) return this.#sink.reply(id, problem);
     const form = formOf(operation);
     const { tag } = this.#pending.begin(id, deadlineMs, "operation", [form]);
     if (form.bringsValue) this.#reads.opened();
+    this.#chooseTerms(request.level);
     if (isWrite(operation)) return this.#write(operation, request, this, tag);
     this.#chooseMode(mode, staleMs);
     this.#read(this.#bucket, operation, form, this, tag);
@@ -122,11 +129,14 @@ export class KeyRequests implements Waiter {
   /** A write without a request, for a caller in this process that has checked bucket and operation. */
   writeChecked(bucket: BucketRef, operation: WriteOperation, tellsVersion: boolean, waiter: Waiter, tag: number): void {
     this.#bucket = bucket;
+    this.#chooseTerms(undefined);
     this.#write(operation, { once: null, tellsVersion }, waiter, tag);
   }
 
   /** Finds the bucket of a request. A name other than the last one is checked first. */
-  #problem(name: string, mode: BinaryReadMode, staleMs: number): BinaryReply | null {
+  #problem({ bucket: name, mode, staleMs, level }: OperationRequest | BatchRequest): BinaryReply | null {
+    const unknown = level === undefined || level === this.#level ? null : termsProblem({ level });
+    if (unknown !== null) return failure("INVALID_ARGUMENT", unknown);
     if (mode === "stale" && staleMs > STALE_MS_MAX) {
       return failure("INVALID_ARGUMENT", `staleMs is ${staleMs}; the limit is ${STALE_MS_MAX}`);
     }
@@ -141,6 +151,16 @@ export class KeyRequests implements Waiter {
     this.#mode = mode;
     this.#staleMs = staleMs;
     this.#coordinator.clients.setReadMode(this.ordering, mode, staleMs);
+  }
+
+  /** The level has been checked. */
+  #chooseTerms(text: string | undefined, stamp?: bigint): void {
+    if (text === this.#level && stamp === this.#stamp) return;
+    this.#level = text;
+    this.#stamp = stamp;
+    const level = text === undefined ? null : parseLevel(text);
+    const fixedStamp = stamp === undefined ? null : stampOfNumber(stamp);
+    this.#coordinator.clients.setQuorumTerms(this.ordering, { readLevel: level, writeLevel: level, fixedStamp });
   }
 
   #read(bucket: BucketRef, operation: KeyOperation, { query }: ReplyForm, waiter: Waiter, tag: number): void {
@@ -193,19 +213,21 @@ export class KeyRequests implements Waiter {
   // ── several ──
 
   batch(id: number, request: BatchRequest, deadlineMs: number): void {
-    const { operations, isAtomic, mode, staleMs } = request;
-    const problem = this.#problem(request.bucket, mode, staleMs) ?? this.#batchProblem(request);
+    const { operations, isAtomic, mode, staleMs, level, stamp } = request;
+    const problem = this.#problem(request) ?? this.#batchProblem(request);
     if (problem !== null) return this.#sink.reply(id, problem);
     if (operations.length === 0) return this.#sink.reply(id, { type: "results", results: [] });
     const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));
     if (isAtomic) {
       for (const { bringsValue } of pending.forms) if (bringsValue) this.#reads.opened();
+      this.#chooseTerms(level);
       return this.#transact(operations, request, this, pending.tag);
     }
     const bucket = this.#bucket;
     this.#chooseMode(mode, staleMs);
     this.#runBatch(pending, operations, (place, waiter) => {
       const operation = operations[place]!;
+      this.#chooseTerms(level, stamp === undefined ? undefined : stamp + BigInt(place));
       if (isWrite(operation)) this.#write(operation, request, waiter, place);
       else this.#read(bucket, operation, pending.forms[place]!, waiter, place);
     });
@@ -245,7 +267,8 @@ export class KeyRequests implements Waiter {
     return this.#limits.frameBytesMax - REPLY_SLACK_BYTES;
   }
 
-  #batchProblem({ operations, isAtomic, once, buckets }: BatchRequest): BinaryReply | null {
+  #batchProblem({ operations, isAtomic, once, buckets, stamp = 1n }: BatchRequest): BinaryReply | null {
+    if (stamp === 0n || stamp >= STAMP_MAX) return failure("INVALID_ARGUMENT", "the stamp of the batch is no time");
     const misnamed = buckets?.find((name) => bucketNameProblem(name) !== null);
     if (misnamed !== undefined) return bucketNameProblem(misnamed);
     if (!isAtomic)

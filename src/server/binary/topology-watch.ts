@@ -41,12 +41,13 @@ export class TopologyWatch {
   }
 
   #lookLater(): void {
+    // A greeting may see a change before the timer does.
+    const toldVersion = this.#topology.version;
     this.#timer = this.#clock.after(LOOK_MS, () => {
       this.#timer = null;
       if (this.#listeners.size === 0) return;
-      const before = this.#topology.version;
       const topology = this.current();
-      if (topology.version !== before) for (const tell of [...this.#listeners]) tell(topology);
+      if (topology.version !== toldVersion) for (const tell of [...this.#listeners]) tell(topology);
       this.#lookLater();
     });
   }
@@ -62,5 +63,5 @@ function seen(coordinator: Coordinator, version: number): Topology {
   }));
   const leaders = coordinator.status.shards().map(({ leader }) => members.findIndex(({ name }) => name === leader));
   const { shardCount, pointsPerShard } = coordinator.status;
-  return { version, shardCount, pointsPerShard, members, leaders };
+  return { version, shardCount, pointsPerShard, members, leaders, ring: coordinator.buckets.inRing() };
 }

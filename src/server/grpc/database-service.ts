@@ -38,7 +38,7 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   transact: (request, context) => several(request, context, { isAtomic: true }),
 
   async *scan(request, context) {
-    for await (const page of scanPages(callerOf(context), request)) {
+    for await (const page of scanPages(callerOf(context), { ...request, ...levelOf(request) })) {
       if (page.length > 0)
         yield { entries: page.map(({ key, value, expiryMs }) => ({ key, value, expiresAtMs: BigInt(expiryMs) })) };
     }
@@ -123,7 +123,9 @@ async function one(
   context: HandlerContext,
   read: ReadOptions = {},
 ): Promise<ResultMessage> {
-  return resultMessage(await operate(callerOf(context), kind.value?.bucket ?? "", operationOf(kind), read));
+  return resultMessage(
+    await operate(callerOf(context), kind.value?.bucket ?? "", operationOf(kind), { ...read, ...levelOf(kind.value) }),
+  );
 }
 
 async function several(
@@ -133,7 +135,18 @@ async function several(
 ): Promise<{ results: ResultMessage[] }> {
   const operations = request.operations.map(({ kind }) => operationOf(kind));
   const buckets = request.operations.map(({ kind }) => kind.value?.bucket || request.bucket);
-  return { results: (await operateAll(callerOf(context), { ...options, buckets, operations })).map(resultMessage) };
+  return {
+    results: (await operateAll(callerOf(context), { ...options, ...levelOf(request), buckets, operations })).map(
+      resultMessage,
+    ),
+  };
+}
+
+/** An empty field stands for no level. */
+function levelOf(
+  message: { readonly bucket: string; readonly level?: string } | undefined,
+): Pick<ReadOptions, "level"> {
+  return { level: message?.level || undefined };
 }
 
 async function document(context: HandlerContext, request: RequestOf<"trust" | "root" | "prove">) {

@@ -5,6 +5,7 @@
 import { z } from "zod";
 import { unreachable } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
+import { LEVELS } from "../../core/levels.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
 import { badRequest, ERROR, errorJson } from "./http-reply.ts";
 import { bytesFields, bytesFrom, bytesJson, fromBase64 } from "./json-values.ts";
@@ -22,11 +23,19 @@ export const INTEGER_TEXT = z
 export const TIMEOUT = {
   timeoutMs: z.int().min(1).max(86_400_000).optional().describe("After this time the answer is DEADLINE_EXCEEDED."),
 };
+/** The session checks the level, so that an unknown one gets the same error in every protocol. */
+export const LEVEL = {
+  level: z
+    .string()
+    .meta({ enum: LEVELS })
+    .optional()
+    .describe("How many replicas of a quorum bucket must answer. Default: the bucket's setting."),
+};
 export const READ = {
   consistency: z
     .enum(["linearizable", "lease", "follower", "stale"])
     .optional()
-    .describe("Only the default, linearizable, gives versions."),
+    .describe("The read mode in a Raft bucket. Only the default, linearizable, gives versions."),
   staleMs: z.int().min(0).optional().describe("How old a stale read may be."),
 };
 export const TIME = {

@@ -8,6 +8,7 @@ import type { Outcome } from "../../cluster/integrity/integrity.ts";
 import { unreachable } from "../../core/assert.ts";
 import { DEFAULT_BATCH } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { needsOneOrder } from "../../core/levels.ts";
 import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { errorResult, isError } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -26,6 +27,11 @@ const INVALID_NONCE = errorResult("INVALID_ARGUMENT", `a nonce has ${NONCE_BYTES
 export type IntegrityQuestion = Exclude<IntegrityRequest, { readonly type: "ledgerWait" }>;
 type LedgerRequest = RequestOf<"ledgerInfo" | "ledgerRecords" | "ledgerBlocks">;
 
+const NO_INTEGRITY = errorResult(
+  "INVALID_ARGUMENT",
+  needsOneOrder("a root, a proof or a ledger (ROOT, PROVE, LEDGER)", "a bucket with the setting integrity"),
+);
+
 /** Reads either alphabet of base64. Any other text gives a nonce that `answerIntegrity` refuses. */
 export function nonceFrom(text: string): Uint8Array {
   return NONCE_TEXT.test(text) ? Uint8Array.fromBase64(text.replaceAll("-", "+").replaceAll("_", "/")) : EMPTY_BYTES;
@@ -37,6 +43,7 @@ export function answerIntegrity(coordinator: Coordinator, request: IntegrityQues
   const asDocument = then<object>(done, (value) => done({ type: "document", json: utf8(JSON.stringify(value)) }));
   if (request.type === "trust") return integrity.trust(asDocument);
   const bucket = buckets.ref(request.bucket);
+  if (bucket.settings.consistency === "quorum") return done(NO_INTEGRITY);
   if (request.type === "root" || request.type === "prove") {
     if (request.nonce !== null && request.nonce.length !== NONCE_BYTES) return done(INVALID_NONCE);
     const challenge = { nonce: request.nonce, since: request.since };

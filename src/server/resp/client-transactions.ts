@@ -2,7 +2,7 @@
  * The transactions of one connection: its watched keys, the commands queued since MULTI, the transactions that EXEC has
  * started, and the interactive transaction since BEGIN. Main thread only.
  */
-import { type Waiter, waiterOf } from "../../cluster/api/request.ts";
+import { type BucketRef, type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -82,6 +82,11 @@ export class ClientTransactions implements TransactionState {
   /** The bucket in which the next command will run. */
   get bucketName(): string {
     return this.#queue?.bucket ?? this.#client.bucketName;
+  }
+
+  get bucket(): BucketRef {
+    const name = this.#queue?.bucket ?? null;
+    return name === null ? this.#client.session.bucket : this.#client.coordinator.buckets.ref(name);
   }
 
   get isQueueing(): boolean {

@@ -19,6 +19,7 @@ import { CommandTimer } from "./command-timer.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
 import { type CommandInfo, longKey, takesManyKeys, addsData } from "../command/command-info.ts";
 import { chosenSubcommand, type CommandEntry, subcommandProblem } from "../command/command-table.ts";
+import { quorumRefusal } from "../command/quorum-refusals.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import {
@@ -205,6 +206,9 @@ export class CommandIntake {
       (request.count > ARGUMENTS_AT_ONCE ? countProblem(entry, request) : null) ?? subcommandProblem(entry, request);
     if (problem !== null) return this.#reject(problem);
     if (this.#client.login.principal !== ANYBODY && !this.#isPermitted(entry, request)) return false;
+    const refusal =
+      this.#client.transactions.bucket.settings.consistency === "quorum" ? quorumRefusal(this.#client, entry) : null;
+    if (refusal !== null) return this.#reject(refusal);
     if (entry.keys[0] === 0) return true;
     if (this.#client.port.maxMemoryBytes !== 0 && addsData(entry)) return this.#reject(OUT_OF_MEMORY);
     const { keyBytesMax } = this.#client.port.settings;

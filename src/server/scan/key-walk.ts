@@ -2,9 +2,10 @@
  * Iterates over the keys of a bucket in some or all shards: one shard after another, one page at a time. Each page is a
  * bounded step of the shard, so a long iteration does not delay others.
  */
-import type { BucketRef } from "../../cluster/api/request.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { PageResult, Result, ErrorResult } from "../../record/result.ts";
+import { type Level, NO_PARTITIONS } from "../../core/levels.ts";
+import { errorResult, type PageResult, type Result, type ErrorResult } from "../../record/result.ts";
 import type { Pace } from "../port/turn-shares.ts";
 import { type Waiting, run } from "../../core/waiting.ts";
 
@@ -23,6 +24,9 @@ export interface KeyWalk {
   readonly pace: Pace | null;
   /** Default: all shards. A single bucket is always read in its own shard. */
   readonly shard?: number;
+  /** For a quorum bucket. Default: its level for reads. */
+  readonly level?: Level | undefined;
+  readonly partition?: number | undefined;
 }
 
 /** A page is valid only during `onPage`, which returns false to end the walk. `done` gets null or the error. */
@@ -39,7 +43,7 @@ function* walking(
   onPage: (page: PageResult) => boolean,
   done: (error: ErrorResult | null) => void,
 ): Waiting {
-  const { coordinator, bucket, pattern, mode, pace } = walk;
+  const { coordinator, bucket, pattern, mode, pace, level, partition } = walk;
   const lastShard = walk.shard ?? coordinator.status.shardCount - 1;
   let shard = walk.shard ?? 0;
   let after: Uint8Array | null = null;
@@ -49,7 +53,7 @@ function* walking(
     while (pace !== null && !pace.shares.hasShare(pace.tenant))
       yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
     const asked = bucket.shard ?? shard;
-    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX), pattern, mode };
+    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX), pattern, mode, level, partition };
     yield (resume) => {
       const resolve = (_: number, result: Result): void => {
         const page = result.kind === "page" ? result : null;
@@ -60,7 +64,9 @@ function* walking(
         isOver = error !== null || (page !== null && !onPage(page)) || (after === null && isLast);
         resume();
       };
-      coordinator.keysOf(bucket).page(bucket, asked, query, { resolve }, 0);
+      coordinator
+        .keysOf(bucket)
+        .page(bucket, asked, query, partition === undefined ? { resolve } : onlyInRing(bucket, { resolve }), 0);
     };
     if (after === null) shard += 1;
   }
@@ -72,6 +78,7 @@ export function countBucket(
   bucket: BucketRef,
   pace: Pace | null,
   done: (error: ErrorResult | null, keyCount: number, byteCount: number) => void,
+  level?: Level,
 ): void {
   let keyCount = 0;
   let byteCount = 0;
@@ -80,9 +87,16 @@ export function countBucket(
     byteCount += page.byteCount;
     return true;
   };
-  walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace }, add, (error) =>
+  walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace, level }, add, (error) =>
     done(error, keyCount, byteCount),
   );
+}
+
+/** Refuses a page of a partition of a Raft bucket. The node may learn the kind of the bucket only with the page. */
+export function onlyInRing(bucket: BucketRef, waiter: Waiter): Waiter {
+  const refusal = errorResult("INVALID_ARGUMENT", NO_PARTITIONS);
+  const isValid = (result: Result): boolean => result.kind === "error" || bucket.settings.consistency === "quorum";
+  return { resolve: (tag, result) => waiter.resolve(tag, isValid(result) ? result : refusal) };
 }
 
 /** Number of keys that a page may examine, at most `wanted`; they are charged. */

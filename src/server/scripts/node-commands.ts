@@ -17,6 +17,7 @@ import { scanCursor, scanOptions, scanPage } from "../commands/keys/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity, NO_SUCH_DATABASE } from "../command/texts.ts";
 import { bytesOf, errorTable, luaString, statusTable } from "./conversions.ts";
 import type { ScriptProgram } from "./script-client.ts";
+import { notInQuorumBucket } from "../command/quorum-refusals.ts";
 import { numberedBucket } from "../access/bucket-name.ts";
 
 /** The request is valid until the first yield. */
@@ -56,8 +57,9 @@ function time({ client }: ScriptProgram): Value {
 function select({ client, caller }: ScriptProgram, request: RequestArguments): Value {
   if (request.integer(1) === null) return errorTable(NOT_AN_INTEGER);
   if (!NUMBERED_BUCKETS.includes(request.text(1))) return errorTable(NO_SUCH_DATABASE);
-  const { name } = numberedBucket(client.host.coordinator, request.text(1));
+  const { name, settings } = numberedBucket(client.host.coordinator, request.text(1));
   if (!caller.login.principal.sees(name)) return errorTable(noPermission("command", "select"));
+  if (settings.consistency === "quorum") return errorTable(notInQuorumBucket("a script", "single commands"));
   client.bucketName = name;
   return statusTable("OK");
 }

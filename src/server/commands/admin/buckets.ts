@@ -23,6 +23,7 @@ import {
   listBuckets,
   measureBucket,
   noSuchBucket,
+  shownShard,
 } from "../../admin/buckets.ts";
 import { actorOf, administer, LoginActor, replyOutcome, selectionProblem } from "../../admin/login-actor.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
@@ -239,10 +240,11 @@ function onNamed<Value>(
   };
 }
 
-function infoOf({ bucket: { name, id, shard, settings }, keys, bytes }: CountedBucket): ReplyValue {
+function infoOf({ bucket, keys, bytes }: CountedBucket): ReplyValue {
+  const { name, id, settings } = bucket;
   const shown = Object.entries(showSettings(settings, "field")).map(([field, value]) => [infoName(field), value]);
   const { durability, ...others } = Object.fromEntries(shown);
-  return { name, id, durability, keys, bytes, ...others, ...(shard !== null && { shard }) };
+  return { name, id, durability, keys, bytes, ...others, ...shownShard(bucket) };
 }
 
 function reportText(report: KeyUseReport): string {
@@ -281,6 +283,8 @@ function emptyIfFilled(coordinator: Coordinator, name: string, done: Done): void
     return isEmpty;
   };
   const bucket = coordinator.buckets.ref(name);
+  // Replicas that a scan does not ask may have keys.
+  if (bucket.settings.consistency === "quorum") return coordinator.buckets.renew(name, waiterFor(done), 0);
   walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace: null }, isStillEmpty, (error) => {
     if (error !== null || isEmpty) done(failureOf(error));
     else coordinator.buckets.renew(name, waiterFor(done), 0);

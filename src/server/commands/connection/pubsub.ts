@@ -15,6 +15,7 @@ import {
 } from "../../command/command-table.ts";
 import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
 import { Push } from "../../messages/push.ts";
+import { notificationRefusal } from "../../command/quorum-refusals.ts";
 import { unknownForm } from "../../command/texts.ts";
 import { reply, replyLater } from "../../command/replies.ts";
 
@@ -77,7 +78,8 @@ function subscribe(kind: TopicKind): CommandHandler {
     const word = request.word(0);
     if (client.transactions.isGathering) return client.replyError(notInTransaction(word));
     const names = request.copies(1);
-    const problem = lengthProblem(kind, names);
+    let problem = lengthProblem(kind, names);
+    for (const name of names) problem ??= notificationRefusal(client, name);
     if (problem !== null) return client.replyError(problem);
     const subscriptions = subscriptionsOf(client);
     client.share.worked(NAME_COST * names.length);

@@ -1,6 +1,7 @@
 /** READ AT TIME, VERSION and SNAPSHOT: runs a command that reads keys, or SCAN or DBSIZE, at a moment of the past. */
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { NO_PARTITIONS } from "../../../core/levels.ts";
 import { globMatches, globPrefix } from "../../../core/text/glob.ts";
 import { stampMs, stampOfNumber } from "../../../core/stamp.ts";
 import type { Result } from "../../../record/result.ts";
@@ -76,6 +77,7 @@ function scan(client: ConnectedClient, request: RequestArguments, view: PastView
   if (!(shard < view.shardCount) || (hex?.length ?? 0) % 2 !== 0) return client.replyError("ERR invalid cursor");
   const options = scanOptions(request);
   if (typeof options === "string") return client.replyError(options);
+  if (options.partition !== undefined) return client.replyError(`ERR ${NO_PARTITIONS}`);
   if (options.type !== "string") return reply(client, ["0", []]);
   const { pattern } = options;
   const answer = replyLater(client);

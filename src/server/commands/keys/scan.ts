@@ -1,6 +1,7 @@
 /** Commands that search a bucket: SCAN, KEYS, DBSIZE, RANDOMKEY. */
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
+import { type Level, termsProblem } from "../../../core/levels.ts";
 import type { PageResult, Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { onBucket } from "../../command/command-rights.ts";
@@ -8,7 +9,7 @@ import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { errorOf, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { LeastHashes, REPLY_KEY_BYTES } from "../../scan/hash-page.ts";
-import { countBucket, pagedKeys, walkKeys } from "../../scan/key-walk.ts";
+import { countBucket, onlyInRing, pagedKeys, walkKeys } from "../../scan/key-walk.ts";
 import type { ScanCursors, ScanPosition } from "../../command/scan-cursors.ts";
 import type { Pace } from "../../port/turn-shares.ts";
 import { reply, replyLater } from "../../command/replies.ts";
@@ -16,7 +17,7 @@ import { gather } from "../../../core/waiting.ts";
 
 // biome-ignore format: a table
 export const SCAN_COMMANDS: readonly CommandEntry[] = [
-  command("scan <cursor> [MATCH <pattern>] [COUNT <count>] [TYPE <type>]", -2,
+  command("scan <cursor> [MATCH <pattern>] [COUNT <count>] [TYPE <type>] [PARTITION <0-63>]", -2,
     "A page of keys, and the cursor of the next", scan,
     { rights: { kind: "pattern", at: 0 }, flags: "readonly @keyspace", exclusive: true, timedAs: "read",
       docs: "generic 2.8.0 O(1)", tips: "nondeterministic_output request_policy:special" }),
@@ -45,6 +46,8 @@ interface ScanOptions {
   pattern: Uint8Array | null;
   count: number;
   type: string;
+  partition?: number;
+  level?: Level | undefined;
 }
 
 function scan(client: ConnectedClient, request: RequestArguments): void {
@@ -54,7 +57,7 @@ function scan(client: ConnectedClient, request: RequestArguments): void {
   if (typeof options === "string") return client.replyError(options);
   if (options.type !== "string") return reply(client, ["0", []]);
   const answer = replyLater(client);
-  const query = { ...options, bucket: client.session.bucket, cursor };
+  const query = { ...options, bucket: client.session.bucket, cursor, level: levelOf(client) };
   scanPage(client.port, client.share, query, (error, next, keys) => answer(error, [String(next), keys]));
 }
 
@@ -77,7 +80,11 @@ export function scanOptions(request: RequestArguments): ScanOptions | string {
     const word = request.word(i);
     if (word === "match") options.pattern = request.copy(i + 1);
     else if (word === "type") options.type = request.word(i + 1);
-    else if (word === "count") {
+    else if (word === "partition") {
+      options.partition = Number(request.integer(i + 1) ?? -1);
+      const problem = termsProblem(options);
+      if (problem !== null) return `ERR ${problem}`;
+    } else if (word === "count") {
       const count = request.integer(i + 1);
       if (count === null) return NOT_AN_INTEGER;
       if (count < 1n) return SYNTAX;
@@ -91,7 +98,14 @@ export function scanOptions(request: RequestArguments): ScanOptions | string {
 export function scanPage(
   port: ScanPort,
   share: Pace | null,
-  { bucket, cursor, pattern, count }: ScanOptions & { readonly bucket: BucketRef; readonly cursor: number },
+  {
+    bucket,
+    cursor,
+    pattern,
+    count,
+    level,
+    partition,
+  }: ScanOptions & { readonly bucket: BucketRef; readonly cursor: number },
   done: (error: string | null, next: number, keys: readonly Uint8Array[]) => void,
 ): void {
   const { coordinator } = port;
@@ -114,7 +128,7 @@ export function scanPage(
         hashes.next === null ? null : { order: "hashes", shard, from: hashes.next },
       );
     return walkKeys(
-      { coordinator, bucket, shard, pattern, mode: "keys", pace: share },
+      { coordinator, bucket, shard, pattern, mode: "keys", pace: share, level, partition },
       (page) => hashes.addPage(page),
       done,
     );
@@ -125,7 +139,13 @@ export function scanPage(
   };
   const after = isShard ? found.after : null;
   const examineMax = pagedKeys(share, count);
-  coordinator.keysOf(bucket).page(bucket, shard, { after, examineMax, pattern, mode: "keys" }, { resolve }, 0);
+  const page = { after, examineMax, pattern, mode: "keys", level, partition } as const;
+  const waiter = partition === undefined ? { resolve } : onlyInRing(bucket, { resolve });
+  coordinator.keysOf(bucket).page(bucket, shard, page, waiter, 0);
+}
+
+function levelOf({ session }: ConnectedClient): Level | undefined {
+  return session.levels.readLevel ?? undefined;
 }
 
 function keys(client: ConnectedClient, request: RequestArguments): void {
@@ -141,7 +161,8 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
     return byteCount <= bytesMax;
   };
   const { coordinator, session, share: pace } = client;
-  walkKeys({ coordinator, bucket: session.bucket, pattern: request.copy(1), mode: "keys", pace }, collect, (error) => {
+  const walk = { coordinator, bucket: session.bucket, pattern: request.copy(1), pace, level: levelOf(client) };
+  walkKeys({ ...walk, mode: "keys" }, collect, (error) => {
     const tooLarge = byteCount > bytesMax ? "ERR the keys do not fit into one reply, use SCAN" : null;
     answer(errorOf(error) ?? tooLarge, found);
   });
@@ -149,7 +170,8 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
 
 function dbsize(client: ConnectedClient): void {
   const answer = replyLater(client);
-  countBucket(client.coordinator, client.session.bucket, client.share, (error, count) => answer(errorOf(error), count));
+  const { coordinator, session, share } = client;
+  countBucket(coordinator, session.bucket, share, (error, count) => answer(errorOf(error), count), levelOf(client));
 }
 
 /** Limit of keys that are counted in all shards together. */
@@ -171,7 +193,7 @@ function randomKey(client: ConnectedClient): void {
       if (result.kind === "nil" && shardsLeft > 1) ask((shard + 1) % shardCount, shardsLeft - 1);
       else answer(errorOf(result), result.kind === "bytes" ? result.bytes : null);
     };
-    coordinator.keysOf(session.bucket).sample(session.bucket, shard, { resolve }, 0);
+    coordinator.keysOf(session.bucket).sample(session.bucket, shard, { resolve }, 0, levelOf(client));
   };
   if (shardCount === 1 || session.bucket.shard !== null) return ask(session.bucket.shard ?? 0, 1);
   weighShards(client, (weights) => {

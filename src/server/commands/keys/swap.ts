@@ -5,6 +5,8 @@
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { InteractiveTransaction, PageQuery } from "../../../cluster/interactive/interactive.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { invalidArgument } from "../../../core/errors.ts";
+import { needsOneOrder } from "../../../core/levels.ts";
 import { CommandType } from "../../../record/command-format.ts";
 import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
@@ -42,6 +44,8 @@ function swapdb(client: ConnectedClient, request: RequestArguments): void {
   const refreshed: Done = (error) => {
     const buckets = numbers.map((number) => selectedName(coordinator, String(number)));
     if (error !== null || buckets[0] === buckets[1]) done(error);
+    else if (buckets.some((name) => coordinator.buckets.ref(name).settings.consistency === "quorum"))
+      done(invalidArgument(needsOneOrder("SWAPDB")));
     else run(swap(client, buckets, done));
   };
   coordinator.buckets.refresh(waiterFor(refreshed), 0);

@@ -37,6 +37,8 @@ export interface Outcome {
 export interface ReadOptions {
   readonly consistency?: BinaryReadMode | undefined;
   readonly staleMs?: number | undefined;
+  /** Writes have one too. */
+  readonly level?: string | undefined;
 }
 
 export interface BatchOptions extends ReadOptions {
@@ -58,6 +60,8 @@ export interface ScanOptions {
   readonly keysOnly: boolean;
   /** 0: all. */
   readonly limit: number;
+  readonly level?: string | undefined;
+  readonly partition?: number | undefined;
 }
 
 /** Rejects with the operation's error. */
@@ -103,7 +107,7 @@ export function succeeded(outcome: Outcome): Outcome {
 
 /** Each page is read when the one before has been taken. */
 export async function* scanPages(caller: Caller, options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[]> {
-  const { bucket, prefix, start, end, after, reverse: isReverse, keysOnly, limit } = options;
+  const { bucket, prefix, start, end, after, reverse: isReverse, keysOnly, limit, level, partition } = options;
   let lower = start === undefined ? null : { key: start, isInclusive: true };
   let upper = end === undefined ? null : { key: end, isInclusive: false };
   if (after !== undefined) {
@@ -111,7 +115,7 @@ export async function* scanPages(caller: Caller, options: ScanOptions): AsyncGen
     if (!isReverse && (start === undefined || Buffer.compare(after, start) >= 0)) lower = resumed;
     if (isReverse && (end === undefined || Buffer.compare(after, end) < 0)) upper = resumed;
   }
-  const range = { bucket, prefix, lower, upper, isReverse };
+  const range = { bucket, prefix, lower, upper, isReverse, level, partition };
   const call = caller.open({ type: "scan", deadlineMs: 0, ...range, keysOnly, limit, pageEntries: 0, credits: 1 });
   for (;;) {
     const reply = await call.next();
@@ -122,10 +126,10 @@ export async function* scanPages(caller: Caller, options: ScanOptions): AsyncGen
   }
 }
 
-function requestOptions({ consistency = "linearizable", staleMs }: ReadOptions) {
+function requestOptions({ consistency = "linearizable", staleMs, level }: ReadOptions) {
   if ((consistency === "stale") !== (staleMs !== undefined))
     throw badRequest("staleMs and the consistency stale go together");
-  return { deadlineMs: 0, mode: consistency, staleMs: staleMs ?? 0, once: null, tellsVersion: true };
+  return { deadlineMs: 0, mode: consistency, staleMs: staleMs ?? 0, once: null, tellsVersion: true, level };
 }
 
 /** Only the leader knows versions, so the cheaper read modes return none. */

@@ -1,7 +1,7 @@
 /** Routes for several operations at once. */
 import { z } from "zod";
 import { badRequest } from "../http-reply.ts";
-import { OPERATION, operationOf, READ, RESULT, resultJson, TIMEOUT } from "../json-operations.ts";
+import { LEVEL, OPERATION, operationOf, READ, RESULT, resultJson, TIMEOUT } from "../json-operations.ts";
 import { OPERATIONS_MAX, operateAll } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
 
@@ -14,7 +14,7 @@ export const BATCH_ROUTES: readonly Route[] = [
   route("batch", "POST /v1/buckets/{bucket}/batch", {
     summary: "Runs operations on keys of one bucket",
     access: "login",
-    query: { ...READ, ...TIMEOUT },
+    query: { ...READ, ...LEVEL, ...TIMEOUT },
     body: z.strictObject({
       operations: OPERATIONS,
       atomic: z.boolean().optional().describe("Makes it a transaction."),

@@ -10,6 +10,7 @@ import {
   callOf,
   expiryOf,
   INTEGER_TEXT,
+  LEVEL,
   PATH,
   PUT_EXPIRY,
   READ,
@@ -23,7 +24,7 @@ import { PRECONDITION_HEADERS, Preconditions, rethrowAsPrecondition } from "../p
 import { RAW_BODY, type Route, type RouteRequest, route } from "../route.ts";
 
 const KEY = "/v1/buckets/{bucket}/keys/{key}";
-const KEY_QUERY = { keyEncoding: KEY_ENCODING, ...TIMEOUT };
+const KEY_QUERY = { keyEncoding: KEY_ENCODING, ...LEVEL, ...TIMEOUT };
 const GET_QUERY = { ...KEY_QUERY, path: PATH, ...READ };
 const ETAG = { ETag: "The version of the key." };
 const WRITE = { access: "login", query: KEY_QUERY, requestHeaders: PRECONDITION_HEADERS } as const;
@@ -172,13 +173,14 @@ async function write(
 ): Promise<Outcome> {
   const { caller } = request;
   const { bucket } = request.params;
+  const { level } = request.query;
   const key = keyOf(request);
   const condition = await new Preconditions(request.headers).condition(() => metadata(request, key));
   const operation = create(key, condition);
   if (condition.kind === "always" || "condition" in operation)
-    return operate(caller, bucket, operation).catch(rethrowAsPrecondition);
+    return operate(caller, bucket, operation, { level }).catch(rethrowAsPrecondition);
   const operations = [{ type: "check", key, condition } as const, operation];
-  const outcomes = operateAll(caller, { buckets: [bucket, bucket], operations, isAtomic: true });
+  const outcomes = operateAll(caller, { buckets: [bucket, bucket], operations, isAtomic: true, level });
   return outcomes.then(([, outcome]) => succeeded(outcome!)).catch(rethrowAsPrecondition);
 }
 
@@ -186,8 +188,8 @@ function keyOf({ params, query }: KeyRequest): Uint8Array {
   return urlKey(params.key, query.keyEncoding);
 }
 
-function metadata({ caller, params }: KeyRequest, key: Uint8Array): Promise<Outcome> {
-  return operate(caller, params.bucket, { type: "metadata", key, versioned: true });
+function metadata({ caller, params, query: { level } }: KeyRequest, key: Uint8Array): Promise<Outcome> {
+  return operate(caller, params.bucket, { type: "metadata", key, versioned: true }, { level });
 }
 
 function written(outcome: Outcome): HttpReply {

@@ -1,9 +1,10 @@
 /** The route for scans: one line of JSON for each key. */
 import { z } from "zod";
+import { PARTITION_COUNT } from "../../../core/levels.ts";
 import type { Caller } from "../calls/caller.ts";
 import { jsonText, streamedReply } from "../http-reply.ts";
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts";
-import { TIMEOUT } from "../json-operations.ts";
+import { LEVEL, TIMEOUT } from "../json-operations.ts";
 import { type ScanOptions, scanPages } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
 
@@ -25,6 +26,12 @@ export const SCAN_ROUTES: readonly Route[] = [
       reverse: z.boolean().default(false),
       keysOnly: z.boolean().default(false),
       keyEncoding: KEY_ENCODING,
+      partition: z
+        .int()
+        .meta({ minimum: 0, maximum: PARTITION_COUNT - 1 })
+        .optional()
+        .describe("Only this partition of a quorum bucket."),
+      ...LEVEL,
       ...TIMEOUT,
     },
     replyType: LINES_TYPE,
