@@ -5,7 +5,7 @@
  *
  * A subcommand is loaded only when it is called, so that `version` need not load a server.
  */
-import { Argument, Command, CommanderError, Option } from "commander";
+import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import manifest from "../../package.json" with { type: "json" };
 import { addBackup, addRestore } from "./backup/command.ts";
 import type { BenchOptions } from "./bench/bench.ts";
@@ -21,6 +21,7 @@ import { WEATHERS } from "../sim/weathers.ts";
 import { misfortuneNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
 import type { PromptOptions } from "./prompt/prompt.ts";
 import { addAudit, addCerts } from "./security/security-commands.ts";
+import { type Level, LEVELS, parseLevel, unknownLevel } from "../core/levels.ts";
 import { TOPICS } from "../core/settings/setting-table.ts";
 import { printWarning, unsetEmptyVariables, warnOfVariables } from "./surroundings.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
@@ -171,6 +172,12 @@ const BENCH_PROGRAMS = {
   micro: "memtable, ring, tables, parser and codecs alone",
 };
 
+function levelOf(text: string): Level {
+  const level = parseLevel(text);
+  if (level === null) throw new InvalidArgumentError(unknownLevel(text));
+  return level;
+}
+
 function addBench(parent: Command): void {
   const bench = addTargetOptions(parent.command("bench")).enablePositionalOptions();
   bench
@@ -181,6 +188,7 @@ function addBench(parent: Command): void {
         .default(false)
         .conflicts("bucket"),
     )
+    .option("--level <level>", `in a quorum bucket: ${LEVELS.join(", ")}; --scratch then creates one`, levelOf)
     .option("--clients <count>", "connections", wholeNumber(1, 10_000), 50)
     .option("--ops <count>", "operations in all", wholeNumber(1, 1e12), 20_000)
     .option("--seconds <seconds>", "so long, instead of --ops", realNumber(0.001, 86_400))

@@ -72,14 +72,21 @@ export async function runArchive(flags: ScheduledFlags & { hold: number; stop: b
   if (flags.hold < 2 * (flags.every ?? 0))
     throw new EnvelopeError("INVALID_ARGUMENT", "--hold must be at least twice --every");
   const archive = new Archive(flags.hold, flags.stop);
+  let toldOf = "";
   await repeat(scheduleOf(flags), flags.signal, async (nextMs) => {
     using task = taskOf("archive", flags);
     const id = `archive-${sha256Of(task.repository.location.shown).slice(0, 8)}`;
     await Run.perform(task, { id, kind: "archive", nextMs, targets: targetsOf(flags) }, async (run) => {
       const { segment, backup } = await archive.advance(run);
       task.progress.endLine();
+      const { unlogged } = segment;
+      if (unlogged !== undefined && String(unlogged) !== toldOf)
+        task.progress.note(
+          `the archive has no writes of quorum buckets, which only backups save: ${unlogged.join(", ")}`,
+        );
+      toldOf = String(unlogged);
       if (backup !== null) return printBackup(flags, backup, run);
-      const result = { moment: stampTime(segment.to), writes: run.keys, storedBytes: run.storedBytes };
+      const result = { moment: stampTime(segment.to), writes: run.keys, storedBytes: run.storedBytes, unlogged };
       print(flags, result, `archived up to ${result.moment}: ${run.keys} writes, ${sizeText(run.storedBytes)} stored`);
     });
   });
@@ -94,11 +101,12 @@ export async function runRestore(flags: CommonFlags & TargetFlags & RestoreReque
   const options = { id: newBackupId(), kind: "restore", nextMs: null, targets: targetsOf(flags) } as const;
   await Run.perform(task, options, async (run) => {
     const restored = await restore(run, point, flags);
-    const { buckets, access, accessSkipped } = restored;
+    const { buckets, access, accessSkipped, notes = [] } = restored;
     const { id } = point.backup;
     const moment = new Date(point.timeMs).toISOString();
     const lines = [
       `restored the state of ${moment} from backup ${id}: ${run.keys} writes to ${buckets.length} buckets`,
+      ...notes,
       ...(access.length === 0 ? [] : [`${access.length} users and roles restored; tokens have to be issued again`]),
       ...(accessSkipped === 0 ? [] : [`${accessSkipped} users and roles exist already, and were left as they are`]),
     ];
@@ -190,10 +198,11 @@ function scheduleOf({ every, schedule }: ScheduledFlags): Schedule | null {
 }
 
 function summaryOf(backup: Backup) {
-  const { id, database, stamp, shards, isWhole, buckets } = backup;
+  const { id, database, stamp, shards, isWhole, buckets, scanned } = backup;
   return {
     ...{ id, database, moment: stampTime(stamp), shards },
     buckets: isWhole ? null : buckets.map(({ name }) => name),
+    ...(scanned !== undefined && { scanned }),
     keys: buckets.reduce((sum, { keys }) => sum + keys, 0),
     bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
     fileBytes: partsOf(backup)
@@ -206,7 +215,9 @@ function printBackup(flags: CommonFlags, backup: Backup, { storedBytes }: Run): 
   const summary = summaryOf(backup);
   const { id, moment, keys, bytes, fileBytes } = summary;
   const sizes = `${sizeText(bytes)} in files of ${sizeText(fileBytes)}, ${sizeText(storedBytes)} new`;
-  print(flags, { ...summary, storedBytes }, `backup ${id} of ${moment}: ${keys} keys, ${sizes}`);
+  const scanned =
+    backup.scanned === undefined ? "" : `\nquorum buckets were scanned after that moment: ${backup.scanned.join(", ")}`;
+  print(flags, { ...summary, storedBytes }, `backup ${id} of ${moment}: ${keys} keys, ${sizes}${scanned}`);
 }
 
 function prunedText({ removed, freedBytes }: Pruned): string {

@@ -27,10 +27,10 @@ import { Pin } from "./pin.ts";
 import { orDamage } from "./repository.ts";
 import { outcomeOf } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, clustersFor } from "./saved-catalog.ts";
+import { bucketOfRow, bucketsIn, clustersFor, isQuorum } from "./saved-catalog.ts";
 import { readCatalog, takeBackup } from "./take-backup.ts";
 
-type Content = Pick<Segment, "files" | "clusters">;
+type Content = Pick<Segment, "files" | "unlogged" | "clusters">;
 
 export interface Archived {
   readonly segment: Segment;
@@ -74,7 +74,10 @@ export class Archive {
     if (this.#isEnding) throw new EnvelopeError("HISTORY_GONE", "there is no archive to stop");
     await using pin = await Pin.take(run.link, true);
     const backup = await takeBackup(run, pin, { id: newBackupId(), names: [], isFull: false });
-    return { backup, segment: await this.#commit(run, pin, pin, { files: [] }) };
+    return {
+      backup,
+      segment: await this.#commit(run, pin, pin, { files: [], ...(backup.scanned && { unlogged: backup.scanned }) }),
+    };
   }
 
   /** Null if the shards no longer keep the writes since `last`. */
@@ -114,7 +117,9 @@ async function lastSegment({ task: { repository, progress }, database }: Run): P
 async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
   const changes = await readCatalog(pin, since);
   const buckets = [...bucketsIn(await readCatalog(since, null)), ...changes.flatMap((row) => bucketOfRow(row) ?? [])];
-  const shards = await pin.shardsOf([...new Set(buckets.map(({ id }) => id))], since);
+  const logged = buckets.filter((bucket) => !isQuorum(bucket));
+  const shards = await pin.shardsOf([...new Set(logged.map(({ id }) => id))], since);
+  const unlogged = [...new Set(buckets.filter(isQuorum).map(({ name }) => name))];
   async function* versionsOf(bucket: number): AsyncGenerator<readonly Row[]> {
     for (const shard of shards.get(bucket)!) yield* run.counted(pin.rows(shard, bucket, since));
   }
@@ -130,7 +135,11 @@ async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
     run.storedBytes += file.bytes;
     return { ...file, bucket };
   });
-  return { files: await Array.fromAsync(files), ...(await clustersFor(run.link, buckets)) };
+  return {
+    files: await Array.fromAsync(files),
+    ...(unlogged.length > 0 && { unlogged }),
+    ...(await clustersFor(run.link, buckets)),
+  };
 }
 
 function spanBetween({ database }: Run, since: Pin, pin: Pin): Span {

@@ -51,6 +51,10 @@ export const BACKUP = z.object({
   /** Settings of buckets, users and roles. */
   catalog: z.array(PART),
   buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART) })),
+  /**
+   * The quorum buckets among them. They were scanned after the moment, and the archived log has none of their writes.
+   */
+  scanned: z.array(z.string()).optional(),
   clusters: CLUSTERS,
 });
 
@@ -63,6 +67,8 @@ export const SEGMENT = z.object({
   pin: z.string(),
   /** Bucket 0 is the catalog. Within a bucket the versions of a key are neighbours, newest first. */
   files: z.array(FILE.extend({ bucket: COUNT })),
+  /** The quorum buckets, whose writes the segment lacks. */
+  unlogged: z.array(z.string()).optional(),
   clusters: CLUSTERS,
 });
 

@@ -4,7 +4,9 @@
  * Users come last.
  */
 import type { Row } from "../../core/reports/backup-row-format.ts";
+import { settingsWhere } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
 import { shownKey } from "../export/key-entry.ts";
 import { KeyLink } from "../load/key-link.ts";
@@ -13,7 +15,7 @@ import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
 import { joinRows } from "./parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
-import { checkInterrupt } from "../resp/retries.ts";
+import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
 import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
 import {
@@ -22,6 +24,7 @@ import {
   bucketsIn,
   hasKeys,
   isLedger,
+  isQuorum,
   makeEmpty,
   type SavedBucket,
 } from "./saved-catalog.ts";
@@ -46,6 +49,8 @@ export interface Restored {
   readonly access: readonly string[];
   /** How many others exist already, and were left as they are. */
   readonly accessSkipped: number;
+  /** What each quorum bucket holds now, if there are any. */
+  readonly notes?: readonly string[];
 }
 
 export async function restore(run: Run, point: RestorePoint, request: RestoreRequest): Promise<Restored> {
@@ -55,7 +60,8 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const names = backup.isWhole || request.bucket.length > 0 ? request.bucket : backup.buckets.map(({ name }) => name);
   const isWhole = names.length === 0;
   const saved = bucketsIn(catalog, names, `the state of ${new Date(point.timeMs).toISOString()}`);
-  const buckets = saved.map((bucket) => ({ ...withOrigins(bucket, point), name: request.as ?? bucket.name }));
+  const named = saved.map((bucket) => ({ ...withOrigins(bucket, point), name: request.as ?? bucket.name }));
+  const { buckets, notes } = await planQuorumBuckets(run, point, named);
   await checkFiles(run, point, buckets);
   await refuseFilled(run, buckets, request);
   await explained(loadAll(run, point, buckets, isWhole), "The restore is incomplete: run it again with --replace");
@@ -65,7 +71,38 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const accessRows = isWhole && request.users ? catalog.filter((row) => bucketOfRow(row) === null) : [];
   const access = await explained(restoreUsers(run, accessRows, request), "All buckets are restored, but not all users");
   const shown = buckets.filter(({ name, id }) => !NUMBERED_BUCKETS.includes(name) || point.fileCount(id) > 0);
-  return { buckets: shown.map(({ name }) => name), access, accessSkipped: accessRows.length - access.length };
+  return {
+    buckets: shown.map(({ name }) => name),
+    access,
+    accessSkipped: accessRows.length - access.length,
+    ...(notes.length > 0 && { notes }),
+  };
+}
+
+/**
+ * The archived log has no writes of quorum buckets. So one that was created or emptied after the backup has no saved
+ * keys, and must not replace a bucket that may still have them.
+ */
+async function planQuorumBuckets({ link }: Run, { backup }: RestorePoint, saved: readonly SavedBucket[]) {
+  const notes: string[] = [];
+  if (!saved.some(isQuorum)) return { buckets: saved, notes };
+  const present = new Set(textsOf(await link.command("BUCKET", "LIST")));
+  const probe = await outcomeOf(link.command("WRITE", "LEVEL"));
+  if (probe instanceof EnvelopeError && probe.code !== "IO") throw probe;
+  const buckets = saved.flatMap((bucket) => {
+    if (!isQuorum(bucket)) return [bucket];
+    const isSaved = backup.buckets.some(({ id }) => id === bucket.id);
+    const isLeft = !isSaved && present.has(bucket.name);
+    const content = isSaved
+      ? `has the keys that backup ${backup.id} scanned, which are of no single moment`
+      : `${isLeft ? "was left as it is" : "is empty"}: it was created or emptied after the backup, and the log has none of its writes`;
+    notes.push(`quorum bucket ${bucket.name} ${content}`);
+    if (isLeft) return [];
+    if (!(probe instanceof EnvelopeError)) return [bucket];
+    notes.push(`${bucket.name} is a Raft bucket now, because this server is too old for quorum buckets`);
+    return [{ ...bucket, profile: settingsWhere(bucket.profile, ({ feature }) => feature !== QUORUM_FEATURE) }];
+  });
+  return { buckets, notes };
 }
 
 /** Also checks that the database accepts the longest key and value. */

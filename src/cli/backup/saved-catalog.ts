@@ -47,6 +47,10 @@ export function bucketsIn(catalog: readonly Row[], names: readonly string[] = []
   return [...buckets.values()].filter(({ name }) => names.length === 0 || names.includes(name));
 }
 
+export function isQuorum({ profile }: SavedBucket): boolean {
+  return profile.consistency === "quorum";
+}
+
 /** The field of a manifest from which a restore derives the origins of its ledgers. */
 export async function clustersFor(
   link: ClusterLink,

@@ -1,4 +1,7 @@
-/** Writes one backup: the catalog and the buckets as of a pinned moment, and then the manifest. */
+/**
+ * Writes one backup: the catalog and the buckets as of a pinned moment, and then the manifest. Quorum buckets have no
+ * moments, and are scanned.
+ */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { LocationLock } from "./locations/location-lock.ts";
@@ -7,9 +10,10 @@ import { type Backup, backupName, encodeManifest, stampMs } from "./manifest-for
 import { PartWriter } from "./part-writer.ts";
 import { splitIntoParts } from "./parts.ts";
 import type { Pin } from "./pin.ts";
+import { quorumRows } from "./quorum-rows.ts";
 import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, clustersFor, type SavedBucket } from "./saved-catalog.ts";
+import { bucketOfRow, bucketsIn, clustersFor, isQuorum, type SavedBucket } from "./saved-catalog.ts";
 import type { Schedule } from "./schedule.ts";
 import { textsOf } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
@@ -80,10 +84,12 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupReque
   const previous = await task.repository.recent((backup) => seriesOf(backup) === seriesName(database, names));
   const writer = await PartWriter.open(task.repository, isFull);
   using _estimate = estimateKeys(run, chosen, previous);
-  const ids = chosen.map((bucket) => bucket.id);
+  const ids = chosen.filter((bucket) => !isQuorum(bucket)).map((bucket) => bucket.id);
   const shards = await pin.shardsOf(ids, null);
-  async function* partsOf(bucket: number): AsyncGenerator<readonly Row[]> {
-    for (const shard of shards.get(bucket)!) yield* splitIntoParts(run.counted(pin.rows(shard, bucket, null)));
+  async function* partsOf(bucket: SavedBucket): AsyncGenerator<readonly Row[]> {
+    if (isQuorum(bucket)) yield* splitIntoParts(run.counted(quorumRows(run, bucket.name)));
+    for (const shard of shards.get(bucket.id) ?? [])
+      yield* splitIntoParts(run.counted(pin.rows(shard, bucket.id, null)));
   }
   const kept = entries.filter((row) => isWhole || names.includes(bucketOfRow(row)?.name ?? ""));
   const catalog = await writer.write(splitIntoParts([kept]), previous?.catalog ?? []);
@@ -91,12 +97,13 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupReque
   const buckets: Backup["buckets"] = [];
   for (const bucket of chosen) {
     const { keys, bytes } = run;
-    const parts = await writer.write(partsOf(bucket.id), earlier.get(bucket.name) ?? []);
+    const parts = await writer.write(partsOf(bucket), earlier.get(bucket.name) ?? []);
     buckets.push({ name: bucket.name, id: bucket.id, keys: run.keys - keys, bytes: run.bytes - bytes, parts });
     run.storedBytes = writer.storedBytes;
   }
-  const ofLedgers = await clustersFor(link, chosen);
-  return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets, ...ofLedgers };
+  const scanned = chosen.filter(isQuorum).map(({ name }) => name);
+  const optional = { ...(scanned.length > 0 && { scanned }), ...(await clustersFor(link, chosen)) };
+  return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets, ...optional };
 }
 
 /**

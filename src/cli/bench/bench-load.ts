@@ -10,6 +10,7 @@
 import type { Histogram } from "../../../lib/vendor/histogram.js";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
+import type { Level } from "../../core/levels.ts";
 import type { Random } from "../../core/random.ts";
 import type { Connection, Network } from "../../env/network.ts";
 import { ReplyCounter } from "../resp/reply-counter.ts";
@@ -32,6 +33,7 @@ export interface LoadOptions {
   /** Share of GETs, 0 to 1. */
   readonly reads: number;
   readonly bucket: string | null;
+  readonly level?: Level;
   readonly nextKey: () => number;
   readonly random: Random;
 }
@@ -150,7 +152,7 @@ class LoadClient {
   }
 
   async open(): Promise<void> {
-    const { targets, bucket } = this.#load.options;
+    const { targets, bucket, level } = this.#load.options;
     let reason = "";
     for (let attempt = 0; attempt < targets.length; attempt++) {
       const target = targets[this.#targetIndex % targets.length]!;
@@ -162,6 +164,7 @@ class LoadClient {
         const { login } = target;
         if (login !== null) await this.#greet("AUTH", login.user, login.password);
         if (bucket !== null) await this.#greet("USE", bucket);
+        if (level !== undefined) for (const kind of ["READ", "WRITE"]) await this.#greet(kind, "LEVEL", level);
         return;
       } catch (cause) {
         reason = `${target.address}: ${messageOf(cause)}`;

@@ -9,6 +9,7 @@ import type { Network } from "../../env/network.ts";
 import { RealNetwork } from "../../env/network/real-network.ts";
 import { TlsNetwork } from "../../env/network/tls-network.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Level } from "../../core/levels.ts";
 import { Random } from "../../core/random.ts";
 import type { Reply } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
@@ -30,6 +31,8 @@ const PROGRESS_LINE_MS = 2_000;
 export interface BenchOptions {
   readonly targets: readonly Target[];
   readonly bucket?: string;
+  /** The level of all reads and writes. With it, the bucket of `scratch` is a quorum bucket. */
+  readonly level?: Level;
   /** Work in a new bucket, which is filled first and dropped at the end. */
   readonly scratch: boolean;
   readonly clients: number;
@@ -73,7 +76,7 @@ export interface BenchResult extends Workload {
  */
 export async function runBench(options: BenchOptions): Promise<number> {
   const stop = stopSignals();
-  await using scratch = options.scratch ? await createScratch(options.targets) : null;
+  await using scratch = options.scratch ? await createScratch(options) : null;
   // If every operation failed, a single request finds the reason, such as a port with or without TLS.
   const ping = (): Promise<Reply> => ask(options.targets, PING_MS_MAX, "PING");
   const result = await measure(options, scratch?.name ?? options.bucket ?? null, stop).catch(async (cause: unknown) => {
@@ -86,14 +89,14 @@ export async function runBench(options: BenchOptions): Promise<number> {
   return result.errorCount === 0 ? 0 : 1;
 }
 
-async function createScratch(targets: readonly Target[]): Promise<{ readonly name: string } & AsyncDisposable> {
+async function createScratch({ targets, level }: BenchOptions): Promise<{ readonly name: string } & AsyncDisposable> {
   const name = `bench-${crypto.randomUUID().slice(0, 8)}`;
-  const change = async (action: string): Promise<void> => {
-    const reply = await ask(targets, BUCKET_MS_MAX, "BUCKET", action, name);
+  const change = async (action: string, ...settings: string[]): Promise<void> => {
+    const reply = await ask(targets, BUCKET_MS_MAX, "BUCKET", action, name, ...settings);
     if (reply.kind !== "error") return;
     throw new EnvelopeError("UNAVAILABLE", `BUCKET ${action} ${name} failed: ${reply.code} ${reply.message}`);
   };
-  await change("CREATE");
+  await change("CREATE", ...(level === undefined ? [] : ["CONSISTENCY", "quorum"]));
   const left = ({ message }: Error): void => printWarning(`the bucket ${name} may be left; drop it (${message})`);
   return { name, [Symbol.asyncDispose]: () => change("DROP").catch(left) };
 }

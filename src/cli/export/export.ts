@@ -53,9 +53,12 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   }
   const client = { ...connectOptions(options.targets), clientName: "envelopedb-export", timeoutMs: CALL_TIMEOUT_MS };
   await using database = await connect(client);
-  await using snapshot = options.snapshot ? await database.snapshot({ signal }) : null;
+  const listed = options.snapshot ? await database.buckets.list({ signal }) : [];
+  const isQuorum = listed.some(({ name, consistency }) => name === bucket && consistency === "quorum");
+  await using snapshot = options.snapshot && !isQuorum ? await database.snapshot({ signal }) : null;
   const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, signal });
   const progress = new ProgressLine("export", "keys", process.stderr);
+  if (isQuorum) progress.note(`${bucket} is a quorum bucket, so the export is a scan and shows no single moment`);
   let keyCount = 0;
   const chunks = chunksOf(entries, format, (count) => {
     keyCount = count;
