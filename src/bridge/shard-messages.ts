@@ -216,6 +216,11 @@ export const RARE_REQUESTS = variants(
     repairPiece: [42, { requestId: u64, bytes: blob }],
     /** All pieces have been sent. Answered by `done` when their content has replaced the damaged data. */
     repairEnd: [43, { requestId: u64 }],
+    /**
+     * Ends a repair that has just begun, without another member: the ranges are dropped in the damaged tables and in
+     * all older ones. Answered by `done`.
+     */
+    repairDrop: [92, { requestId: u64 }],
     /** Abandons the repair. */
     repairAbandon: [44, {}],
     /**

@@ -33,9 +33,11 @@ export const EMPTY_BUCKET = 0xffff_ff00 as BucketId;
 /** Holds the client sessions of a shard (record/system/session-format.ts). */
 export const SESSION_BUCKET = 0xffff_ffff as BucketId;
 
+export const LOCAL_DIRECTORY = "local-0000";
+
 /** The directory of a shard in a node's data directory. The local shard of quorum buckets follows the last one. */
 export function shardDirectory(shard: number, shardCount: number): string {
-  return shard === shardCount ? "local-0000" : `shard-${String(shard).padStart(4, "0")}`;
+  return shard === shardCount ? LOCAL_DIRECTORY : `shard-${String(shard).padStart(4, "0")}`;
 }
 
 export function nodeId(value: number): NodeId {

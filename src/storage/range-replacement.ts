@@ -11,6 +11,7 @@
  * thread.
  */
 import { assert } from "../core/assert.ts";
+import { compareStamps, type Stamp } from "../core/stamp.ts";
 import type { DropRule, Job } from "./compaction/job.ts";
 import { coversRange, type KeyRange } from "./table/key-ranges.ts";
 import type { Layout } from "./layout.ts";
@@ -23,9 +24,17 @@ import { RunCursor } from "./cursors/run-cursor.ts";
 import { tableName } from "./table/table-format.ts";
 import type { Table } from "./table/table.ts";
 
-/** The tables of a layout that a replacement of these ranges affects. */
-export function concernedBy(layout: Layout, ranges: readonly KeyRange[]): readonly Table[] {
+/** The ranges of a replacement, and the tables that it affects. */
+interface Replaced {
+  readonly ranges: readonly KeyRange[];
+  readonly tables: readonly Table[];
+}
+
+/** A table stays as it is if all its versions are newer than `keptAfter`. */
+export function concernedBy(layout: Layout, ranges: readonly KeyRange[], keptAfter: Stamp): readonly Table[] {
   return layout.tables.filter((table) => {
+    const { high, low } = table.footer.minStamp;
+    if (compareStamps(high, low, keptAfter.high, keptAfter.low) > 0) return false;
     const isTouched = ranges.some((range) => rangesOverlap(range, table.footer));
     return isTouched && (table.damage === null || coversRange(ranges, table.footer));
   });
@@ -54,7 +63,7 @@ export class RangeReplacement implements Job {
   constructor(
     home: JobHome,
     layout: Layout,
-    ranges: readonly KeyRange[],
+    { ranges, tables }: Replaced,
     arrived: readonly TableRecord[],
     position: FlushedPosition,
     rule: DropRule,
@@ -63,7 +72,7 @@ export class RangeReplacement implements Job {
     this.#home = home;
     this.#layout = layout;
     this.#ranges = ranges;
-    this.#concerned = concernedBy(layout, ranges);
+    this.#concerned = tables;
     this.#arrived = arrived;
     this.#position = position;
     // A pointer into a quarantined file may be wrong, so its expiry is not trusted either.

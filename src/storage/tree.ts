@@ -267,15 +267,15 @@ export class Tree {
     arrived: readonly TableRecord[],
     position: FlushedPosition,
     drop: DropRule,
+    keptAfter = MAX_STAMP,
   ): RangeReplacement {
     assert(!this.#isFlushing && this.#claims.count === 0, "a replacement begins while no other job runs");
-    const claims = concernedBy(this.#layout, ranges).map((table) =>
-      claimOf([table], this.#layout.placeOf(table).level),
-    );
+    const tables = concernedBy(this.#layout, ranges, keptAfter);
+    const claims = tables.map((table) => claimOf([table], this.#layout.placeOf(table).level));
     for (const claim of claims) this.#claims.add(claim);
     const sequence = this.#manifest.flushed.sequence + 1;
     const at = { ...position, sequence };
-    return new RangeReplacement(this.#home, this.#layout, ranges, arrived, at, drop, {
+    return new RangeReplacement(this.#home, this.#layout, { ranges, tables }, arrived, at, drop, {
       publish: (change) => this.#publish(change),
       mayBePublished: () => this.#manifest.hasFailed,
       ended: () => {

@@ -69,10 +69,15 @@ export function inspectFile(disk: Disk, path: string, options: InspectOptions, v
 }
 
 function describeIdentity(bytes: Uint8Array, path: string, visit: PartVisitor): void {
-  const { members, founders, heard, features, formerAddresses, ...fields } = decodeIdentity(bytes, path);
+  const { members, founders, heard, features, formerAddresses, lackingBuckets, ...fields } = decodeIdentity(
+    bytes,
+    path,
+  );
   const { version, nextId } = members;
   const lists = { founders: founders.join(" "), membersVersion: version, nextId, agreed: features.agreed.join(" ") };
   visit({ kind: "identity", depth: 0, offset: 0, fields: { ...fields, ...lists } });
+  if (lackingBuckets !== undefined)
+    visit({ kind: "localShard", depth: 1, offset: 0, fields: { lackingBuckets: lackingBuckets.join(" ") } });
   for (const member of members.members) visit({ kind: "member", depth: 1, offset: 0, fields: { ...member } });
   for (const first of heard) visit({ kind: "heard", depth: 1, offset: 0, fields: { ...first } });
   for (const left of formerAddresses) visit({ kind: "formerAddress", depth: 1, offset: 0, fields: { ...left } });

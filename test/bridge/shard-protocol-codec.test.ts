@@ -161,6 +161,7 @@ const requests: { readonly [K in ShardRequest["type"]]: fc.Arbitrary<Extract<Sha
   }),
   repairAt: fc.record({ type: fc.constant("repairAt" as const), requestId: safe, index }),
   repairPiece: fc.record({ type: fc.constant("repairPiece" as const), requestId: safe, bytes }),
+  repairDrop: fc.record({ type: fc.constant("repairDrop" as const), requestId: safe }),
   repairEnd: fc.record({ type: fc.constant("repairEnd" as const), requestId: safe }),
   repairAbandon: fc.record({ type: fc.constant("repairAbandon" as const) }),
   rangeOpen: fc.record({ type: fc.constant("rangeOpen" as const), requestId: safe, minIndex: index, ranges }),

@@ -59,34 +59,40 @@ const FORMER_ADDRESS = mapOf({ id: anyNumber, address: anyText });
 
 export const NO_FEATURES: SavedFeatures = { agreed: [], announced: [] };
 
-const IDENTITY = mapOf({
-  /** Hex of a hash over the cluster's name and its first members; empty until the node has joined one. */
-  clusterId: anyText,
-  /** Hex; distinguishes a cluster that was recovered or copied from another one. Usually empty. */
-  branch: orElse(anyText, ""),
-  /** Ids of the initial members if this node is one of them; otherwise empty. */
-  founders: arrayOf(anyNumber),
-  /** The newest known list of the catalog. */
-  members: memberListOf,
-  /** The data directories from which members first connected. They apply to members for which the list has none. */
-  heard: verbatim(arrayOf(mapOf({ id: anyNumber, incarnation: anyText }))),
-  /** Addresses of members before they moved. */
-  formerAddresses: orElse(verbatim(arrayOf(FORMER_ADDRESS)), []),
-  nodeName: anyText,
-  /** Its id among the members; 0 until it has joined. */
-  nodeId: anyNumber,
-  /** Hex; chosen at random when the directory was created. */
-  incarnation: anyText,
-  /** 0 until it has joined. */
-  shardCount: anyNumber,
-  /** Points of each shard on the ring of tokens (core/token-table.ts); fixed when the cluster was created. */
-  pointsPerShard: orElse(whole(1), FIRST_POINTS_PER_SHARD),
-  /** Whether each numbered database lies in one shard. It is fixed when the cluster is created. */
-  hasSingleDatabases: orElse(anyBoolean, false),
-  features: orElse(verbatim(FEATURES), NO_FEATURES),
-  /** Whether the node may vote, lead and acknowledge (founding.ts). */
-  isFounded: orElse(anyBoolean, true),
-});
+const IDENTITY = mapOf(
+  {
+    /** Hex of a hash over the cluster's name and its first members; empty until the node has joined one. */
+    clusterId: anyText,
+    /** Hex; distinguishes a cluster that was recovered or copied from another one. Usually empty. */
+    branch: orElse(anyText, ""),
+    /** Ids of the initial members if this node is one of them; otherwise empty. */
+    founders: arrayOf(anyNumber),
+    /** The newest known list of the catalog. */
+    members: memberListOf,
+    /** The data directories from which members first connected. They apply to members for which the list has none. */
+    heard: verbatim(arrayOf(mapOf({ id: anyNumber, incarnation: anyText }))),
+    /** Addresses of members before they moved. */
+    formerAddresses: orElse(verbatim(arrayOf(FORMER_ADDRESS)), []),
+    nodeName: anyText,
+    /** Its id among the members; 0 until it has joined. */
+    nodeId: anyNumber,
+    /** Hex; chosen at random when the directory was created. */
+    incarnation: anyText,
+    /** 0 until it has joined. */
+    shardCount: anyNumber,
+    /** Points of each shard on the ring of tokens (core/token-table.ts); fixed when the cluster was created. */
+    pointsPerShard: orElse(whole(1), FIRST_POINTS_PER_SHARD),
+    /** Whether each numbered database lies in one shard. It is fixed when the cluster is created. */
+    hasSingleDatabases: orElse(anyBoolean, false),
+    features: orElse(verbatim(FEATURES), NO_FEATURES),
+    /** Whether the node may vote, lead and acknowledge (founding.ts). */
+    isFounded: orElse(anyBoolean, true),
+  },
+  {
+    /** Ids of the quorum buckets in which the local shard has lost data. Absent until that shard has been created. */
+    lackingBuckets: arrayOf(whole(1)),
+  },
+);
 
 export type NodeIdentity = Shaped<typeof IDENTITY>;
 export type SavedFeatures = Shaped<typeof FEATURES>;

@@ -7,7 +7,7 @@
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
-import { type NodeId, nodeId } from "../../core/ids.ts";
+import { LOCAL_DIRECTORY, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Disk } from "../../env/disk.ts";
 import type { Membership } from "./join-format.ts";
 import type { MemberList, MemberRecord } from "../../record/system/member-format.ts";
@@ -73,7 +73,7 @@ export class Identity {
       refuseNewer(found, path);
       return new Identity(disk, options.directory, found);
     }
-    if (disk.list(options.directory).some((name) => name.startsWith("shard-"))) {
+    if (disk.list(options.directory).some((name) => name.startsWith("shard-") || name === LOCAL_DIRECTORY)) {
       throw new EnvelopeError("MISSING_FILE", `${path} is missing although the directory holds shards`);
     }
     return Identity.#create(disk, options.directory, minted(options, names, clusterId));
@@ -231,6 +231,20 @@ export class Identity {
 
   saveSigningSecret(secret: Uint8Array): void {
     this.#replace(SIGNING_KEY_FILE, encodeSigningSecret(secret));
+  }
+
+  /** See identity-format.ts. */
+  get lackingBuckets(): readonly number[] | undefined {
+    return this.#current.lackingBuckets;
+  }
+
+  saveLackingBuckets(lackingBuckets: readonly number[]): void {
+    this.#save({ ...this.#current, lackingBuckets });
+  }
+
+  hasFilesIn(subdirectory: string): boolean {
+    const path = `${this.#directory}/${subdirectory}`;
+    return this.#disk.exists(path) && this.#disk.list(path).length > 0;
   }
 
   /** Null if the file does not exist. Throws CORRUPTION. */

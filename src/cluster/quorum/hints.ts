@@ -162,7 +162,7 @@ export class Hints {
     });
     links.ask(
       owner,
-      { kind: AskKind.merge, epoch: node.ring.epoch, bucket: id, madeMs, key, body: version },
+      { kind: AskKind.fill, epoch: node.ring.epoch, bucket: id, madeMs, key, body: version },
       answered,
       0,
     );

@@ -38,6 +38,8 @@ const WHOLE_BUCKET = { prefix: EMPTY_BYTES, lower: null, upper: null, isReverse:
 export class LocalShard {
   /** Null until it is opened. */
   group: ShardGroup | null = null;
+  /** The buckets in which it has lost data (local-damage.ts). */
+  lackingIds: ReadonlySet<number> = new Set();
   readonly #write = new Write();
 
   /** Whether it is about to accept operations. */

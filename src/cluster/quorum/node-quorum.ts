@@ -18,6 +18,7 @@ import { encodeFence } from "../catalog/fence-set.ts";
 import type { KeyUse } from "../key-use/key-use.ts";
 import { CatalogCopy } from "./catalog-copy.ts";
 import { type HintParts, Hints } from "./hints.ts";
+import { LocalDamage } from "./local-damage.ts";
 import { LocalShard } from "./local-shard.ts";
 import { OperationRunner, type QuorumParts } from "./operation-runner.ts";
 import type { QuorumHost } from "./quorum-host.ts";
@@ -48,6 +49,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     hintsDropped: 0, sweptKeys: 0, sentKeys: 0, cleanedKeys: 0, purgedKeys: 0,
   };
   readonly #copy: CatalogCopy;
+  readonly #damage: LocalDamage;
   #isFencing = false;
 
   constructor(node: QuorumHost, system: SystemAccess, keyUse: KeyUse) {
@@ -60,6 +62,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.operations = new OperationRunner(this);
     this.keys = new QuorumKeys(this.operations, keyUse);
     this.#copy = new CatalogCopy(node);
+    this.#damage = new LocalDamage(this);
     node.ring.onChange = () => this.#ringChanged();
     node.questions.serve(QUORUM_TOPIC, () => this.figures());
     node.questions.serve(SWEEP_TOPIC, () => {
@@ -70,7 +73,11 @@ export class NodeQuorum implements QuorumParts, HintParts {
 
   /** Opens the local shard if there is a ring. Throws as opening any shard does. */
   open(): void {
-    if (this.node.ring.current !== null) this.local.group ??= this.node.openLocalGroup(() => this.operations.resume());
+    if (this.node.ring.current === null) return;
+    this.local.group ??= this.node.openLocalGroup(() => {
+      this.#damage.noteOpen();
+      this.operations.resume();
+    });
   }
 
   tick(tickMs: number): void {
@@ -82,6 +89,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     if (ring.current === null) return;
     this.local.group?.tick(this.node.settings.requestTimeoutMs);
     this.#copy.save();
+    this.#damage.tick();
     this.#fenceRetired();
     this.hints.tick();
     this.sweeps.tick(ring.current.layout);
@@ -125,6 +133,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
         bytes,
       })),
       hintBytesMax: this.limits.hintBytes,
+      damage: this.#damage.figures,
       sweeps: this.sweeps.figures,
     };
   }

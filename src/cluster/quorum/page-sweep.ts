@@ -76,7 +76,7 @@ export class PageSweep {
     const present = answer?.kind === "bytes" ? new Set(decodeWhole(HASHES, answer.bytes)) : null;
     const lacking = keys.filter(({ hash }) => present?.has(hash) === false);
     for (const key of keys) if (present?.has(key.hash) !== false) key.confirmedCount += 1;
-    const results = yield* this.#askAll(lacking.map(({ key, value }) => [peer, this.#ask(AskKind.merge, key, value)]));
+    const results = yield* this.#askAll(lacking.map(({ key, value }) => [peer, this.#ask(AskKind.fill, key, value)]));
     for (const [place, key] of lacking.entries()) {
       if (!isError(results[place])) key.confirmedCount += 1;
       key.isOutdated ||= results[place]!.kind === "bytes";
@@ -107,7 +107,7 @@ export class PageSweep {
     counts.purgedKeys += due.length;
     yield* this.#askAll(
       due.flatMap(({ key, value, owners }) => {
-        const ask = this.#ask(AskKind.merge, key, withPurgeTime(value, this.#madeMs + PURGE_DELAY_MS));
+        const ask = this.#ask(AskKind.fill, key, withPurgeTime(value, this.#madeMs + PURGE_DELAY_MS));
         return owners.map((owner) => [owner, ask] as const);
       }),
     );

@@ -12,6 +12,8 @@
  *                                  `expiryMs` is the length of the user's value. A page that is cut ends with the
  *                                  last key that was examined, which has an empty value if it is not wanted.
  *   4 compare  COMPARISON          ok if the digests are equal; otherwise bytes, HASHES
+ *   5 fill     a version           as for merge. Sweeps and hints send it, and it counts for no level. So a replica
+ *                                  that has lost data confirms it too.
  *
  * Little-endian.
  */
@@ -19,7 +21,7 @@ import type { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { blob, flag, list, nullable, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
 
-export const AskKind = { merge: 1, get: 2, scan: 3, compare: 4 } as const;
+export const AskKind = { merge: 1, get: 2, scan: 3, compare: 4, fill: 5 } as const;
 export type AskKind = (typeof AskKind)[keyof typeof AskKind];
 
 export interface Ask {
@@ -64,6 +66,6 @@ export function writeAsk(id: number, { kind, epoch, bucket, madeMs, key, body }:
 /** Reads what follows the id. Key and body are views. Throws the reader's error. */
 export function readAsk(from: ByteReader): Ask {
   const kind = from.u8() as AskKind;
-  if (kind < AskKind.merge || kind > AskKind.compare) throw from.invalid(`a request of unknown kind ${kind}`);
+  if (kind < AskKind.merge || kind > AskKind.fill) throw from.invalid(`a request of unknown kind ${kind}`);
   return { kind, epoch: from.u32(), bucket: from.u32(), madeMs: from.u64(), key: from.blob(), body: from.blob() };
 }

@@ -24,6 +24,8 @@ const OTHER_TIME = errorResult(
   "UNAVAILABLE",
   "the request is over three hours old, or the clocks differ by over an hour",
 );
+const LACKING = errorResult("CORRUPTION", "it has lost data of the bucket, and other owners have not restored it yet");
+const UNCOUNTED = errorResult("UNKNOWN_OUTCOME", LACKING.message);
 const MALFORMED = errorResult("PROTOCOL", "the request is malformed");
 /** The receiver of a comparison reads this many pages at most. The sender then sends more than necessary. */
 const COMPARED_PAGES_MAX = 4;
@@ -49,8 +51,14 @@ export class Replica {
     const ring = this.#node.ring.current;
     const bucket = ring?.epoch === ask.epoch ? ring.buckets.get(ask.bucket) : undefined;
     if (bucket === undefined) return waiter.resolve(tag, OTHER_EPOCH);
+    const { lackingIds } = this.#local;
+    if (lackingIds.size > 0 && lackingIds.has(bucket.id)) {
+      if (ask.kind === AskKind.get || ask.kind === AskKind.scan) return waiter.resolve(tag, LACKING);
+      if (ask.kind === AskKind.merge) return this.#merge(ring!, bucket, ask, uncounted(waiter), tag);
+    }
     switch (ask.kind) {
       case AskKind.merge:
+      case AskKind.fill:
         return this.#merge(ring!, bucket, ask, waiter, tag);
       case AskKind.get:
         return this.#local.get(bucket.id, ask.key, waiter, tag);
@@ -113,4 +121,9 @@ export class Replica {
       done(digestOf(common) === comparison.digest ? OK : { kind: "bytes", bytes: encodeWhole(HASHES, hashes) });
     });
   }
+}
+
+/** A replica that has lost data may not know the version that wins over a write, so it must not confirm the write. */
+function uncounted(waiter: Waiter): Waiter {
+  return { resolve: (tag, result) => waiter.resolve(tag, result.kind === "error" ? result : UNCOUNTED) };
 }

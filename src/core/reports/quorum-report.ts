@@ -50,6 +50,8 @@ export interface QuorumFigures {
   /** The stored hints, for each member that has some. Overwritten hints are counted twice. */
   readonly hints: readonly { readonly node: string; readonly count: number; readonly bytes: number }[];
   readonly hintBytesMax: number;
+  /** The damaged files of its local shard, and the buckets in which it has lost data and counts for no level. */
+  readonly damage: { readonly quarantined: number; readonly lacking: readonly string[] };
   readonly sweeps: {
     readonly begunCount: number;
     /** The keys that the running sweep has examined; null if none is running. */

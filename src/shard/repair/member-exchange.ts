@@ -34,6 +34,7 @@ type ExchangeRequest = Of<
   | "repairAt"
   | "repairPiece"
   | "repairEnd"
+  | "repairDrop"
   | "repairAbandon"
   | "rangeOpen"
   | "rangeRead"
@@ -114,6 +115,8 @@ export class MemberExchange {
         return this.#answered(request.requestId, () => this.#repair.take(request.requestId, request.bytes));
       case "repairEnd":
         return this.#answered(request.requestId, () => this.#repair.end(request.requestId));
+      case "repairDrop":
+        return this.#answered(request.requestId, () => this.#repair.drop(request.requestId));
       case "repairAbandon":
         return this.#repair.abandon("it was told to");
       case "rangeOpen":

@@ -31,6 +31,7 @@
  */
 import { at } from "../../core/assert.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
+import { laterStamp, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Disk } from "../../env/disk.ts";
 import type { Logger } from "../../env/environment.ts";
@@ -212,6 +213,14 @@ export class Quarantine {
     return this.#tree.valueFiles.live.some(
       (file) => file.damage !== null && isHere(rangeOf(this.#tree.tablesInto(file))),
     );
+  }
+
+  /** The newest stamp of the tables in these ranges that are damaged, or point into a damaged value file. */
+  newestLostIn(ranges: readonly KeyRange[]): Stamp {
+    const files = this.#tree.valueFiles.live.filter(({ damage }) => damage !== null);
+    return [...this.#tree.damagedTables, ...files.flatMap((file) => this.#tree.tablesInto(file))]
+      .filter(({ footer }) => ranges.some((range) => rangesOverlap(range, footer)))
+      .reduce((newest, { footer }) => laterStamp(newest, footer.maxStamp), ZERO_STAMP);
   }
 
   onDamage(listener: QuarantineListener): void {

@@ -19,6 +19,7 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { LogIndex } from "../../core/ids.ts";
+import { MAX_STAMP } from "../../core/stamp.ts";
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
 import type { Logger } from "../../env/environment.ts";
 import { decodeRangePiece } from "../../record/range-piece-format.ts";
@@ -57,6 +58,8 @@ interface Repair {
   arriving: ArrivingTables | null;
   nextOrdinal: number;
   isComplete: boolean;
+  /** No member provides the ranges, so the tables that are newer than the damage keep their part of them. */
+  keepsNewer: boolean;
   /** Request to answer when its piece has been written. */
   pieceRequest: number | null;
   /** Request to answer at the end. */
@@ -98,6 +101,7 @@ export class RangeRepair {
       arriving: null,
       nextOrdinal: 0,
       isComplete: false,
+      keepsNewer: false,
       pieceRequest: null,
       endRequest: null,
       flush: "due",
@@ -141,6 +145,15 @@ export class RangeRepair {
     if (!repair.isComplete) throw new EnvelopeError("INVALID_ARGUMENT", "pieces are missing");
     repair.arriving?.finish();
     repair.endRequest = requestId;
+  }
+
+  /** Ends the repair with no data from another member. Throws INVALID_ARGUMENT. */
+  drop(requestId: number): void {
+    const repair = this.#expected();
+    this.holdAt(repair.holdIndex);
+    repair.isComplete = true;
+    repair.keepsNewer = true;
+    this.end(requestId);
   }
 
   /** One bounded step. True if there is more to do now. A full disk or damaged data ends this repair. Throws IO. */
@@ -200,10 +213,12 @@ export class RangeRepair {
     return true;
   }
 
-  #beginReplacement({ parts, ranges }: Repair, arriving: ArrivingTables): RangeReplacement {
+  #beginReplacement({ parts, ranges, keepsNewer }: Repair, arriving: ArrivingTables): RangeReplacement {
     const { maintenance, store } = parts;
     maintenance.abandonReaders();
-    return store.tree.beginReplacement(ranges, arriving.records, this.#ports.position(), maintenance.dropRule());
+    const keptAfter = keepsNewer ? parts.quarantine.newestLostIn(ranges) : MAX_STAMP;
+    const position = this.#ports.position();
+    return store.tree.beginReplacement(ranges, arriving.records, position, maintenance.dropRule(), keptAfter);
   }
 
   #finish(repair: Repair): void {
@@ -215,7 +230,9 @@ export class RangeRepair {
     if (coversRange(ranges, SESSION_RANGE)) quarantine.sessionsRepaired();
     quarantine.keysRepaired(ranges);
     quarantine.sweep();
-    this.#log.info("damage was repaired from another member", { index, quarantined: quarantine.records.length });
+    const fields = { index, quarantined: quarantine.records.length };
+    if (repair.keepsNewer) this.#log.warn("a damaged range was dropped", fields);
+    else this.#log.info("damage was repaired from another member", fields);
     this.#ports.repaired(ranges);
     if (endRequest !== null) this.#ports.reply({ type: "done", requestId: endRequest, result: OK });
   }
