@@ -6,11 +6,13 @@
  *   2  node.meta: a new branch, so that this node and former members ignore each other
  *   3  the log of every shard: a configuration with only this node. It commits all earlier entries, including some
  *      that no majority had. One of these may be an acknowledged write
- *   4  the catalog: the other members are removed, so that their names are free
+ *   4  the catalog: it gets the node's ring (ring-recovery.ts), and the other members are removed, so that their names
+ *      are free
  */
 import { raftBoot } from "../cluster/group/group-core.ts";
 import { Identity } from "../cluster/members/identity.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
+import { layoutForMembers } from "../cluster/quorum/layouts.ts";
 import type { ShardBoot, ShardReply } from "../bridge/shard-protocol.ts";
 import type { NodeSettings } from "./config.ts";
 import { assert } from "../core/assert.ts";
@@ -23,6 +25,8 @@ import { type Claim, openCore, underLock } from "./node-core.ts";
 import { shardsOnThisThread } from "./node-shards.ts";
 import { encodeConfiguration } from "../record/configuration-format.ts";
 import { configurationEntry } from "../record/entry-format.ts";
+import { CATALOG_COPY_FILE } from "../record/system/ring-format.ts";
+import { restoreRing } from "./ring-recovery.ts";
 
 const POLL_MS = 5;
 const NO_THREADS = { shard: null, compactor: null };
@@ -83,6 +87,9 @@ export async function recoverDirectory(
           `shard ${missing.shard}: ${missing.objection}; nothing was changed`,
         );
       }
+      // The copy of the users may be ahead of the catalog, whose versions would then mean something else.
+      const copy = `${given.data}/${CATALOG_COPY_FILE.name}`;
+      if (environment.disk.exists(copy)) environment.disk.remove(copy);
       identity.branchOff(String(environment.seed));
       for (const opened of shards) await becomeOnlyVoter(opened, identity, environment);
       return found;
@@ -221,12 +228,20 @@ async function forgetOthers(claim: Claim, environment: Environment): Promise<voi
   const core = await openCore(claim, environment);
   try {
     const { node } = core;
+    const { ring, quorum, members, identity } = node;
+    if (ring.current !== null) {
+      await core.until(() => node.hasLeaders && !quorum.local.isStarting);
+      await restoreRing(node);
+      // No other owner is left to restore what the local shard has lost, so the loss is accepted.
+      identity.saveLackingBuckets([]);
+    }
     node.startAlone();
     await core.until(() => node.hasLeaders && node.members.version > 0);
     for (const member of node.members.list()) {
       if (member.id !== claim.identity.nodeId) node.membership.admin.retire(member, true, () => undefined);
     }
-    await core.until(() => node.members.list().length === 1);
+    await core.until(() => members.list().length === 1);
+    await core.until(() => ring.current === null || layoutForMembers(ring.current.layout, members.list()) === null);
   } finally {
     await core.stop();
   }

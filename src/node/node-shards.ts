@@ -16,6 +16,7 @@ import type { NodeSettings } from "./config.ts";
 import { ShardMeters } from "../bridge/shard-meters.ts";
 import type { RingFigures } from "../core/reports/node-figures.ts";
 import type { NodeLogs } from "./node-logs.ts";
+import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { assert, at } from "../core/assert.ts";
 import { shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
@@ -26,7 +27,7 @@ import { BlockCache } from "../storage/table/block-cache.ts";
 import type { ValueOptions } from "../storage/tree-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
 import { threadFile } from "../env/threads/thread-file.ts";
-import type { ThreadPlan } from "./resource-plan.ts";
+import { type LocalPlan, planLocalShard, type ThreadPlan } from "./resource-plan.ts";
 
 /** Limit of entries that a shard keeps in memory until they are applied. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
@@ -85,7 +86,7 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
   const local: Shard[] = [];
   const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
-    const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
+    const memory = createShardMemory(sizesOf(housing, shard).memtableBytes, settings.memtableArenas);
     const opened = Shard.open(shardEnvironment, shardOptions(housing, shard), memory, onReply);
     local[shard] = opened;
     meters[shard] = new ShardMeters(memory.meters);
@@ -105,22 +106,21 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     entry: code.shard,
     ringBytes: settings.ringBytes,
     queueBytesMax: queueBytesMax(settings, Math.ceil(settings.shards / workerCount)),
-    blockCacheBytes: settings.blockCacheBytes,
     logLevel: logs.levels.memory,
     onEvent: logs.note,
     logFields: { node: settings.id },
     hold,
   };
-  const newWorker = (compactors: readonly CompactorEnd[]): ShardWorker =>
-    new ShardWorker({ ...options, compactors }, events.died, events.repliesCame);
-  const workers = threads.ends.map(newWorker);
+  const newWorker = (compactors: readonly CompactorEnd[], blockCacheBytes: number): ShardWorker =>
+    new ShardWorker({ ...options, compactors, blockCacheBytes }, events.died, events.repliesCame);
+  const workers = threads.ends.map((ends) => newWorker(ends, settings.blockCacheBytes));
   const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
-    const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
+    const memory = createShardMemory(sizesOf(housing, shard).memtableBytes, settings.memtableArenas);
     meters[shard] = new ShardMeters(memory.meters);
     // The local shard of quorum buckets may be opened at any time, so it gets a worker of its own.
     const isLocal = shard === settings.shards;
-    const worker = isLocal ? newWorker([]) : at(workers, shard % workerCount);
+    const worker = isLocal ? newWorker([], sizesOf(housing, shard).blockCacheBytes) : at(workers, shard % workerCount);
     const link = worker.add({ shard: shardId(shard), memory, options: shardOptions(housing, shard) }, onReply);
     if (isLocal) worker.start();
     return { ...sharedParts(memory, settings), link, steps: null };
@@ -137,6 +137,13 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
   };
 }
 
+function sizesOf({ settings, identity }: ShardOwner, shard: number): LocalPlan {
+  if (shard < settings.shards) return settings;
+  // Another node may coordinate the write of a longer value than this node's own setting permits.
+  const valueBytesMax = Math.max(settings.valueBytesMax, identity.features.valueBytesMax ?? 0);
+  return planLocalShard(settings.requested, settings, leastArenaBytes(settings.keyBytesMax, valueBytesMax));
+}
+
 /** The parts of a shard's port that read its shared memory. */
 function sharedParts(memory: ShardMemory, { rowCacheBytes, shards }: NodeSettings) {
   const state = new SharedState(memory.state);
@@ -148,7 +155,8 @@ function queueBytesMax(settings: NodeSettings, shardsPerWorker: number): number 
   return (settings.uncommittedBytes + settings.inflightBytes + settings.valueBytesMax * 4) * shardsPerWorker;
 }
 
-export function shardOptions({ settings, identity: node, hasPeers }: ShardOwner, shard: number): ShardOptions {
+export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
+  const { settings, identity: node, hasPeers } = owner;
   const identity = { shard: shardId(shard), clusterId: Uint8Array.fromHex(node.clusterId) };
   return {
     shard: identity.shard,
@@ -172,7 +180,7 @@ export function shardOptions({ settings, identity: node, hasPeers }: ShardOwner,
       ...(settings.separateValueBytes > settings.valueBytesMax ? {} : { values: valueOptions(settings) }),
     },
     memtableAgeMs: settings.memtableAgeMs === 0 ? Number.POSITIVE_INFINITY : settings.memtableAgeMs,
-    replayBytesMax: settings.replayBytes,
+    replayBytesMax: sizesOf(owner, shard).replayBytes,
     valueBytesMax: node.features.valueBytesMax ?? settings.valueBytesMax,
     pendingBytesMax: PENDING_BYTES_MAX,
     groupBytesMax: GROUP_BYTES_MAX,

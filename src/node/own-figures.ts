@@ -23,6 +23,10 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
   const rings = core.shards.rings();
   const shards = shardFigures(core, rings.length);
   const threads = rings.map((ofThread, thread) => threadFigures(ofThread, at(shards, thread), shards));
+  const local = core.shards.meters[shards.length]?.read();
+  const stores = local === undefined ? shards : [...shards, local];
+  // With workers, the local shard of quorum buckets has a thread and a block cache of its own.
+  const localCacheBytes = core.settings.workers === 0 ? 0 : (local?.storage.blockCacheBytes ?? 0);
   const { user, system } = process.cpuUsage();
   const { rss, heapUsed, external } = process.memoryUsage();
   const openFilesMax = descriptorsMax();
@@ -43,12 +47,12 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
       // The runtime counts buffers by their reserved size, also the untouched parts of memtables.
       heap: Math.max(0, heapUsed - external),
       memtables: sum(
-        shards,
+        stores,
         ({ storage }) => storage.memtableBytes + (storage.arenasInUse - 1) * storage.memtableBytesMax,
       ),
-      blockCache: sum(threads, ({ blockCacheBytes }) => blockCacheBytes),
-      tableIndexes: sum(shards, ({ storage }) => storage.tableIndexBytes),
-      hotKeys: sum(shards, ({ storage }) => storage.hotKeyBytes),
+      blockCache: sum(threads, ({ blockCacheBytes }) => blockCacheBytes) + localCacheBytes,
+      tableIndexes: sum(stores, ({ storage }) => storage.tableIndexBytes),
+      hotKeys: sum(stores, ({ storage }) => storage.hotKeyBytes),
       states: sum(shards, ({ storage }) => storage.stateBytes),
       rings: sum(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
       clients: port.memory.bytes,

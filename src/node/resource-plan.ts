@@ -13,6 +13,9 @@ const ROWS_SHARE = 1 / 32;
 const UNPACKED_BLOCKS_SHARE = 1 / 16;
 /** Only state buckets use this share. Without them it belongs to the page cache. */
 const STATES_SHARE = 1 / 4;
+/** The same holds for the shares of the local shard of quorum buckets. It has a block cache only with workers. */
+const LOCAL_MEMTABLES_SHARE = 1 / 16;
+const LOCAL_BLOCKS_SHARE = 1 / 64;
 /** Direct reads bypass the page cache, so blocks need their own memory. */
 const DIRECT_BLOCKS_SHARE = 1 / 4;
 /** One main thread cannot keep more workers busy, and each shard has memtables and a log of its own. */
@@ -36,6 +39,8 @@ export interface MemoryPlan {
   readonly logTailBytes: number;
   readonly stateBytes: number;
 }
+
+export type LocalPlan = Readonly<Record<"memtableBytes" | "blockCacheBytes" | "replayBytes", number>>;
 
 /** The planned memory, and the settings that depend on it. */
 export interface MemoryRequest {
@@ -95,6 +100,21 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
     stateBytes: Math.min(STATE_BYTES_MAX, part(STATES_SHARE, shards)),
   };
   return Object.fromEntries(follows.map((key) => [key, Math.min(plan[key], ceiling[key] ?? plan[key])]));
+}
+
+/**
+ * The sizes of the local shard: those of the other shards, within its own shares of the planned memory. If the longest
+ * value needs a larger memtable than that, the memtable is flushed before it is full, and its rest stays untouched.
+ */
+export function planLocalShard({ memory }: ResourceRequest, others: LocalPlan, memtableBytesMin: number): LocalPlan {
+  const limitOf = (key: keyof MemoryPlan, share: number): number =>
+    memory?.follows.includes(key) === true ? Math.floor(memory.memoryBytes * share) : Number.POSITIVE_INFINITY;
+  const filledBytes = limitOf("memtableBytes", LOCAL_MEMTABLES_SHARE / (memory?.memtableArenas ?? 1));
+  return {
+    memtableBytes: Math.min(others.memtableBytes, Math.max(memtableBytesMin, filledBytes)),
+    replayBytes: Math.min(others.replayBytes, filledBytes < memtableBytesMin ? filledBytes : Number.POSITIVE_INFINITY),
+    blockCacheBytes: Math.min(others.blockCacheBytes, limitOf("blockCacheBytes", LOCAL_BLOCKS_SHARE)),
+  };
 }
 
 /** With one or two cores another thread costs more than it helps. With many cores a few threads are enough. */

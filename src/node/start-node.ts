@@ -40,7 +40,14 @@ export async function startNode(given: NodeSettings, outside: Environment): Prom
   const { settings, identity } = claim;
   const memberCount = identity.members.members.length;
   if (settings.join !== undefined && identity.founders.length > 0) warnOfJoin(settings.join, identity, environment);
-  const connectionsMax = connectionsWithin(settings, memberCount, networks.handshakesMax, environment.log);
+  // The local shard of quorum buckets needs descriptors as any other shard does.
+  const shards = settings.shards + Number(identity.lackingBuckets !== undefined);
+  const connectionsMax = connectionsWithin(
+    { ...settings, shards },
+    memberCount,
+    networks.handshakesMax,
+    environment.log,
+  );
   const core = await openCore(claim, peerEnvironment, logs);
   const peer = withPort(settings.peer, core.node.start());
   const { client, http } = settings;

@@ -6,6 +6,8 @@ import { decodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { PartVisitor } from "../core/reports/file-report.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
+import { decodeBucketEntry } from "../record/system/catalog-format.ts";
+import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { describeHardState, describeHint, describeQuarantine, describeSegment } from "./describe-log.ts";
 import { describeManifest, describeTable, describeValueSegment, nameOf } from "./describe-tables.ts";
 import { decodeGenerationPointer } from "../storage/generation-format.ts";
@@ -42,6 +44,8 @@ const KINDS: readonly FileKind[] = [
   { magic: "EVPH", name: /^\d{8,}\.hint(\.next)?$/, inPieces: describeHint },
   { magic: "EVPM", name: /^hard-state\.[01]\.meta(\.next)?$/, whole: describeHardState },
   { magic: "EVPN", name: /^node\.meta(\.new)?$/, whole: describeIdentity },
+  { magic: RING_FILE.magic, name: /^ring\.meta(\.new)?$/, whole: describeRing },
+  { magic: CATALOG_COPY_FILE.magic, name: /^catalog\.meta(\.new)?$/, whole: describeCatalogCopy },
   { name: /^\d{8,}\.manifest(\.new)?$/, whole: describeManifest },
   { magic: "EVPQ", name: /\.quarantine(\.next)?$/, whole: describeQuarantine },
   { magic: "EVPD", name: /^snapshot\.meta(\.next)?$/, whole: describeSnapshot },
@@ -84,6 +88,27 @@ function describeIdentity(bytes: Uint8Array, path: string, visit: PartVisitor): 
   for (const { features: known, ...rest } of features.announced) {
     visit({ kind: "announced", depth: 1, offset: 0, fields: { ...rest, features: known.join(" ") } });
   }
+}
+
+function describeRing(bytes: Uint8Array, path: string, visit: PartVisitor): void {
+  const { ring, retiredIds } = RING_FILE.decode(bytes, path);
+  const { number: layout, phase, hosts, formerHosts, holders } = ring.layout;
+  const lists = { holders: holders.join(" "), retiredIds: retiredIds.join(" ") };
+  visit({ kind: "ring", depth: 0, offset: 0, fields: { epoch: ring.epoch, layout, phase, ...lists } });
+  for (const host of hosts) visit({ kind: "host", depth: 1, offset: 0, fields: { ...host } });
+  for (const host of formerHosts) visit({ kind: "formerHost", depth: 1, offset: 0, fields: { ...host } });
+  for (const { name, entry } of ring.buckets) {
+    const { id, profile } = decodeBucketEntry(name, entry)!;
+    visit({ kind: "bucket", depth: 1, offset: 0, fields: { name, id, settings: JSON.stringify(profile) } });
+  }
+}
+
+/** The values are not shown, because they contain password hashes and the keys that sign tokens. */
+function describeCatalogCopy(bytes: Uint8Array, path: string, visit: PartVisitor): void {
+  const { expectedVersion, entries } = CATALOG_COPY_FILE.decode(bytes, path);
+  visit({ kind: "catalogCopy", depth: 0, offset: 0, fields: { expectedVersion } });
+  for (const { key, value } of entries)
+    visit({ kind: "entry", depth: 1, offset: 0, fields: { key, valueBytes: value.length } });
 }
 
 function kindByContent(file: DiskFile): FileKind | undefined {

@@ -6,13 +6,14 @@
 import { decodeIdentity, IDENTITY_FILE, type NodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { FindingVisitor } from "../core/reports/file-report.ts";
-import { shardId } from "../core/ids.ts";
+import { LOCAL_DIRECTORY, shardDirectory, shardId } from "../core/ids.ts";
 import type { Disk } from "../env/disk.ts";
 import { decodeHardState, hardStateIdentity } from "../log/hard-state-format.ts";
 import { hardStatePaths } from "../log/hard-state-file.ts";
 import { sortLogFiles } from "../log/log-files.ts";
 import type { LogIdentity } from "../log/log-options.ts";
 import { decodeQuarantine, quarantinedName } from "../log/recovery/quarantine-format.ts";
+import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { verifyLog } from "./verify-log.ts";
 import { currentGeneration, dataDirectory, isDirectoryName, rootDataFiles } from "../storage/shard-directories.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
@@ -28,13 +29,13 @@ export interface VerifySummary {
   readonly noteCount: number;
 }
 
-const SHARD_NAME = /^shard-(\d{4,})$/;
+const SHARD_NAME = /^(shard-\d{4,}|local-0000)$/;
 const SHARD_FILE =
   /^(\d{8,}\.(((values\.)?evp|sst)(\.quarantine)?|kept\.evp|hint|manifest)|(sessions|keys-\d+)\.quarantine|(hard-state\.[01]|generation|snapshot)\.meta)$/;
 /** An incomplete file of a process that has ended, or a spare file. */
 const UNFINISHED = /\.(next|new)$/;
 const NODE_FILE =
-  /^(node\.meta|signing\.key|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
+  /^((node|ring|catalog)\.meta|signing\.key|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {
@@ -83,7 +84,17 @@ function verifyNode(check: Check, directory: string): { shardCount: number; file
   const identity = hasIdentity ? check.attempt(path, () => decodeIdentity(check.disk.readWhole(path), path)) : null;
   const own = names.filter((name) => !SHARD_NAME.test(name));
   const files = listFiles(check, directory, own, NODE_FILE);
-  const wanted = identity === null ? shardNames : shardNamesOf(identity.shardCount);
+  for (const { name, decode } of [RING_FILE, CATALOG_COPY_FILE]) {
+    const file = `${directory}/${name}`;
+    if (names.includes(name)) check.attempt(file, () => decode(check.disk.readWhole(file), file));
+  }
+  const lacking = identity?.lackingBuckets;
+  if (lacking !== undefined && !names.includes(RING_FILE.name))
+    check.damage(`${directory}/${RING_FILE.name}`, "missing; a start gets the ring from the cluster again");
+  if (lacking !== undefined && lacking.length > 0)
+    check.note(`${directory}/${LOCAL_DIRECTORY}`, `has lost data of the buckets with the ids ${lacking.join(", ")}`);
+  const hasLocal = lacking !== undefined || names.includes(LOCAL_DIRECTORY);
+  const wanted = identity === null ? shardNames : shardNamesOf(identity.shardCount, hasLocal);
   for (const name of wanted) {
     if (!shardNames.includes(name)) check.damage(`${directory}/${name}`, "the shard's directory is missing");
   }
@@ -95,12 +106,12 @@ function verifyNode(check: Check, directory: string): { shardCount: number; file
   return { shardCount: shardNames.length, files: [...files, ...ofShards] };
 }
 
-function shardNamesOf(shardCount: number): string[] {
-  return Array.from({ length: shardCount }, (_, shard) => `shard-${String(shard).padStart(4, "0")}`);
+function shardNamesOf(shardCount: number, hasLocal: boolean): string[] {
+  return Array.from({ length: shardCount + Number(hasLocal) }, (_, shard) => shardDirectory(shard, shardCount));
 }
 
 function ownerOf(identity: NodeIdentity, name: string): LogIdentity {
-  const shard = shardId(Number(SHARD_NAME.exec(name)?.[1]));
+  const shard = shardId(name === LOCAL_DIRECTORY ? identity.shardCount : Number(name.split("-")[1]));
   return { shard, clusterId: Uint8Array.fromHex(identity.clusterId) };
 }
 

@@ -7,6 +7,7 @@ import {
   settingDocs,
   settingsForShards,
 } from "../../src/node/config.ts";
+import { planLocalShard } from "../../src/node/resource-plan.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 
 const NOTHING: SettingSources = { flags: {}, environment: {}, file: null, cores: 8 };
@@ -94,6 +95,18 @@ describe("settings", () => {
     expect(plan({ memoryBytes: "64GiB" })).toMatchObject({ memtableBytes: 256 * MIB, blockCacheBytes: 4096 * MIB });
     expect(plan({ memoryBytes: "64GiB", replayBytes: "1GiB" })).toMatchObject({ memtableBytes: 1024 * MIB });
     expect(plan({ memoryBytes: "512MiB", blockCacheBytes: "0" })).toMatchObject({ blockCacheBytes: 0 });
+  });
+
+  test("the local shard of quorum buckets stays within its shares of the planned memory", () => {
+    const MIB = 1024 * 1024;
+    const localOf = (flags: Record<string, string>) => {
+      const settings = resolveSettings({ ...NOTHING, cores: 2, flags });
+      return planLocalShard(settings.requested, settings, 18 * MIB);
+    };
+    expect(localOf({ memoryBytes: "3GiB" })).toMatchObject({ memtableBytes: 64 * MIB, blockCacheBytes: 48 * MIB });
+    expect(localOf({ memoryBytes: "480MiB" })).toMatchObject({ memtableBytes: 18 * MIB, replayBytes: 10 * MIB });
+    expect(localOf({ memoryBytes: "3GiB", memtableBytes: "200MiB" }).memtableBytes).toBe(200 * MIB);
+    expect(localOf({})).toMatchObject({ memtableBytes: 64 * MIB, replayBytes: 256 * MIB });
   });
 
   test("a small plan keeps the longest value, or names the least memory", () => {

@@ -33,7 +33,7 @@ export async function checkCluster(targets: readonly Target[], isJson: boolean):
     unknown.push(...step.unknown);
     progress.update(step.keys, step.shards > 1 ? step.shardsDone / step.shards : null);
   } while (step.cursor !== null);
-  const { hash, keys, bytes, shards } = step;
+  const { hash, keys, bytes, shards, skipped } = step;
   progress.finish(keys);
   const result = differences.length > 0 ? "different" : unknown.length > 0 ? "incomplete" : "equal";
   const summary = {
@@ -46,10 +46,11 @@ export async function checkCluster(targets: readonly Target[], isJson: boolean):
     ...unknown.map(
       ({ shard, node }) => `shard ${shard}: ${node} was not compared: it is unreachable, damaged or behind`,
     ),
+    ...(skipped ?? []).map((name) => `the quorum bucket ${name} is not compared or hashed; cluster repair sweeps it`),
     `${showCount(keys, "key")} (${showBytes(bytes)}) in ${showCount(shards, "shard")}: ${summary}`,
     `hash: ${hash ?? "none, because some keys have no majority"}`,
   ];
-  const json = JSON.stringify({ result, hash, keys, bytes, shards, differences, unknown });
+  const json = JSON.stringify({ result, hash, keys, bytes, shards, differences, unknown, skipped });
   process.stdout.write(`${isJson ? visibleJson(json) : visibleLines(lines.join("\n"))}\n`);
   return EXIT_CODES[result];
 }

@@ -5,11 +5,13 @@ import { holdProcess } from "../../env/disk/hold-process.ts";
 import { pinoLog } from "../../env/pino-log.ts";
 import { realEnvironment } from "../../env/real-environment.ts";
 import { forkDirectory, type HeldShard, lookAtDirectory, recoverDirectory } from "../../node/node-recovery.ts";
+import { RING_FILE } from "../../record/system/ring-format.ts";
 import { settingsOf } from "../node-settings.ts";
 import { textTable } from "../text-table.ts";
 
 const PARTIAL_TRANSACTIONS =
   "If this node was behind the others, it may have only a part of the last transactions over several shards.\n";
+const PARTIAL_QUORUM_BUCKETS = "Quorum buckets keep only the keys that this node has stored.\n";
 
 export interface RecoverOptions {
   /** Name of the directory's node. */
@@ -31,6 +33,7 @@ export async function recoverCluster({ name, directory, configFile, isDryRun }: 
   const shards = await work(settings, name, environment).finally(letGo);
   process.stdout.write(`${textTable([["shard", "last entry", "newest write", ""], ...shards.map(cellsOf)])}\n\n`);
   if (shards.length > 1) process.stdout.write(PARTIAL_TRANSACTIONS);
+  if (environment.disk.exists(`${directory}/${RING_FILE.name}`)) process.stdout.write(PARTIAL_QUORUM_BUCKETS);
   if (isDryRun) {
     process.stdout.write("nothing was changed\n");
     return shards.some(({ objection }) => objection !== null) ? 1 : 0;

@@ -21,6 +21,10 @@ export class FenceSet {
   readonly #applied = new Set<number>();
   readonly #expected = new Set<number>();
 
+  get applied(): ReadonlySet<number> {
+    return this.#applied;
+  }
+
   has(bucket: number): boolean {
     return (
       (this.#applied.size > 0 && this.#applied.has(bucket)) || (this.#expected.size > 0 && this.#expected.has(bucket))

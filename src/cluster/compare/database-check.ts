@@ -89,6 +89,7 @@ export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<Ch
     else Object.assign(state, { from: page.next, unknown: [...state.unknown, ...missing] });
   } while (state.shard < shards && node.time.monotonicMs() < untilMs);
   const isDone = state.shard === shards;
+  const skipped = node.catalog.list().flatMap(({ name, settings }) => (settings.consistency === "quorum" ? name : []));
   return {
     cursor: isDone ? null : Buffer.from(encodeWhole(CURSOR, state)).toString("base64url"),
     hash: isDone && !state.isSplit ? sha256(state.sum).toHex() : null,
@@ -98,6 +99,7 @@ export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<Ch
     shards,
     differences,
     unknown,
+    ...(skipped.length > 0 && { skipped }),
   };
 }
 

@@ -12,7 +12,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { QuorumLimits } from "../../core/levels.ts";
 import type { QuorumCounts } from "../../core/reports/quorum-report.ts";
 import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
-import { CommandType } from "../../record/command-format.ts";
+import { CommandType, KEY_BYTES_LIMIT } from "../../record/command-format.ts";
 import { type Done, isError, NIL, type Result, type ScanEntry } from "../../record/result.ts";
 import { waiterOf } from "../api/request.ts";
 import { LocalBucket, type LocalShard } from "./local-shard.ts";
@@ -62,6 +62,7 @@ export class Hints {
       expiryMs: madeMs + MESSAGE_AGE_MS_MAX,
     };
     if (this.#byteCount + hint.key.length + hint.value.length > limits.hintBytes) return this.#dropped();
+    if (hint.key.length > KEY_BYTES_LIMIT) return this.#dropped();
     counts.hintsStored += 1;
     this.#note(node, hint);
     local.write({ type: CommandType.put, bucket: LocalBucket.hints, durability: OS_DECIDES, ...hint }, this.#stores, 0);

@@ -29,6 +29,8 @@ export interface CheckStep {
   readonly differences: readonly Difference[];
   /** Replicas that could not be compared, because they are unreachable, damaged or behind. */
   readonly unknown: readonly { readonly shard: number; readonly node: string }[];
+  /** The quorum buckets, which are neither compared nor hashed. Absent if there are none. */
+  readonly skipped?: readonly string[];
 }
 
 /** The roots of a bucket with integrity in all its replicas. */

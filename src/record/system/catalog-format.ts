@@ -15,6 +15,8 @@ import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 
 export const BUCKET_PREFIX = "bucket/";
+export const NEXT_BUCKET_KEY = utf8("next-bucket");
+export const FIRST_FREE_BUCKET = 64;
 export const PENDING_PREFIX = "pending/";
 /** In the system bucket of every shard: the empty key `fence/<id>` says that the bucket with this id is gone. */
 export const FENCE_PREFIX = "fence/";

@@ -24,7 +24,7 @@ import { NODE_ID_MAX } from "./member-format.ts";
 export const RING_KEY = "ring";
 export const QUORUM_BUCKETS_MAX = 256;
 /** The ring is one value of the catalog, and must fit into the smallest memtable. */
-export const RING_BYTES_MAX = 64 * 1024;
+export const RING_BYTES_MAX = 48 * 1024;
 
 const PHASES = ["moving", "cleaning", "settled"] as const;
 

@@ -18,6 +18,8 @@ import {
   bucketKey,
   decodeBucketEntry,
   FENCE_PREFIX,
+  FIRST_FREE_BUCKET,
+  NEXT_BUCKET_KEY,
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
 } from "../../record/system/catalog-format.ts";
@@ -27,8 +29,6 @@ import { putIntoRing } from "./apply-ring.ts";
 
 const QUOTA_PREFIX = "quota/";
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
-const NEXT_BUCKET = utf8("next-bucket");
-const FIRST_FREE_BUCKET = 64;
 
 /** Room for the fixed parts of what one catalog command writes. */
 const FIXED_BYTES = 256;
@@ -165,14 +165,14 @@ function setBucket(context: CommandContext, name: string, profile: unknown, entr
 
 /** The first id that no bucket has had. */
 function nextId(context: CommandContext): number {
-  const stored = context.systemValue(NEXT_BUCKET);
+  const stored = context.systemValue(NEXT_BUCKET_KEY);
   return stored === null ? FIRST_FREE_BUCKET : viewOf(stored).getUint32(0, true);
 }
 
 function takeId(context: CommandContext, id: number): void {
   const next = new Uint8Array(4);
   viewOf(next).setUint32(0, id + 1, true);
-  context.setSystem(NEXT_BUCKET, next);
+  context.setSystem(NEXT_BUCKET_KEY, next);
 }
 
 function bucketEntry(id: number, seed: number | null, profile: unknown, revision: number): Uint8Array {

@@ -13,10 +13,12 @@ import type { CommandContext } from "../command-context.ts";
 
 const KEY = utf8(RING_KEY);
 /** The buckets leave this much of the ring to the layout, which grows when members join. */
-const LAYOUT_BYTES_MAX = RING_BYTES_MAX / 2;
+const LAYOUT_BYTES_MAX = RING_BYTES_MAX / 3;
+/** New buckets leave this much room, because an entry grows a little when its bucket is emptied or altered. */
+const GROWTH_BYTES = QUORUM_BUCKETS_MAX * 32;
 const TOO_MANY = errorResult(
   "TOO_LARGE",
-  `a cluster has at most ${QUORUM_BUCKETS_MAX} quorum buckets, and fewer if their names are long`,
+  `a cluster has at most ${QUORUM_BUCKETS_MAX} quorum buckets, and fewer if their names or settings are long`,
 );
 
 /** Stores the next layout. The first one creates the ring. */
@@ -48,8 +50,9 @@ export function putIntoRing(
   const others = ring.buckets.filter((bucket) => bucket.name !== name);
   const buckets = entry === null ? others : [...others, { name, entry }];
   const next = encodeRingPart({ ...ring, epoch: ring.epoch + 1, buckets });
-  const isFull = next.length - encodeRingPart(ring.layout).length > RING_BYTES_MAX - LAYOUT_BYTES_MAX;
-  if (buckets.length > ring.buckets.length && (isFull || buckets.length > QUORUM_BUCKETS_MAX)) return TOO_MANY;
+  const bytesMax = RING_BYTES_MAX - LAYOUT_BYTES_MAX - (buckets.length > ring.buckets.length ? GROWTH_BYTES : 0);
+  const isFull = next.length - encodeRingPart(ring.layout).length > bytesMax || buckets.length > QUORUM_BUCKETS_MAX;
+  if (isFull && entry !== null) return TOO_MANY;
   if (!context.hasRoom(own.byteCount + KEY.length + next.length, own.versionCount + 1)) return null;
   context.setSystem(KEY, next);
   return OK;

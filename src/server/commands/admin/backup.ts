@@ -79,7 +79,8 @@ function topology(client: ConnectedClient): void {
   const { coordinator } = client;
   const addresses = coordinator.members.list().flatMap((member) => member.report?.clientAddress || []);
   const answer = replyLater(client);
-  coordinator.status.shardStats((shards) => {
+  coordinator.status.shardStats((all) => {
+    const shards = all.slice(0, coordinator.status.shardCount);
     // Keys are spread evenly, so one shard stands for those that this node lacks.
     const versions = Math.max(...shards.map((stats) => (stats?.tableEntries ?? 0) + (stats?.memtableEntries ?? 0)));
     answer(null, [coordinator.status.shardCount, versions * coordinator.status.shardCount, ...addresses]);

@@ -239,7 +239,8 @@ function* keyspaceFields({ coordinator, login, share }: ConnectedClient): Waitin
 /** A line for each shard of this node that has not failed. */
 function* shardFields({ coordinator }: ConnectedClient): Waiting<Fields> {
   const all = yield* awaited<readonly (ShardStats | null)[]>((done) => coordinator.status.shardStats(done));
-  return all.flatMap((stats, shard) => (stats === null ? [] : [[`shard${shard}`, pairsText(stats)] as const]));
+  const nameOf = (shard: number): string => (shard === coordinator.status.shardCount ? "local" : `shard${shard}`);
+  return all.flatMap((stats, shard) => (stats === null ? [] : [[nameOf(shard), pairsText(stats)] as const]));
 }
 
 /** `oldestSnapshotAgeMs: 5` becomes `oldest_snapshot_age_ms=5`; lists have slashes between their numbers. */

@@ -1,0 +1,46 @@
+/** The largest versions, hints and rings in the smallest memtable, which simulated nodes have. */
+import { expect, test } from "bun:test";
+import { waiterOf } from "../../../src/cluster/api/request.ts";
+import { leastArenaBytes } from "../../../src/core/arena-bytes.ts";
+import { EMPTY_BYTES } from "../../../src/core/bytes/bytes.ts";
+import { CommandType } from "../../../src/record/command-format.ts";
+import { encodeRingPart, RING_BYTES_MAX } from "../../../src/record/system/ring-format.ts";
+import { VALUE_BYTES_MAX } from "../../../src/sim/sim-shard.ts";
+import { QuorumCluster, shown } from "./quorum-cluster.ts";
+
+const MEMTABLE_BYTES = 64 * 1024;
+
+test("the longest key with the longest value fits as a version and as a hint", () => {
+  let keyBytes = MEMTABLE_BYTES;
+  while (leastArenaBytes(keyBytes, VALUE_BYTES_MAX) > MEMTABLE_BYTES) keyBytes--;
+  const [key, value] = ["k".repeat(keyBytes), "v".repeat(VALUE_BYTES_MAX)];
+  const cluster = new QuorumCluster(2);
+  cluster.kill("n2");
+  expect(cluster.ask("n1", `set ${key} ${value} 3600000`, "one")).toBe("ok");
+  cluster.start("n2");
+  cluster.until(() => cluster.total("hintsDelivered") === 1);
+  expect(cluster.stored("n2")).toEqual({ [key]: value });
+});
+
+test("the largest ring fits, and buckets cannot grow beyond it", () => {
+  const cluster = new QuorumCluster(1);
+  const change = (verb, name, settings) =>
+    shown(cluster.call("n1", ({ buckets }, done) => buckets[verb](name, settings, waiterOf(done), 0)));
+  const names = [];
+  while (change("create", `${names.length}`.padEnd(200, "b"), { consistency: "quorum" }) === "ok")
+    names.push(`${names.length}`.padEnd(200, "b"));
+  const grown = names.map((name) => change("alter", name, { selects: "s".repeat(255) }).split(" ")[0]);
+  expect([...new Set(grown)]).toEqual(["ok", "TOO_LARGE"]);
+  const { ring } = cluster.nodes.n1.quorum.node;
+  const { layout } = ring.current;
+  const largest = {
+    ...layout,
+    number: layout.number + 1,
+    hosts: [{ id: 1, rack: "r".repeat(RING_BYTES_MAX / 3 - 100) }],
+  };
+  const stored = cluster.call("n1", ({ dispatcher }, done) =>
+    dispatcher.command(0, CommandType.changeLayout, EMPTY_BYTES, encodeRingPart(largest), done),
+  );
+  expect(shown(stored)).toBe("ok");
+  expect(encodeRingPart(ring.current.record).length).toBeWithin(RING_BYTES_MAX - 500, RING_BYTES_MAX);
+});
