@@ -28,7 +28,8 @@ interface Extension {
 export function mayExtend(type: CommandType): boolean {
   const row = writeRow(type);
   if (row === undefined) return type === CommandType.transaction || type === CommandType.lockPart;
-  return row.expiry !== "kept" && row.reads !== "nothing";
+  // The expiry of a merged version only purges a tombstone, and no reader can tell when that happens.
+  return row.expiry !== "kept" && row.reads !== "nothing" && type !== CommandType.merge;
 }
 
 export class PendingExtensions {

@@ -10,6 +10,7 @@ import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
 import { HybridClock, laterStamp, type Stamp, stampMs, ZERO_STAMP } from "../../core/stamp.ts";
+import { type ByteRange, rangeOf } from "../../record/command-format.ts";
 import {
   changeStampIn,
   expiryIn,
@@ -18,7 +19,6 @@ import {
   purgeTimeIn,
   setStamp,
   stampIn,
-  valueIn,
   withExpiry,
 } from "../../record/quorum-version-format.ts";
 import {
@@ -46,6 +46,11 @@ export interface KeyRequest {
   readonly key: Uint8Array;
   readonly waiter: Waiter;
   readonly tag: number;
+}
+
+interface ReadForm {
+  readonly metadataOnly: boolean;
+  readonly isStamped: boolean;
 }
 
 type Ended<Self> = (poll: Self, failure: ErrorResult | null) => void;
@@ -199,26 +204,59 @@ abstract class KeyOperation extends Operation {
 }
 
 /** Result: version, or stamped, or nil. */
-export class KeyRead extends KeyOperation {
-  metadataOnly = false;
-  isStamped = false;
+class KeyRead extends KeyOperation {
+  readonly #form: ReadForm;
+
+  constructor(context: OperationRunner, request: KeyRequest & ReadForm) {
+    super(context, request);
+    this.#form = request;
+  }
 
   protected attempt(bucket: RingBucket): void {
     this.madeMs = this.context.wallMs();
-    this.read(bucket, (version) => this.finish(version === null ? NIL : this.#resultOf(version)));
+    this.read(bucket, (version) => this.finish(version === null ? NIL : readResult(rangeOf(version), this.#form)));
+  }
+}
+
+/** The short path of a read that this node's replica satisfies alone. If that fails, it becomes a KeyRead. */
+export class OwnRead implements Waiter {
+  readonly #context: OperationRunner;
+  readonly #request: KeyRequest & ReadForm;
+
+  private constructor(context: OperationRunner, request: KeyRequest & ReadForm) {
+    this.#context = context;
+    this.#request = request;
   }
 
-  #resultOf(version: Uint8Array): Result {
-    const expiryMs = expiryIn(version);
-    if (!this.metadataOnly && !this.isStamped)
-      return new ValueInPlace(version, headerBytesOf(version), version.length, expiryMs);
-    const value = valueIn(version);
-    const found = { valueBytes: value.length, expiryMs, value: this.metadataOnly ? EMPTY_BYTES : value };
-    const { high, low } = stampIn(version);
-    return this.isStamped
-      ? { kind: "stamped", stampHigh: high, stampLow: low, ...found }
-      : { kind: "version", ...found };
+  /** Starts a read on the short path if it can, and otherwise in the order of its key. */
+  static start(context: OperationRunner, request: KeyRequest & ReadForm): void {
+    const { ordering, ref, key } = request;
+    const { links, node } = context.parts;
+    const ring = context.ring.current;
+    const bucket = ring?.buckets.get(ref.id);
+    const isAlone = bucket?.isSatisfiedBySelf(key, ordering.readLevel ?? ref.settings.readLevel) === true;
+    if (!isAlone || context.isBusyWith(ordering.id, key)) return context.runInOrder(new KeyRead(context, request), ordering.id, key);
+    const ask = { kind: AskKind.get, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES };
+    links.ask(node.identity.nodeId, ask, new OwnRead(context, request), 0);
   }
+
+  resolve(_: number, result: Result): void {
+    const request = this.#request;
+    const { ordering, key, waiter, tag } = request;
+    if (result.kind === "error") return this.#context.runInOrder(new KeyRead(this.#context, request), ordering.id, key);
+    if (result.kind !== "version") return waiter.resolve(tag, NIL);
+    const version = result instanceof ValueInPlace ? { bytes: result.source, start: result.start, end: result.end } : rangeOf(result.value);
+    const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.wallMs();
+    waiter.resolve(tag, isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, request) : NIL);
+  }
+}
+
+function readResult({ bytes, start, end }: ByteRange, { metadataOnly, isStamped }: ReadForm): Result {
+  const whole = new ValueInPlace(bytes, start + headerBytesOf(bytes, start), end, expiryIn(bytes, start));
+  if (!metadataOnly && !isStamped) return whole;
+  const found = { valueBytes: whole.valueBytes, expiryMs: whole.expiryMs, value: metadataOnly ? EMPTY_BYTES : whole.value };
+  const { high, low } = stampIn(bytes.subarray(start));
+  return isStamped ? { kind: "stamped", stampHigh: high, stampLow: low, ...found } : { kind: "version", ...found };
 }
 
 /** A put, with the result ok; or a delete, with the result 1 if an owner that answered had a value, and else 0. */

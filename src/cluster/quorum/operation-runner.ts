@@ -131,9 +131,14 @@ export class OperationRunner implements PollContext {
     operation.start();
   }
 
+  /** Whether the connection may have an unfinished operation on the key. */
+  isBusyWith(connection: number, key: Uint8Array): boolean {
+    return this.#last.size > 0 && this.#last.has(queueOf(connection, key));
+  }
+
   /** Runs an operation after the earlier ones of its connection on its key. */
   runInOrder(operation: Operation, connection: number, key: Uint8Array): void {
-    operation.queue = murmur3(key, 0, key.length, connection) >>> 2;
+    operation.queue = queueOf(connection, key);
     const earlier = this.#last.get(operation.queue);
     this.#last.set(operation.queue, operation);
     if (earlier === undefined) return this.run(operation);
@@ -184,4 +189,9 @@ export class OperationRunner implements PollContext {
       if (this.#old.length + this.#young.length > 0) this.#watchLater();
     });
   }
+}
+
+/** It has 30 bits, because a map finds a small integer fastest. */
+function queueOf(connection: number, key: Uint8Array): number {
+  return murmur3(key, 0, key.length, connection) >>> 2;
 }

@@ -13,33 +13,21 @@ import { decodeResult, encodeResult } from "../../record/result-format.ts";
 import { encodeRingPart } from "../../record/system/ring-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { Waiter } from "../api/request.ts";
+import { OpenAsks } from "./open-asks.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import { type Ask, readAsk, writeAsk } from "./replica-frame-format.ts";
 
-/** The unanswered requests to one peer take at most this much memory. Further writes for it become hints. */
-const OPEN_BYTES_MAX = 64 * 1024 * 1024;
-const ASK_OVERHEAD_BYTES = 512;
 /** A frame is sent when it has this size, so that it never delays a heartbeat for long. */
 const FRAME_BYTES = 256 * 1024;
-const IDS_END = 2 ** 30;
 
 export const UNREACHABLE = errorResult("UNAVAILABLE", "it is unreachable");
 const SILENT = errorResult("UNKNOWN_OUTCOME", "it did not answer");
 
-interface OpenAsk {
-  readonly waiter: Waiter;
-  readonly tag: number;
-  readonly sentMs: number;
-  readonly byteCount: number;
-}
-
 class Link {
   readonly asks = new ByteWriter();
   readonly answers = new ByteWriter();
-  /** By id, in the order of sending. */
-  readonly open = new Map<number, OpenAsk>();
-  openBytes = 0;
+  readonly open = new OpenAsks();
   /** The epoch of the last ring that the peer has got over this connection. */
   toldEpoch = 0;
   /** The peer's process that `answers` are for, and the waiter that collects them. */
@@ -53,7 +41,6 @@ export class ReplicaLinks {
   readonly #replica: Replica;
   readonly #links = new Map<NodeId, Link>();
   readonly #reader = new ByteReader("PROTOCOL", "a frame of a replica");
-  #lastId = 0;
   /** This time counts ticks, so a process that was stopped itself does not blame its peers. */
   #nowMs = 0;
 
@@ -64,13 +51,12 @@ export class ReplicaLinks {
 
   canAsk(node: NodeId): boolean {
     if (node === this.#node.identity.nodeId) return true;
-    return this.#node.transport.connected(node) && this.#linkTo(node).openBytes < OPEN_BYTES_MAX;
+    return this.#node.transport.connected(node) && !this.#linkTo(node).open.isFull;
   }
 
   /** Whether a request has been waiting for this peer since before the last tick but one. */
   isSlow(node: NodeId): boolean {
-    const oldest = this.#links.get(node)?.open.values().next().value;
-    return oldest !== undefined && this.#nowMs - oldest.sentMs > this.#node.settings.heartbeatMs / 2;
+    return this.#nowMs - (this.#links.get(node)?.open.oldestMs ?? this.#nowMs) > this.#node.settings.heartbeatMs / 2;
   }
 
   /** The waiter may be resolved during the call. The request's bytes may change after it. */
@@ -79,11 +65,7 @@ export class ReplicaLinks {
     if (node === this.#node.identity.nodeId) return this.#replica.serve(node, ask, waiter, tag);
     if (!this.canAsk(node)) return waiter.resolve(tag, UNREACHABLE);
     const link = this.#linkTo(node);
-    const byteCount = ask.key.length + ask.body.length + ASK_OVERHEAD_BYTES;
-    this.#lastId = (this.#lastId + 1) % IDS_END;
-    link.open.set(this.#lastId, { waiter, tag, sentMs: this.#nowMs, byteCount });
-    link.openBytes += byteCount;
-    writeAsk(this.#lastId, ask, link.asks);
+    writeAsk(link.open.add(waiter, tag, ask.key.length + ask.body.length, this.#nowMs), ask, link.asks);
     if (link.asks.length >= FRAME_BYTES) this.#flush(node, link);
   }
 
@@ -108,7 +90,7 @@ export class ReplicaLinks {
     const link = this.#linkTo(from);
     // The answers may be meant for an earlier process of this node.
     if (reader.u32() !== this.#node.session) return;
-    while (reader.remaining > 0) this.#end(link, reader.u32(), decodeResult(reader));
+    while (reader.remaining > 0) link.open.end(reader.u32(), decodeResult(reader));
     this.#node.turns.wake();
   }
 
@@ -128,25 +110,12 @@ export class ReplicaLinks {
     const link = this.#linkTo(peer);
     link.toldEpoch = 0;
     link.asks.reset(FRAME_BYTES);
-    for (const id of [...link.open.keys()]) this.#end(link, id, SILENT);
+    link.open.expire(this.#nowMs, SILENT);
   }
 
   tick(tickMs: number): void {
     this.#nowMs += tickMs;
-    for (const link of this.#links.values()) {
-      for (const [id, { sentMs }] of link.open) {
-        if (this.#nowMs - sentMs <= this.#node.settings.requestTimeoutMs) break;
-        this.#end(link, id, SILENT);
-      }
-    }
-  }
-
-  #end(link: Link, id: number, result: Result): void {
-    const open = link.open.get(id);
-    if (open === undefined) return;
-    link.open.delete(id);
-    link.openBytes -= open.byteCount;
-    open.waiter.resolve(open.tag, result);
+    for (const { open } of this.#links.values()) open.expire(this.#nowMs - this.#node.settings.requestTimeoutMs, SILENT);
   }
 
   #answer(to: NodeId, link: Link, session: number, id: number, result: Result): void {

@@ -24,6 +24,7 @@ export interface Quorum {
   /** All owners, also those that do not count for the level. This node comes first, and then those in its rack. */
   readonly nodes: readonly NodeId[];
   readonly sets: readonly OwnerSet[];
+  readonly needsOnlySelf: boolean;
 }
 
 /** The partition of a request that concerns all of them. */
@@ -48,6 +49,11 @@ export class RingBucket {
   partitionOf(key: Uint8Array): number {
     partitions ??= new TokenTable(PARTITION_COUNT);
     return partitions.shardOf(this.#place, key, 0, key.length);
+  }
+
+  /** Whether the answer of this node alone gives a read of the key its level. */
+  isSatisfiedBySelf(key: Uint8Array, level: Level): boolean {
+    return this.owners.quorum(this.partitionOf(key), level).needsOnlySelf;
   }
 
   ownersOf(key: Uint8Array): readonly NodeId[] {
@@ -109,7 +115,8 @@ class Owners {
         neededCount: Math.min(places.length, level === "one" ? 1 : level === "all" ? Infinity : majority),
       };
     });
-    return { level, nodes, sets: [...new Map(sets.map((set) => [set.places.join(), set])).values()] };
+    const needsOnlySelf = nodes[0] === this.#self && sets.every(({ places, neededCount }) => neededCount === 0 || (neededCount === 1 && places[0] === 0));
+    return { level, nodes, needsOnlySelf, sets: [...new Map(sets.map((set) => [set.places.join(), set])).values()] };
   }
 }
 
