@@ -40,7 +40,7 @@ import { type Ask, AskKind } from "./replica-frame-format.ts";
 import type { Quorum, RingBucket } from "./ring.ts";
 
 /** The client's side of an operation. The operation keeps `key`. */
-export interface KeyRequest {
+interface KeyRequest {
   readonly ordering: ConnectionOrdering;
   readonly ref: BucketRef;
   readonly key: Uint8Array;
@@ -48,7 +48,7 @@ export interface KeyRequest {
   readonly tag: number;
 }
 
-interface ReadForm {
+export interface KeyReadRequest extends KeyRequest {
   readonly metadataOnly: boolean;
   readonly isStamped: boolean;
 }
@@ -205,37 +205,38 @@ abstract class KeyOperation extends Operation {
 
 /** Result: version, or stamped, or nil. */
 class KeyRead extends KeyOperation {
-  readonly #form: ReadForm;
+  readonly #request: KeyReadRequest;
 
-  constructor(context: OperationRunner, request: KeyRequest & ReadForm) {
+  constructor(context: OperationRunner, request: KeyReadRequest) {
     super(context, request);
-    this.#form = request;
+    this.#request = request;
   }
 
   protected attempt(bucket: RingBucket): void {
     this.madeMs = this.context.wallMs();
-    this.read(bucket, (version) => this.finish(version === null ? NIL : readResult(rangeOf(version), this.#form)));
+    this.read(bucket, (version) => this.finish(version === null ? NIL : readResult(rangeOf(version), this.#request)));
   }
 }
 
 /** The short path of a read that this node's replica satisfies alone. If that fails, it becomes a KeyRead. */
 export class OwnRead implements Waiter {
   readonly #context: OperationRunner;
-  readonly #request: KeyRequest & ReadForm;
+  readonly #request: KeyReadRequest;
 
-  private constructor(context: OperationRunner, request: KeyRequest & ReadForm) {
+  private constructor(context: OperationRunner, request: KeyReadRequest) {
     this.#context = context;
     this.#request = request;
   }
 
   /** Starts a read on the short path if it can, and otherwise in the order of its key. */
-  static start(context: OperationRunner, request: KeyRequest & ReadForm): void {
+  static start(context: OperationRunner, request: KeyReadRequest): void {
     const { ordering, ref, key } = request;
     const { links, node } = context.parts;
     const ring = context.ring.current;
     const bucket = ring?.buckets.get(ref.id);
     const isAlone = bucket?.isSatisfiedBySelf(key, ordering.readLevel ?? ref.settings.readLevel) === true;
-    if (!isAlone || context.isBusyWith(ordering.id, key)) return context.runInOrder(new KeyRead(context, request), ordering.id, key);
+    if (!isAlone || context.isBusyWith(ordering.id, key))
+      return context.runInOrder(new KeyRead(context, request), ordering.id, key);
     const ask = { kind: AskKind.get, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES };
     links.ask(node.identity.nodeId, ask, new OwnRead(context, request), 0);
   }
@@ -245,16 +246,23 @@ export class OwnRead implements Waiter {
     const { ordering, key, waiter, tag } = request;
     if (result.kind === "error") return this.#context.runInOrder(new KeyRead(this.#context, request), ordering.id, key);
     if (result.kind !== "version") return waiter.resolve(tag, NIL);
-    const version = result instanceof ValueInPlace ? { bytes: result.source, start: result.start, end: result.end } : rangeOf(result.value);
+    const version =
+      result instanceof ValueInPlace
+        ? { bytes: result.source, start: result.start, end: result.end }
+        : rangeOf(result.value);
     const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.wallMs();
     waiter.resolve(tag, isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, request) : NIL);
   }
 }
 
-function readResult({ bytes, start, end }: ByteRange, { metadataOnly, isStamped }: ReadForm): Result {
+function readResult({ bytes, start, end }: ByteRange, { metadataOnly, isStamped }: KeyReadRequest): Result {
   const whole = new ValueInPlace(bytes, start + headerBytesOf(bytes, start), end, expiryIn(bytes, start));
   if (!metadataOnly && !isStamped) return whole;
-  const found = { valueBytes: whole.valueBytes, expiryMs: whole.expiryMs, value: metadataOnly ? EMPTY_BYTES : whole.value };
+  const found = {
+    valueBytes: whole.valueBytes,
+    expiryMs: whole.expiryMs,
+    value: metadataOnly ? EMPTY_BYTES : whole.value,
+  };
   const { high, low } = stampIn(bytes.subarray(start));
   return isStamped ? { kind: "stamped", stampHigh: high, stampLow: low, ...found } : { kind: "version", ...found };
 }

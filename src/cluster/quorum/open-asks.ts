@@ -58,6 +58,7 @@ export class OpenAsks {
   /** Ends the requests that were sent at or before a time. Requests that their waiters make now stay open. */
   expire(sentMs: number, result: Result): void {
     const firstId = this.#firstId;
-    for (let i = 0, count = this.#count; i < count && this.oldestMs <= sentMs; i++) this.end((firstId + i) % IDS_END, result);
+    for (let i = 0, count = this.#count; i < count && this.oldestMs <= sentMs; i++)
+      this.end((firstId + i) % IDS_END, result);
   }
 }

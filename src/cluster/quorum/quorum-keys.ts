@@ -2,16 +2,16 @@
  * The operations on the keys of quorum buckets (`Keys` in coordinator.ts). Any node coordinates them. Everything that
  * depends on one order of writes is refused here. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
-import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import { slabBytes, slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { type Level, needsOneOrder } from "../../core/levels.ts";
 import { stampMs } from "../../core/stamp.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import { invalid } from "../../keys/command.ts";
 import { writeRow } from "../../keys/command-table.ts";
-import { type ByteRange, bytesIn, CommandType, rangeOf } from "../../record/command-format.ts";
+import { type ByteRange, CommandType, rangeOf } from "../../record/command-format.ts";
 import { newVersion } from "../../record/quorum-version-format.ts";
 import { type Done, errorAmong, errorResult, NIL, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
@@ -22,7 +22,7 @@ import type { Bulk } from "../commit/job.ts";
 import { BULK_READ_BYTES_MAX, ReadResults } from "../commit/read-results.ts";
 import type { KeyUse } from "../key-use/key-use.ts";
 import { PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
-import { ExpiryChange, KeyRead, type KeyRequest, KeyWrite } from "./key-operations.ts";
+import { ExpiryChange, type KeyReadRequest, KeyWrite, OwnRead } from "./key-operations.ts";
 import type { OperationRunner } from "./operation-runner.ts";
 import { PageOperation, type PageQuery } from "./page-operation.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
@@ -65,7 +65,7 @@ export class QuorumKeys {
     if (ordering.fixedStamp !== null && stampMs(ordering.fixedStamp) > operations.wallMs() + SKEW_MS_MAX)
       return waiter.resolve(tag, STAMP_AHEAD);
     if (this.#keyUse.isOn) this.#keyUse.count(ref.name, write.key, true);
-    const request = { ordering, ref, key: slabCopy(bytesIn(write.key)), waiter, tag };
+    const request = { ordering, ref, key: keyCopy(write.key), waiter, tag };
     let operation: ExpiryChange | KeyWrite;
     if (isExpiry) {
       operation = new ExpiryChange(operations, request);
@@ -88,7 +88,7 @@ export class QuorumKeys {
     waiter: Waiter,
     tag: number,
   ): void {
-    this.#read({ ordering, ref, key: slabCopy(bytesIn(key)), waiter, tag }, metadataOnly, false);
+    this.#read({ ordering, ref, key: keyCopy(key), waiter, tag, metadataOnly, isStamped: false });
   }
 
   readStamped(
@@ -99,7 +99,7 @@ export class QuorumKeys {
     waiter: Waiter,
     tag: number,
   ): void {
-    this.#read({ ordering, ref, key: slabCopy(bytesIn(key)), waiter, tag }, metadataOnly, true);
+    this.#read({ ordering, ref, key: keyCopy(key), waiter, tag, metadataOnly, isStamped: true });
   }
 
   /** Takes only one command on several keys, such as MSET. It works key by key, and is not atomic. */
@@ -163,20 +163,25 @@ export class QuorumKeys {
     if (ordering !== null && work.kind === "write") this.write(ordering, ref, work, waiter, tag);
     else if (read?.type === "stamped" && read.isWatched) waiter.resolve(tag, NO_TRANSACTION);
     else if (ordering !== null && (read?.type === "get" || read?.type === "stamped"))
-      this.#read({ ordering, ref, key: read.key, waiter, tag }, read.metadataOnly, read.type === "stamped");
+      this.#read({
+        ordering,
+        ref,
+        key: read.key,
+        waiter,
+        tag,
+        metadataOnly: read.metadataOnly,
+        isStamped: read.type === "stamped",
+      });
     else if (read?.type === "page") this.page(ref, shard, read, waiter, tag);
     else if (read?.type === "scan") this.scan(ref, shard, read, waiter, tag);
     else if (read?.type === "sample") this.sample(ref, shard, waiter, tag);
     else waiter.resolve(tag, NO_PAST);
   }
 
-  #read(request: KeyRequest, metadataOnly: boolean, isStamped: boolean): void {
+  #read(request: KeyReadRequest): void {
     if (this.#keyUse.isOn) this.#keyUse.count(request.ref.name, rangeOf(request.key), false);
-    const operation = new KeyRead(this.#operations, request);
-    operation.metadataOnly = metadataOnly;
-    operation.isStamped = isStamped;
     this.#operations.parts.counts.reads += 1;
-    this.#operations.runInOrder(operation, request.ordering.id, request.key);
+    OwnRead.start(this.#operations, request);
   }
 
   #scan(ref: BucketRef, given: ShardScan, resultOf: PageQuery["resultOf"], waiter: Waiter, tag: number): void {
@@ -225,6 +230,12 @@ export class QuorumKeys {
     }
     done({ kind: "results", results });
   }
+}
+
+function keyCopy({ bytes, start, end }: ByteRange): Uint8Array {
+  const key = slabBytes(end - start);
+  copyBytes(bytes, start, end, key, 0);
+  return key;
 }
 
 function firstKeys(entriesMax: number): ShardScan {

@@ -115,7 +115,8 @@ export class ReplicaLinks {
 
   tick(tickMs: number): void {
     this.#nowMs += tickMs;
-    for (const { open } of this.#links.values()) open.expire(this.#nowMs - this.#node.settings.requestTimeoutMs, SILENT);
+    for (const { open } of this.#links.values())
+      open.expire(this.#nowMs - this.#node.settings.requestTimeoutMs, SILENT);
   }
 
   #answer(to: NodeId, link: Link, session: number, id: number, result: Result): void {

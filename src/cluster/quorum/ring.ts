@@ -115,7 +115,9 @@ class Owners {
         neededCount: Math.min(places.length, level === "one" ? 1 : level === "all" ? Infinity : majority),
       };
     });
-    const needsOnlySelf = nodes[0] === this.#self && sets.every(({ places, neededCount }) => neededCount === 0 || (neededCount === 1 && places[0] === 0));
+    const needsOnlySelf =
+      nodes[0] === this.#self &&
+      sets.every(({ places, neededCount }) => neededCount === 0 || (neededCount === 1 && places[0] === 0));
     return { level, nodes, needsOnlySelf, sets: [...new Map(sets.map((set) => [set.places.join(), set])).values()] };
   }
 }
