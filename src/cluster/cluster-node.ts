@@ -327,7 +327,7 @@ export class ClusterNode implements NodeParts {
       usage: {
         quotas: this.catalog,
         shardCount: this.identity.shardCount,
-        limits: this.limits.of(shard % this.identity.shardCount),
+        limits: this.limits.of(shard),
       },
     };
     const events = {

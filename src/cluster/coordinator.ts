@@ -163,7 +163,7 @@ export interface Status {
   shards(): readonly ShardStatus[];
   /** Statistics for INFO, by name. */
   figures(): Readonly<Record<string, number>>;
-  /** The storage figures of every shard on this node, in order; null for a shard that has failed. */
+  /** The storage figures of every shard on this node, in order, then the local one if any; null after a failure. */
   shardStats(done: (stats: readonly (ShardStats | null)[]) => void): void;
   /** Reports the locks of two-phase commits in all shards and the operations that wait for them, or an error. */
   locks(done: (reports: readonly LockReport[] | Result) => void): void;

@@ -15,6 +15,7 @@ import type { BucketWork, LockedWork } from "./commit/job.ts";
 import { collectLocks } from "./commit/lock-calls.ts";
 import { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
 import { LedgerWaits } from "./integrity/ledger-waits.ts";
 import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
@@ -173,6 +174,14 @@ function membersOf(node: NodeParts): Members {
 
 function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Status {
   const { lanes, features, health } = node;
+  const askGroups = <Value>(
+    ask: (group: ShardGroup, answer: (value: Value) => void) => void,
+    done: (all: Value[]) => void,
+  ): void => {
+    const { group: local } = node.quorum.local;
+    const groups = [...lanes.map(({ group }) => group), ...(local?.opened === true ? [local] : [])];
+    gather(groups.length, (place, answer) => ask(groups[place]!, answer), done);
+  };
   return {
     nodeName: node.identity.nodeName,
     shardCount: lanes.length,
@@ -191,13 +200,12 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Sta
         disk: group.diskCondition,
       })),
     figures: () => ({ ...health.figures(node.turns.count), ...commits.figures(), ...node.comparisons.figures() }),
-    shardStats: (done) => gather(lanes.length, (shard, answer) => lanes[shard]!.group.stats(answer), done),
+    shardStats: (done) => askGroups((group, answer) => group.stats(answer), done),
     locks: (done) => (features.isAgreed(Feature.twoPhaseCommit) ? collectLocks(dispatcher, done) : done([])),
     maintain(what, waiter, tag) {
       const begin = (): void =>
-        gather<Result>(
-          lanes.length,
-          (shard, answer) => lanes[shard]!.group.maintain(what, answer),
+        askGroups<Result>(
+          (group, answer) => group.maintain(what, answer),
           (results) => waiter.resolve(tag, errorAmong(results) ?? OK),
         );
       dispatcher.buckets.settings.advance(what === "compact" ? node.catalog.withShardSettings() : [], begin);

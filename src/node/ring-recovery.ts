@@ -1,7 +1,7 @@
 /**
- * The part of `cluster recover` that concerns quorum buckets. A node gets rings from its peers too, so its ring.meta may
- * be ahead of its replica of the catalog. The recovered catalog would then lack buckets that have keys, and would give
- * out their ids, epochs and layout numbers a second time. Part of the composition root; main thread.
+ * The part of `cluster recover` that concerns quorum buckets. A node gets rings from its peers too, so its ring.meta
+ * may be ahead of its replica of the catalog. The recovered catalog would then lack buckets that have keys, and would
+ * give out their ids, epochs and layout numbers a second time. Part of the composition root; main thread.
  */
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { EMPTY_BYTES, utf8 } from "../core/bytes/bytes.ts";

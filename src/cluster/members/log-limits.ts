@@ -14,6 +14,8 @@ import type { FeatureAgreement } from "./feature-agreement.ts";
 import { Feature } from "../api/features.ts";
 
 const KEY = utf8(LIMITS_KEY);
+/** The coordinator checks the values of quorum buckets. Their versions and hints are a little longer. */
+const LOCAL_LIMITS: ShardLimits = { valueBytesMax: Number.POSITIVE_INFINITY };
 
 /** The limits of one shard, as applied by this node's replica. */
 export interface ShardLimits {
@@ -40,7 +42,7 @@ export class LogLimits {
 
   /** Returns the shard's limits. The object stays the same, and its fields are updated. */
   of(shard: number): ShardLimits {
-    return this.#at(shard);
+    return shard === this.#shards.length ? LOCAL_LIMITS : this.#at(shard);
   }
 
   /** Keys of the shard's system bucket have changed. `isWhole`: the changes list every key that exists. */

@@ -35,6 +35,7 @@ const DROPPED_HINT_DELAY_MS = 5_000;
 export class NodeQuorum implements QuorumParts, HintParts {
   readonly node: QuorumHost;
   limits: QuorumLimits = QUORUM_LIMITS;
+  valueBytesMax = Number.POSITIVE_INFINITY;
   readonly local = new LocalShard();
   readonly replica: Replica;
   readonly links: ReplicaLinks;
@@ -88,6 +89,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.operations.resume();
     if (ring.current === null) return;
     this.local.group?.tick(this.node.settings.requestTimeoutMs);
+    this.valueBytesMax = this.node.commonValueBytesMax;
     this.#copy.save();
     this.#damage.tick();
     this.#fenceRetired();

@@ -32,6 +32,8 @@ export interface QuorumParts {
   readonly hints: Hints;
   readonly keeper: RingKeeper;
   readonly counts: QuorumCounts;
+  /** The longest value that every member can store, as of the last tick. */
+  readonly valueBytesMax: number;
 }
 
 export abstract class Operation {

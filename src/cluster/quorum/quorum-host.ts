@@ -35,6 +35,7 @@ export interface QuorumHost {
   readonly identity: Identity;
   readonly settings: ClusterSettings;
   readonly members: Members;
+  readonly commonValueBytesMax: number;
   readonly ring: KnownRing;
   readonly catalog: Catalog;
   readonly accessCatalog: AccessCatalog;

@@ -45,6 +45,7 @@ const NO_PAST = invalid(
 );
 const STAMP_AHEAD = invalid("the stamp of the write is more than an hour ahead of this node's clock");
 const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
+const TOO_LARGE = errorResult("TOO_LARGE", "the value is longer than the cluster takes: see valueBytesMax");
 
 export class QuorumKeys {
   readonly #operations: OperationRunner;
@@ -64,6 +65,8 @@ export class QuorumKeys {
       return waiter.resolve(tag, refusalOf(type));
     if (ordering.fixedStamp !== null && stampMs(ordering.fixedStamp) > operations.wallMs() + SKEW_MS_MAX)
       return waiter.resolve(tag, STAMP_AHEAD);
+    if (type === CommandType.put && write.value.end - write.value.start > operations.parts.valueBytesMax)
+      return waiter.resolve(tag, TOO_LARGE);
     if (this.#keyUse.isOn) this.#keyUse.count(ref.name, write.key, true);
     const request = { ordering, ref, key: keyCopy(write.key), waiter, tag };
     let operation: ExpiryChange | KeyWrite;

@@ -144,9 +144,10 @@ test("a full disk refuses writes and serves reads, also after a restart", () => 
   cluster.settle(1_000);
   expect(write()).toMatch(/^DISKFULL .*nothing was stored$/);
   expect(cluster.ask("n1", "get k0001")).toBe(LONG);
-  disk.leaveRoom(200_000);
+  disk.leaveRoom(100_000);
   restart(cluster, "n1");
   cluster.settle(1_000);
+  expect(write()).toMatch(/^DISKFULL/);
   expect(cluster.ask("n1", "get k0001")).toBe(LONG);
   disk.giveRoom();
   cluster.settle(1_000);

@@ -16,6 +16,8 @@ test("the longest key with the longest value fits as a version and as a hint", (
   const [key, value] = ["k".repeat(keyBytes), "v".repeat(VALUE_BYTES_MAX)];
   const cluster = new QuorumCluster(2);
   cluster.kill("n2");
+  cluster.settle(100);
+  expect(cluster.ask("n1", `set k ${value}v`, "one")).toMatch(/^TOO_LARGE/);
   expect(cluster.ask("n1", `set ${key} ${value} 3600000`, "one")).toBe("ok");
   cluster.start("n2");
   cluster.until(() => cluster.total("hintsDelivered") === 1);
