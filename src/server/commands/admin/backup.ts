@@ -121,6 +121,12 @@ function probe(client: ConnectedClient, request: RequestArguments): void {
   if (span === null || length * coordinator.status.shardCount > PROBES_MAX) return client.replyError(SYNTAX);
   const buckets = Array.from({ length }, (_, at) => numberAt(request, 4 + at, 0, BUCKET_ID_MAX));
   if (!buckets.every((bucket) => bucket !== null)) return client.replyError(SYNTAX);
+  // The shards have no keys of a quorum bucket, so an older tool would save it as empty.
+  const quorum = coordinator.buckets
+    .inRing()
+    .buckets.find((name) => buckets.includes(coordinator.buckets.ref(name).id));
+  if (quorum !== undefined)
+    return client.replyError(`ERR a backup of the quorum bucket ${quorum} needs a newer build of envelopedb`);
   coordinator.backups.probe(buckets, span, answerer(client));
 }
 
