@@ -3,6 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { verifyProof } from "../../../src/verify.ts";
+import { cli } from "../../cli/import/served-database.ts";
 import { type ClusterShape, MAIN, TestCluster } from "../test-cluster.ts";
 import { tamper } from "./tampering.ts";
 
@@ -75,12 +76,8 @@ async function ownValue(cluster: TestCluster, node: number): Promise<string | nu
 
 async function check(cluster: TestCluster, node = 0, flags = ["--json"]) {
   const target = `127.0.0.1:${cluster.clientPorts[node]}`;
-  const child = Bun.spawn([process.execPath, MAIN, "cluster", "check", "--target", target, ...flags], {
-    stderr: "pipe",
-  });
-  const output = await new Response(child.stdout).text();
-  const code = await child.exited;
-  if (output === "") throw new Error(await new Response(child.stderr).text());
+  const { code, out: output, err } = await cli("cluster", "check", "--target", target, ...flags);
+  if (output === "") throw new Error(err);
   return { code, output, ...(flags.includes("--json") ? JSON.parse(output) : {}) };
 }
 

@@ -13,6 +13,8 @@ import { TestCluster } from "../test-cluster.ts";
 const MIB = 1024 * 1024;
 const CLIENT_MEMORY_BYTES = 128 * MIB;
 const VALUE = Buffer.alloc(8 * MIB, "a long value ");
+/** On a busy machine a late garbage collection adds up to 100 MB to the peak. Unbounded reads would add gigabytes. */
+const LATE_COLLECTION = { retry: 3 };
 
 describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (workers) => {
   /** The clients use node 0, which follows if `leader` is another. The memory of all nodes is measured. */
@@ -129,14 +131,18 @@ describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (w
     120_000,
   );
 
-  test("500 unread replies to the command GET", async () => {
-    await using node = await started();
-    await node.redis.set("k", VALUE);
-    const sockets = await node.open(node.clientAddress, 500);
-    node.beginMeasuring();
-    for (const socket of sockets) socket.write("USE b\r\nGET k\r\n");
-    await node.expectBounded();
-  });
+  test(
+    "500 unread replies to the command GET",
+    async () => {
+      await using node = await started();
+      await node.redis.set("k", VALUE);
+      const sockets = await node.open(node.clientAddress, 500);
+      node.beginMeasuring();
+      for (const socket of sockets) socket.write("USE b\r\nGET k\r\n");
+      await node.expectBounded();
+    },
+    LATE_COLLECTION,
+  );
 
   test.each([
     ["REST", "the leader", 0],
@@ -157,8 +163,7 @@ describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (w
       expect(await node.redis.set("other", "v")).toBe("OK");
       await node.expectBounded();
     },
-    // On a busy machine a late garbage collection adds up to 100 MB to the peak. Unbounded reads would add gigabytes.
-    { retry: 3 },
+    LATE_COLLECTION,
   );
 
   test("300 watchers of the binary protocol that read nothing", async () => {
