@@ -65,6 +65,8 @@ test("node PORT is a member of what cluster starts, and --clear empties only its
   };
   await startAll(0);
   for (const index of [0, 1, 2]) await answers(index, "SET a 1", "OK");
+  // A cleared member cannot hand over its keys of this bucket, and its removal must not wait for that.
+  expect(await ask(0, "BUCKET CREATE carts CONSISTENCY quorum")).toBe("OK");
   await stopAll();
   writeFileSync(join(folder.path, "data/n1/default-open.mark"), "");
   await startAll(0);

@@ -7,6 +7,7 @@ import { parseTargets, type Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { flagName, type NodeSettings } from "../../node/config.ts";
 import type { RunningNode } from "../../node/start-node.ts";
+import { replyText } from "../resp/reply.ts";
 import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
 import { answer, memberNames, connectForAdmin } from "./cluster-admin.ts";
 import { type NodePlace, prepareDirectory } from "./cluster-layout.ts";
@@ -72,7 +73,10 @@ export async function joinAgain(
   stop: AbortSignal,
 ): Promise<never> {
   using client = await connectForAdmin(targetsOf(others));
-  if ((await memberNames(client)).includes(id)) await answer(client, ["MEMBER", "REMOVE", id]);
+  // A plain removal waits until the member has handed over its keys of quorum buckets, which it has lost.
+  const hasLocalShard = /^local:/m.test(replyText(await answer(client, ["INFO", "shards"])) ?? "");
+  if ((await memberNames(client)).includes(id))
+    await answer(client, ["MEMBER", "REMOVE", id, ...(hasLocalShard ? ["FORCE"] : [])]);
   for (let count = 0; (await memberNames(client)).includes(id); count++) {
     if (count === REMOVAL_POLLS_MAX) throw new EnvelopeError("UNAVAILABLE", `the cluster has not removed ${id} yet`);
     await Bun.sleep(POLL_MS);
