@@ -134,6 +134,50 @@ declare const TABLE: readonly [{
     readonly feature: 24;
     readonly isChangeable: false;
     readonly isCopiedToShards: true;
+}, {
+    readonly field: "consistency";
+    readonly name: "consistency";
+    readonly word: "consistency";
+    readonly label: "Consistency";
+    readonly description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.";
+    readonly type: SettingType<"raft" | "quorum", "raft" | "quorum", "raft" | "quorum">;
+    readonly right: "admin";
+    readonly feature: 26;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "replicas";
+    readonly name: "replicas";
+    readonly word: "replicas";
+    readonly label: "Replicas";
+    readonly description: "The number of nodes that store each key of a quorum bucket.";
+    readonly type: SettingType<number, number, number>;
+    readonly right: "admin";
+    readonly feature: 26;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "readLevel";
+    readonly name: "readLevel";
+    readonly word: "read";
+    readonly label: "Read level";
+    readonly description: "How many replicas of a quorum bucket answer a read that names no level.";
+    readonly type: SettingType<"quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all">;
+    readonly right: "admin";
+    readonly feature: 26;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "writeLevel";
+    readonly name: "writeLevel";
+    readonly word: "write";
+    readonly label: "Write level";
+    readonly description: "How many replicas of a quorum bucket confirm a write that names no level.";
+    readonly type: SettingType<"quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all">;
+    readonly right: "admin";
+    readonly feature: 26;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
 }];
 type Row = (typeof TABLE)[number];
 /** The settings as replies show them, by field or by name. */
@@ -146,6 +190,14 @@ type SettingOptions<IsChangeable extends boolean> = {
         isChangeable: IsChangeable;
     }> as Of["name"]]?: Required<Of["type"]>["given"];
 };
+
+/**
+ * The levels of requests to quorum buckets, and the other facts about them that all layers share. Any thread, and the
+ * client.
+ */
+/** The first one is the default. */
+declare const LEVELS: readonly ["quorum", "one", "local_quorum", "all"];
+type Level = (typeof LEVELS)[number];
 
 /**
  * The part of the Standard Schema interface (standardschema.dev, version 1) that the client uses. Validators like zod,
@@ -210,7 +262,15 @@ interface CallOptions {
     /** A W3C `traceparent`: the node records its work for this call in that trace. */
     readonly traceparent?: string | undefined;
 }
-interface ReadOptions extends CallOptions {
+
+interface KeyOptions extends CallOptions {
+    /**
+     * How many replicas of a quorum bucket must answer. Default: the level of the handle, or else the bucket's setting. A
+     * Raft bucket always asks a majority, and refuses a write at "all".
+     */
+    readonly level?: Level | undefined;
+}
+interface ReadOptions extends KeyOptions {
     readonly read?: ReadMode;
 }
 /**
@@ -239,9 +299,9 @@ interface Expiry {
  * times, so it should have no side effects.
  */
 type Updater<T> = (value: T | undefined) => T | PromiseLike<T>;
-interface PutOptions<T> extends CallOptions, Condition<T>, Expiry {
+interface PutOptions<T> extends KeyOptions, Condition<T>, Expiry {
 }
-interface DeleteOptions<T> extends CallOptions, Condition<T> {
+interface DeleteOptions<T> extends KeyOptions, Condition<T> {
 }
 interface Entry<T> {
     readonly key: string;
@@ -265,7 +325,9 @@ interface Metadata {
     readonly version: Version;
     readonly expiresAt: Date | null;
 }
-interface ScanOptions extends CallOptions {
+interface ScanOptions extends KeyOptions {
+    /** Returns only the keys of this partition of a quorum bucket, from 0 to 63, so that workers can share a scan. */
+    readonly partition?: number | undefined;
     /** Returns only keys that begin with this prefix. */
     readonly prefix?: Key;
     /** The lower bound of the keys, inclusive. */
@@ -325,7 +387,7 @@ type StepResult = {
 type CallArgument = string | number | bigint | Uint8Array;
 /** `true` stands for OK, and null for a missing value. */
 type CallResult = true | null | bigint | Uint8Array | readonly CallResult[];
-interface CommitOptions extends CallOptions {
+interface CommitOptions extends KeyOptions {
     /** Executes all steps or none. No read sees only some of them. */
     readonly atomic?: boolean;
 }
@@ -351,18 +413,20 @@ interface BucketOptions<T> {
     readonly schema?: StandardSchema<T>;
     /** The default consistency of reads from this bucket. */
     readonly read?: ReadMode;
+    /** The default level of the reads and writes of this handle. */
+    readonly level?: Level | undefined;
 }
 interface Bucket<T> extends BucketIntegrity<T> {
     readonly name: string;
     get(key: Key, options?: GetOptions): Promise<T | undefined>;
     /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
-    getVersioned(key: Key, options?: CallOptions): Promise<Versioned<T> | undefined>;
+    getVersioned(key: Key, options?: KeyOptions): Promise<Versioned<T> | undefined>;
     /** Returns the values in the order of the keys. Each key is read separately, so the result is not a snapshot. */
     getMany(keys: readonly Key[], options?: GetOptions): Promise<(T | undefined)[]>;
     /** Like `getMany`, with the version of each value for a later `ifVersion`. The reads are always linearizable. */
-    getManyVersioned(keys: readonly Key[], options?: CallOptions): Promise<(Versioned<T> | undefined)[]>;
+    getManyVersioned(keys: readonly Key[], options?: KeyOptions): Promise<(Versioned<T> | undefined)[]>;
     has(key: Key, options?: ReadOptions): Promise<boolean>;
-    metadata(key: Key, options?: CallOptions): Promise<Metadata | undefined>;
+    metadata(key: Key, options?: KeyOptions): Promise<Metadata | undefined>;
     /**
      * Returns one field of a JSON value, which the server extracts. Paths look like `address.city`, `tags[0]` or
      * `["any.name"]`. Rejects with NOT_JSON if the value is not JSON.
@@ -378,35 +442,35 @@ interface Bucket<T> extends BucketIntegrity<T> {
      * Replaces the value with the result of `change`, and returns the new value. After a concurrent write, `change` is
      * called again with the newer value, until the timeout. The key keeps its expiry unless the options set one.
      */
-    update(key: Key, change: Updater<T>, options?: CallOptions & Expiry): Promise<T>;
+    update(key: Key, change: Updater<T>, options?: KeyOptions & Expiry): Promise<T>;
     /** Stores a value and returns the previous one. */
     swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
     /**
      * Stores many values, not atomically. If one fails, the call rejects with the first error, and others may have been
      * written.
      */
-    putMany(entries: Iterable<readonly [Key, T]>, options?: CallOptions & Expiry): Promise<void>;
+    putMany(entries: Iterable<readonly [Key, T]>, options?: KeyOptions & Expiry): Promise<void>;
     /** Deletes a key, and returns whether it existed. */
     delete(key: Key, options?: DeleteOptions<T>): Promise<boolean>;
     /** Deletes a key, and returns its previous value. */
     take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
     /** Deletes many keys, not atomically. Returns the number of keys that existed. */
-    deleteMany(keys: readonly Key[], options?: CallOptions): Promise<number>;
+    deleteMany(keys: readonly Key[], options?: KeyOptions): Promise<number>;
     /** Appends to the value, and returns its new length in bytes. */
-    append(key: Key, piece: string | Uint8Array, options?: CallOptions): Promise<number>;
+    append(key: Key, piece: string | Uint8Array, options?: KeyOptions): Promise<number>;
     /**
      * Adds to a 64-bit decimal integer, and returns the new value in the type of `by`. An absent key counts as 0. A
      * `bigint` result is exact. A `number` is rounded if the value is beyond `Number.MAX_SAFE_INTEGER` in either
      * direction.
      */
-    increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
-    increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
+    increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
+    increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
     /**
      * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
      * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
      * linearizable.
      */
-    call(name: string, key: Key, args?: readonly CallArgument[], options?: CallOptions): Promise<CallResult>;
+    call(name: string, key: Key, args?: readonly CallArgument[], options?: KeyOptions): Promise<CallResult>;
     batch(): Batch<T>;
     /**
      * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
@@ -423,9 +487,9 @@ interface Bucket<T> extends BucketIntegrity<T> {
      */
     changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T>>;
     /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
-    expire(key: Key, when: number | Date, options?: CallOptions): Promise<boolean>;
+    expire(key: Key, when: number | Date, options?: KeyOptions): Promise<boolean>;
     /** Removes the expiry. Returns false if the key does not exist or has no expiry. */
-    persist(key: Key, options?: CallOptions): Promise<boolean>;
+    persist(key: Key, options?: KeyOptions): Promise<boolean>;
     /** Returns the milliseconds until the key expires, or null if it never does. */
     ttl(key: Key, options?: ReadOptions): Promise<number | null | undefined>;
     /**
@@ -501,7 +565,7 @@ interface Transaction {
     /** 1 in the first run of the function, 2 in its first repetition, and so on. */
     readonly attempt: number;
     /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
-    bucket<T = unknown>(bucket: string | Bucket<T>, options?: Omit<BucketOptions<T>, "read">): TransactionBucket<T>;
+    bucket<T = unknown>(bucket: string | Bucket<T>, options?: Omit<BucketOptions<T>, "read" | "level">): TransactionBucket<T>;
     /**
      * Waits for locks on the keys, and holds them until the transaction ends. Lock contended keys before you read them,
      * so that the function need not run again.
@@ -552,7 +616,7 @@ interface Difference<T> {
     readonly before: T | undefined;
     readonly after: T | undefined;
 }
-type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions">;
+type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions" | "level" | "partition">;
 /** A bucket with its settings. A setting that is not set is absent. */
 interface BucketInfo extends Partial<ShownSettings<"field">> {
     readonly name: string;
@@ -570,7 +634,7 @@ interface AlterOptions extends CallOptions, SettingOptions<true> {
 }
 /** The settings of a new bucket, including those that cannot be changed later. */
 interface CreateOptions extends AlterOptions, SettingOptions<false> {
-    /** If the bucket exists, leaves it unchanged and does not reject. */
+    /** If the bucket exists, leaves it unchanged. Rejects only if it should be a ledger or a state, and is not. */
     readonly ifAbsent?: boolean;
 }
 interface Buckets {
@@ -1186,4 +1250,4 @@ declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, bytes, connect, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketInfo, BucketIntegrity, BucketOptions, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, GetOptions, Key, KeyEntry, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };
+export type { AlterOptions, Batch, Bucket, BucketInfo, BucketIntegrity, BucketOptions, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, GetOptions, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };

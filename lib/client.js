@@ -2519,6 +2519,9 @@ class NodePool {
 }
 
 // src/client/transport/nodes.ts
+var OPENING_WAIT_MS = 250;
+var OPENING_LOOK_MS = 10;
+
 class Nodes {
   #settings;
   #open;
@@ -2528,6 +2531,8 @@ class Nodes {
   #waiters = new Set;
   #timer = null;
   #turn = 0;
+  #members = [];
+  #near = [];
   #isClosed = false;
   constructor(settings, open, learned) {
     this.#settings = settings;
@@ -2555,6 +2560,24 @@ class Nodes {
     if (other !== null || avoided === null)
       return other;
     return this.#pools.some((pool) => pool.has(avoided)) ? avoided : null;
+  }
+  nearNode(number = this.#random.below(2 ** 30)) {
+    for (let i = 0;i < this.#near.length; i++) {
+      const channel = this.#near[(number + i) % this.#near.length].pick();
+      if (channel !== null)
+        return channel.node;
+    }
+    return null;
+  }
+  async otherThan(names, patience) {
+    for (const endMs = performance.now() + OPENING_WAIT_MS;; await patience.sleep(OPENING_LOOK_MS)) {
+      const others = [...this.#near, ...this.#pools].filter(({ name }) => !names.has(name ?? ""));
+      const found = others.find((pool) => pool.pick() !== null);
+      if (found !== undefined)
+        return found.name;
+      if (patience.over !== null || performance.now() > endMs || !others.some((pool) => pool.isOpening))
+        return null;
+    }
   }
   wait(patience, isHasty) {
     if (this.#isClosed)
@@ -2603,9 +2626,17 @@ class Nodes {
     }
     const isMember = (pool) => members.some(({ name }) => name === pool.name);
     this.#pools = this.#pools.filter((pool) => pool.isOpen || pool.isOpening || this.#settings.nodes.includes(pool.address) || isMember(pool));
+    this.#members = members;
+    this.#findNear();
+  }
+  #findNear() {
+    const rackOf = (pool) => this.#members.find(({ name }) => name === pool.name)?.rack;
+    const racks = new Set(this.#pools.filter(({ address }) => this.#settings.nodes.includes(address)).map(rackOf));
+    this.#near = this.#pools.filter((pool) => rackOf(pool) !== undefined && racks.has(rackOf(pool)));
   }
   #opened(pool, channel) {
     this.#pools = this.#pools.filter((other) => other === pool || other.name !== pool.name || other.isOpen || other.isOpening);
+    this.#findNear();
     this.#resolveWaiters(channel, () => true);
   }
   #failed() {
@@ -2878,17 +2909,29 @@ class Routes {
   #places = new Map;
   #topology = null;
   #tokens = null;
+  #ringEpoch = 0;
+  #quorumBuckets = new Set;
   constructor(ask) {
     this.#ask = ask;
   }
   learn(topology) {
     this.#topology = topology;
-    const { shardCount, pointsPerShard } = topology;
+    const { shardCount, pointsPerShard, ring } = topology;
+    if (ring !== undefined && ring.epoch >= this.#ringEpoch) {
+      this.#ringEpoch = ring.epoch;
+      this.#quorumBuckets = new Set(ring.buckets);
+    }
     const isKnown = this.#tokens?.shardCount === shardCount && this.#tokens.pointsPerShard === pointsPerShard;
     if (isKnown)
       return;
     const isDrawn = pointsPerShard >= 1 && shardCount * pointsPerShard <= POINTS_DRAWN_MAX;
     this.#tokens = isDrawn ? new TokenTable(shardCount, pointsPerShard) : null;
+  }
+  isQuorum(bucket) {
+    return this.#quorumBuckets.size > 0 && this.#quorumBuckets.has(bucket);
+  }
+  get isBeforeRings() {
+    return this.#topology !== null && this.#topology.ring === undefined;
   }
   leaderOf(bucket, key) {
     const shard = this.shardOf(bucket, key);
@@ -3069,6 +3112,7 @@ var TIMER_MS_MAX = 2 ** 31 - 1;
 
 // src/proofs/note-format.ts
 var NOTE_CHARS_MAX = 256 * 1024;
+var NONCE_BYTES = 16;
 var ED25519 = 1;
 var HEAD = /^([^\s/]+\/([^\s/]+)\/[^\s/]+)\n(?:(0|[1-9]\d{0,14})\n(\S{44})|state (0|[1-9]\d{0,19})\n(\S{44})\n(\S{44}))\n$/;
 var KEY_LIST = /^(\S+)\nkeys ([1-9]\d{0,8}) ([1-9]\d{0,8})\n(.+)\n$/s;
@@ -3294,7 +3338,7 @@ class RetryingCaller {
       isAdmitted = this.admission.enters(call.byteCount) || await this.admission.waits(call.byteCount, patience);
       if (!isAdmitted)
         throw impatienceError(patience, false, null);
-      const reply = await (call.kind === "write" && this.settings.exactlyOnce ? this.#performOnce(call, patience) : this.#attempts(call, null, patience));
+      const reply = await (call.kind === "write" && this.settings.exactlyOnce && call.isQuorum !== true ? this.#performOnce(call, patience) : this.#attempts(call, null, patience));
       return expected(reply, types);
     } finally {
       patience.release();
@@ -3337,8 +3381,10 @@ class RetryingCaller {
     let avoided = null;
     let doubt = null;
     let last = null;
+    let refusers;
+    let next = null;
     for (let attempt = 0;; attempt++) {
-      const channel = this.nodes.channelTo(call.leader(), avoided) ?? await this.#anyChannel(patience, doubt);
+      const channel = this.nodes.channelTo(next ?? call.leader(), avoided) ?? await this.#anyChannel(patience, doubt);
       const outcome = await exchange(channel, call.request(patience.remainingMs, granted?.once ?? null), patience);
       if (outcome.kind === "impatient") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
@@ -3359,7 +3405,13 @@ class RetryingCaller {
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);
-      await patience.sleep(this.nodes.pauseMs(attempt));
+      if (call.isQuorum === true && error.code === "NO_QUORUM") {
+        refusers = (refusers ?? new Set).add(channel.node);
+        next = await this.nodes.otherThan(refusers, patience);
+        if (next === null)
+          throw error;
+      } else
+        await patience.sleep(this.nodes.pauseMs(attempt));
       if (patience.over !== null)
         throw impatienceError(patience, doubt !== null, last);
     }
@@ -3456,6 +3508,36 @@ function parseDurability(text) {
   return ms <= INTERVAL_MS_MAX ? ms : null;
 }
 
+// src/core/levels.ts
+var LEVELS = ["quorum", "one", "local_quorum", "all"];
+var QUORUM_FEATURE = 26;
+var DEFAULT_REPLICAS = 3;
+var REPLICAS_MAX = 9;
+var PARTITION_COUNT = 64;
+var QUORUM_LIMITS = {
+  sweepBytesPerSecond: 16 * 1024 * 1024,
+  sweepIntervalMs: 3600000,
+  moveBytesPerSecond: 64 * 1024 * 1024,
+  hintBytes: 256 * 1024 * 1024
+};
+function parseLevel(text) {
+  const word = text.toLowerCase().replace("-", "_");
+  return LEVELS.find((level) => level === word) ?? null;
+}
+function unknownLevel(text) {
+  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
+}
+function termsProblem({
+  level,
+  partition
+}) {
+  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
+    return unknownLevel(String(level));
+  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
+  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
+}
+var NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
+
 // src/core/text/quantities.ts
 var UNKNOWN = "–";
 var BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
@@ -3534,6 +3616,11 @@ var BATCH = {
   ...limit(1e6, (count) => showCount(count, "record")),
   syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
 };
+var REPLICAS = {
+  ...limit(REPLICAS_MAX, (count) => showCount(count, "replica")),
+  syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
+};
+var LEVEL = { ...choice(LEVELS), parse: parseLevel };
 function choice(words) {
   return {
     form: "text",
@@ -3653,6 +3740,54 @@ var TABLE = [
     feature: INTEGRITY_FEATURE,
     isChangeable: false,
     isCopiedToShards: true
+  },
+  {
+    field: "consistency",
+    name: "consistency",
+    word: "consistency",
+    label: "Consistency",
+    description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
+    type: choice(["raft", "quorum"]),
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false
+  },
+  {
+    field: "replicas",
+    name: "replicas",
+    word: "replicas",
+    label: "Replicas",
+    description: "The number of nodes that store each key of a quorum bucket.",
+    type: REPLICAS,
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false
+  },
+  {
+    field: "readLevel",
+    name: "readLevel",
+    word: "read",
+    label: "Read level",
+    description: "How many replicas of a quorum bucket answer a read that names no level.",
+    type: LEVEL,
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false
+  },
+  {
+    field: "writeLevel",
+    name: "writeLevel",
+    word: "write",
+    label: "Write level",
+    description: "How many replicas of a quorum bucket confirm a write that names no level.",
+    type: LEVEL,
+    right: "admin",
+    feature: QUORUM_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false
   }
 ];
 var BUCKET_SETTINGS = TABLE;
@@ -3696,12 +3831,13 @@ function settingTexts(settings) {
 
 // src/client/known-options.ts
 var CALL = { timeoutMs: true, signal: true, traceparent: true };
+var KEY = { ...CALL, level: true };
 var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
 var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
-var READ = { ...CALL, read: true };
-var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
+var READ = { ...KEY, read: true };
+var PUT = { ...KEY, ...CONDITION, ...EXPIRY };
 var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
-var SCAN = { ...CALL, ...RANGE, versions: true };
+var SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
 var namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
   [name, true],
   [field, true]
@@ -3730,14 +3866,15 @@ var CONNECT = {
 };
 var OPTIONS = {
   call: CALL,
+  key: KEY,
   read: READ,
   get: { ...READ, verify: true },
   prove: { ...CALL, verify: true },
   ledger: { ...CALL, from: true, limit: true, follow: true },
   put: PUT,
-  putMany: { ...CALL, ...EXPIRY },
-  update: { ...CALL, ...EXPIRY },
-  delete: { ...CALL, ...CONDITION },
+  putMany: { ...KEY, ...EXPIRY },
+  update: { ...KEY, ...EXPIRY },
+  delete: { ...KEY, ...CONDITION },
   scan: SCAN,
   count: { ...CALL, prefix: true, start: true, end: true },
   changes: {
@@ -3755,8 +3892,8 @@ var OPTIONS = {
   "batch.delete": CONDITION,
   "batch.check": CONDITION,
   lock: { bucket: true, shared: true },
-  commit: { ...CALL, atomic: true },
-  bucket: { codec: true, schema: true, read: true },
+  commit: { ...KEY, atomic: true },
+  bucket: { codec: true, schema: true, read: true, level: true },
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
   "buckets.drop": { ...CALL, force: true },
@@ -4107,15 +4244,15 @@ async function* ledgerPages(walk, ask) {
   const type = walk.type === "records" ? "ledgerRecords" : "ledgerBlocks";
   let { from } = walk;
   let end = walk.limit === 0 ? Number.MAX_SAFE_INTEGER : Math.min(from + walk.limit, Number.MAX_SAFE_INTEGER);
-  for (let size = 0;; ) {
+  for (let last;; ) {
     const page = await ask({ type, ...common, from, limit: Math.max(1, end - from) });
     if (page.type !== "records" && page.type !== "blocks" || page.type !== walk.type)
       throw new EnvelopeError("PROTOCOL", `the node answers with ${page.type}, where it should be ${walk.type}`);
-    if (page.size < size)
-      throw new EnvelopeError("HISTORY_GONE", "the ledger was replaced by a shorter one");
-    size = page.size;
+    if (last !== undefined && (page.bucketId !== last.bucketId || page.size < last.size))
+      throw new EnvelopeError("HISTORY_GONE", "the ledger was replaced while it was being read");
+    last = page;
     const [batch, { length }] = page.type === "records" ? [1, page.records] : [page.batch, page.blocks];
-    const present = Math.floor(size / batch);
+    const present = Math.floor(page.size / batch);
     yield page;
     from += length;
     if (!walk.follow)
@@ -4339,7 +4476,7 @@ async function verifyHead(head, trust, expected = {}) {
   check(isSameBucket, "the head has another origin than the earlier one: the bucket was replaced");
   if (document.integrity === "state") {
     const nonces = listOf(document.nonces, "the list of nonces", NONCES_MAX);
-    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", 16)));
+    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", NONCE_BYTES)));
     check(toBase64(hash) === noncesHash, "the nonces are not the signed ones");
     check(nonce === undefined || nonces.includes(nonce), "the head lacks the nonce of the request, so it may be old");
     const ageMs = nowMs - claimed.timeMs;
@@ -4427,7 +4564,6 @@ async function isSigned(text, key, signature) {
 }
 
 // src/client/integrity/proof-calls.ts
-var NONCE_BYTES = 16;
 var LOSSES_MAX = 2;
 function wantsVerification({ verify = false, read }) {
   if (typeof verify !== "boolean")
@@ -4539,143 +4675,6 @@ function parsed3(json) {
       throw cause;
   }
   throw new ProofError("the node's answer is cut, or is no JSON document");
-}
-
-// src/client/key-calls.ts
-class KeyCalls {
-  bucket;
-  caller;
-  readMode;
-  constructor(caller, bucket, readMode) {
-    this.caller = caller;
-    this.bucket = checkedText(bucket);
-    this.readMode = readMode ?? caller.settings.read;
-  }
-  read(operation, options, ...types) {
-    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
-    const { bucket } = this;
-    const isAnywhere = mode === "stale" || mode === "follower";
-    const call = {
-      kind: "read",
-      byteCount: operation.key.length,
-      leader: () => isAnywhere ? null : this.leaderOf(operation.key),
-      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation })
-    };
-    return this.caller.perform(call, options, types);
-  }
-  write(operation, options, ...types) {
-    return this.send(operation, false, options, types);
-  }
-  send(operation, tellsVersion, options, types) {
-    const { bucket } = this;
-    const call = {
-      kind: "write",
-      byteCount: bytesOf(operation),
-      leader: () => this.leaderOf(operation.key),
-      request: (deadlineMs, once) => ({
-        type: "operation",
-        deadlineMs,
-        bucket,
-        mode: "linearizable",
-        staleMs: 0,
-        once,
-        operation,
-        tellsVersion
-      })
-    };
-    const reply = this.caller.perform(call, options, types);
-    if (!isConditional(operation))
-      return reply;
-    return reply.catch((cause) => {
-      throw locatedConflict(cause, operation.key, null);
-    });
-  }
-  async batch(operations, isAtomic, options) {
-    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
-    const [first] = operations;
-    if (first === undefined)
-      return [];
-    let byteCount = 0;
-    for (const operation of operations)
-      byteCount += bytesOf(operation);
-    const { bucket } = this;
-    const call = {
-      kind: isAtomic || first.type === "put" ? "write" : "read",
-      byteCount,
-      leader: () => this.leaderOf(first.key),
-      request: (deadlineMs, once) => {
-        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations };
-        return isAtomic ? { ...batch, tellsVersion: true } : batch;
-      }
-    };
-    return (await this.caller.perform(call, options, ["results"])).results;
-  }
-  requirePresent() {}
-  readIntegrity(request, options, ...types) {
-    this.requirePresent();
-    const call = { ...plainCall("read", request), leader: () => this.leaderOf(EMPTY_BYTES) };
-    return this.caller.perform(call, options, types);
-  }
-  leaderOf(key) {
-    return this.caller.routes.leaderOf(this.bucket, key);
-  }
-}
-function callResult(reply) {
-  if (reply.type === "error")
-    throw errorFrom(reply);
-  if (reply.type === "list")
-    return reply.items.map(callResult);
-  if (reply.type === "value")
-    return new Uint8Array(reply.value);
-  return reply.type === "integer" ? reply.value : reply.type === "absent" ? null : true;
-}
-function isConditional(operation) {
-  return "condition" in operation && operation.condition.kind !== "always";
-}
-function bytesOf(operation) {
-  if (operation.type === "call")
-    return operation.arguments.reduce((total, one) => total + one.length, operation.key.length);
-  const isLong = operation.type === "put" || operation.type === "append";
-  return operation.key.length + (isLong ? operation.value.length : 0);
-}
-
-// src/client/read-many.ts
-var KEYS_OF_REQUEST_MAX = 64;
-async function readMany(calls, keys, versioned, options, decode) {
-  const items = keys.map(() => {
-    return;
-  });
-  await inParallel(byLeader(calls, keys), async (group) => {
-    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
-    for (const [i, { key, place }] of group.entries()) {
-      let reply = replies[i];
-      if (reply?.type === "error" && reply.code === "TOO_LARGE") {
-        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
-      }
-      if (reply?.type === "error")
-        throw errorFrom(reply);
-      if (reply?.type === "value")
-        items[place] = await decode(reply);
-      else if (reply?.type !== "absent")
-        throw new ProtocolError("the node answers a read with something else");
-    }
-  });
-  return items;
-}
-function* byLeader(calls, keys) {
-  const groups = new Map;
-  for (const [place, key] of keys.entries()) {
-    const leader = calls.leaderOf(key);
-    const group = groups.get(leader) ?? [];
-    group.push({ key, place });
-    if (group.length < KEYS_OF_REQUEST_MAX)
-      groups.set(leader, group);
-    else {
-      groups.delete(leader);
-      yield group;
-    }
-  }
-  yield* groups.values();
 }
 
 // src/wire/chunk-queue.ts
@@ -4923,8 +4922,12 @@ class Walk {
   async#page(patience) {
     let avoided = null;
     let last = null;
+    const { nodes, routes } = this.#caller;
+    const isQuorum = routes.isQuorum(this.#request.bucket);
+    const refusers = new Set;
+    let preferred = isQuorum && this.#stream === null ? nodes.nearNode() : null;
     for (let attempt = 0;; attempt++) {
-      const stream = this.#stream ?? await this.#open(avoided, patience);
+      const stream = this.#stream ?? await this.#open(preferred, avoided, patience);
       const outcome = await stream.next(patience);
       if (outcome === null)
         throw impatienceError(patience, false, last);
@@ -4936,14 +4939,20 @@ class Walk {
         throw verdict.error;
       last = verdict.error;
       avoided = stream.channel;
-      await patience.sleep(this.#caller.nodes.pauseMs(attempt));
+      preferred = null;
+      if (isQuorum && last.code === "NO_QUORUM") {
+        preferred = await nodes.otherThan(refusers.add(avoided.node), patience);
+        if (preferred === null)
+          throw last;
+      } else
+        await patience.sleep(nodes.pauseMs(attempt));
     }
   }
-  async#open(avoided, patience) {
+  async#open(preferred, avoided, patience) {
     const { nodes, settings } = this.#caller;
     const queue = ScanQueue.of(nodes);
     for (;; ) {
-      const channel = nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience).catch((cause) => {
+      const channel = (preferred === null ? null : nodes.channelThat((other) => other.node === preferred && hasRoom(other))) ?? nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience).catch((cause) => {
         queue.wakeOne();
         throw cause;
       });
@@ -5073,6 +5082,8 @@ function pageOf(reply) {
 }
 function wireScan(bucket, options) {
   const { prefix, start, end, reverse, limit, keysOnly } = options;
+  if (options.partition !== undefined)
+    throw new InvalidArgumentError(NO_PARTITIONS);
   if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 1)) {
     throw new InvalidArgumentError("limit is a whole number from 1");
   }
@@ -5091,11 +5102,176 @@ function wireScan(bucket, options) {
   };
 }
 
+// src/client/key-calls.ts
+class KeyCalls {
+  bucket;
+  caller;
+  readMode;
+  level;
+  constructor(caller, bucket, { read, level } = {}) {
+    this.caller = caller;
+    this.bucket = checkedText(bucket);
+    this.readMode = read ?? caller.settings.read;
+    this.level = checked({ level }).level;
+  }
+  get isQuorum() {
+    return this.caller.routes.isQuorum(this.bucket);
+  }
+  read(operation, options, ...types) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
+    const isAnywhere = !isQuorum && (mode === "stale" || mode === "follower");
+    const call = {
+      kind: "read",
+      isQuorum,
+      byteCount: operation.key.length,
+      leader: () => isAnywhere ? null : this.leaderOf(operation.key),
+      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation, level })
+    };
+    return this.caller.perform(call, options, types);
+  }
+  write(operation, options, ...types) {
+    return this.send(operation, false, options, types);
+  }
+  send(operation, tellsVersion, options, types) {
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
+    const call = {
+      kind: "write",
+      isQuorum,
+      byteCount: bytesOf(operation),
+      leader: () => this.leaderOf(operation.key),
+      request: (deadlineMs, once) => ({
+        type: "operation",
+        deadlineMs,
+        bucket,
+        mode: "linearizable",
+        staleMs: 0,
+        once,
+        operation,
+        tellsVersion,
+        level
+      })
+    };
+    const reply = this.caller.perform(call, options, types);
+    if (!isConditional(operation))
+      return reply;
+    return reply.catch((cause) => {
+      throw locatedConflict(cause, operation.key, null);
+    });
+  }
+  async batch(operations, isAtomic, options) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const [first] = operations;
+    if (first === undefined)
+      return [];
+    let byteCount = 0;
+    for (const operation of operations)
+      byteCount += bytesOf(operation);
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
+    const call = {
+      kind: isAtomic || first.type === "put" ? "write" : "read",
+      isQuorum,
+      byteCount,
+      leader: () => this.leaderOf(first.key),
+      request: (deadlineMs, once) => {
+        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations, level };
+        return isAtomic ? { ...batch, tellsVersion: true } : batch;
+      }
+    };
+    return (await this.caller.perform(call, options, ["results"])).results;
+  }
+  scanRequest(options) {
+    const { level = this.level, partition, ...range } = checked(options);
+    if (partition !== undefined && this.caller.routes.isBeforeRings)
+      throw new InvalidArgumentError(NO_PARTITIONS);
+    return { ...wireScan(this.bucket, range), level, partition };
+  }
+  requirePresent() {}
+  readIntegrity(request, options, ...types) {
+    this.requirePresent();
+    const call = { ...plainCall("read", request), leader: () => this.leaderOf(EMPTY_BYTES) };
+    return this.caller.perform(call, options, types);
+  }
+  leaderOf(key) {
+    const { nodes, routes } = this.caller;
+    return this.isQuorum ? nodes.nearNode(murmur3(key, 0, key.length, 0) >>> 0) : routes.leaderOf(this.bucket, key);
+  }
+  #levelOf({ level }) {
+    return level === undefined ? this.level : checked({ level }).level;
+  }
+}
+function checked(options) {
+  const problem = termsProblem(options);
+  if (problem !== null)
+    throw new InvalidArgumentError(problem);
+  return options;
+}
+function callResult(reply) {
+  if (reply.type === "error")
+    throw errorFrom(reply);
+  if (reply.type === "list")
+    return reply.items.map(callResult);
+  if (reply.type === "value")
+    return new Uint8Array(reply.value);
+  return reply.type === "integer" ? reply.value : reply.type === "absent" ? null : true;
+}
+function isConditional(operation) {
+  return "condition" in operation && operation.condition.kind !== "always";
+}
+function bytesOf(operation) {
+  if (operation.type === "call")
+    return operation.arguments.reduce((total, one) => total + one.length, operation.key.length);
+  const isLong = operation.type === "put" || operation.type === "append";
+  return operation.key.length + (isLong ? operation.value.length : 0);
+}
+
+// src/client/read-many.ts
+var KEYS_OF_REQUEST_MAX = 64;
+async function readMany(calls, keys, versioned, options, decode) {
+  const items = keys.map(() => {
+    return;
+  });
+  await inParallel(byLeader(calls, keys), async (group) => {
+    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
+    for (const [i, { key, place }] of group.entries()) {
+      let reply = replies[i];
+      if (reply?.type === "error" && (reply.code === "TOO_LARGE" || calls.isQuorum && reply.retry === "safe")) {
+        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
+      }
+      if (reply?.type === "error")
+        throw errorFrom(reply);
+      if (reply?.type === "value")
+        items[place] = await decode(reply);
+      else if (reply?.type !== "absent")
+        throw new ProtocolError("the node answers a read with something else");
+    }
+  });
+  return items;
+}
+function* byLeader(calls, keys) {
+  const groups = new Map;
+  for (const [place, key] of keys.entries()) {
+    const leader = calls.leaderOf(key);
+    const group = groups.get(leader) ?? [];
+    group.push({ key, place });
+    if (group.length < KEYS_OF_REQUEST_MAX)
+      groups.set(leader, group);
+    else {
+      groups.delete(leader);
+      yield group;
+    }
+  }
+  yield* groups.values();
+}
+
 // src/client/past/past-calls.ts
 class PastCalls extends KeyCalls {
   #point;
   constructor(caller, bucket, point) {
-    super(caller, bucket, undefined);
+    super(caller, bucket);
     this.#point = point;
   }
   requirePresent() {
@@ -5506,7 +5682,7 @@ class TypedBucket {
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
   async getVersioned(key, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const operation = { type: "get", key: keyBytes(key), versioned: true };
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
     return reply.type === "absent" ? undefined : this.#versioned(reply);
@@ -5522,11 +5698,11 @@ class TypedBucket {
     return values;
   }
   getManyVersioned(keys, options = {}) {
-    return this.#getMany(keys, "call", options, (reply) => this.#versioned(reply));
+    return this.#getMany(keys, "key", options, (reply) => this.#versioned(reply));
   }
   async#getMany(keys, of, options, decode) {
     checkOptions(of, options);
-    const isVersioned = of === "call";
+    const isVersioned = of === "key";
     const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
     return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
   }
@@ -5536,7 +5712,7 @@ class TypedBucket {
     return (await this.calls.read(operation, options, "metadata", "absent")).type === "metadata";
   }
   async metadata(key, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const operation = { type: "metadata", key: keyBytes(key), versioned: true };
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
     if (reply.type === "absent")
@@ -5590,7 +5766,7 @@ class TypedBucket {
     return differences(this.calls, this.values, from, to, options);
   }
   pages(options) {
-    return scanPages(this.calls.caller, wireScan(this.name, options), options);
+    return scanPages(this.calls.caller, this.calls.scanRequest(options), options);
   }
   get ledger() {
     return new BucketLedger(this.calls, this.values);
@@ -5606,7 +5782,7 @@ class TypedBucket {
     return (await fetchVerified(this.calls, null, options, true)).head;
   }
   async add(key, value, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const call = { type: "call", key: keyBytes(key), name: "add" };
     const encoded = this.values.encode(value);
     const stored = encoded instanceof Uint8Array ? encoded : await encoded;
@@ -5635,7 +5811,7 @@ class TypedBucket {
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
   async deleteMany(keys, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     let count = 0;
     await inParallel(checkedList(keys, "keys"), async (key) => {
       if (await this.delete(key, options))
@@ -5644,27 +5820,27 @@ class TypedBucket {
     return count;
   }
   async append(key, piece, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const value = keyBytes(piece);
     return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
   }
   async increment(key, by = 1, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
     const { value } = await this.calls.write(operation, options, "integer");
     return sumLike(by, value);
   }
   async expire(key, when, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" };
     return (await this.calls.write(operation, options, "flag")).value;
   }
   async persist(key, options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
   }
   async call(name, key, args = [], options = {}) {
-    checkOptions("call", options);
+    checkOptions("key", options);
     const list = checkedList(args, "args").map(argumentBytes);
     const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
     return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
@@ -5696,12 +5872,13 @@ class TypedBucket {
     return { value: await this.values.decode(value), version, expiresAt: dateOf(expiryMs) };
   }
   async* #scanVersioned(options) {
-    const { timeoutMs, signal, traceparent } = options;
+    const { timeoutMs, signal, traceparent, level } = options;
     const calling = {
       read: "linearizable",
       ...timeoutMs === undefined ? {} : { timeoutMs },
       ...signal === undefined ? {} : { signal },
-      traceparent
+      traceparent,
+      level
     };
     for await (const page of this.pages({ ...options, keysOnly: true })) {
       for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
@@ -5994,7 +6171,7 @@ class AttemptBucket extends TypedBucket {
 class AttemptCalls extends KeyCalls {
   attempt;
   constructor(caller, bucket, attempt) {
-    super(caller, bucket, "linearizable");
+    super(caller, bucket, { read: "linearizable" });
     this.attempt = attempt;
   }
   async read(operation, _options, ...types) {
@@ -6194,7 +6371,7 @@ class ChannelDatabase {
   }
   bucket(name, options = {}) {
     const values = new Values(options);
-    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
+    return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
   }
   snapshot(options = {}) {
     return HeldSnapshot.take(this.#caller, options, this.#snapshots);
@@ -6250,6 +6427,12 @@ class ChannelBuckets {
     } catch (cause) {
       if (given.ifAbsent !== true || !(cause instanceof BucketExistsError))
         throw cause;
+      if ((settings.integrity ?? "none") === "none")
+        return;
+      const buckets = await this.#list(given);
+      const integrity = buckets.find((one) => one.name === name)?.integrity ?? "none";
+      if (integrity !== settings.integrity)
+        throw new BucketExistsError(`the bucket ${name} exists with integrity ${integrity}, not ${settings.integrity}`);
     }
   }
   async alter(name, given) {
@@ -6269,7 +6452,11 @@ class ChannelBuckets {
     await ask(this.#caller, "admin", { type: "emptyBucket", bucket: checkedText(name) }, options, "done");
   }
   async list(options = {}) {
-    const { buckets } = await ask(this.#caller, "read", { type: "listBuckets" }, options, "buckets");
+    checkOptions("call", options);
+    return this.#list(options);
+  }
+  async#list(options) {
+    const { buckets } = await this.#caller.perform(plainCall("read", { type: "listBuckets" }), options, ["buckets"]);
     return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [], shard }) => {
       const known = more.map((pair) => parseSettings(Object.fromEntries([pair]))).filter((one) => typeof one !== "string");
       const settings = settingsWhere(Object.assign({ historyMs, changesMs }, ...known), isSet);
@@ -6828,6 +7015,13 @@ function orNil(field) {
     read: (from) => from.nil() ? null : field.read(from)
   };
 }
+function optional(field) {
+  return {
+    isOptional: true,
+    write: (into, value) => value === undefined ? packNil(into) : field.write(into, value),
+    read: (from) => from.nil() ? undefined : field.read(from)
+  };
+}
 function listOf2(field, ownMax) {
   return {
     write(into, values) {
@@ -6845,18 +7039,27 @@ function listOf2(field, ownMax) {
 }
 function struct(fields, type) {
   const entries = Object.entries(fields);
+  const requiredCount = entries.filter(([, field]) => field.isOptional !== true).length;
   return {
-    write(into, value) {
-      packArray(into, entries.length);
+    write(into, given) {
+      const value = given;
+      let count = entries.length;
+      while (count > requiredCount && value[entries[count - 1][0]] === undefined)
+        count--;
+      packArray(into, count);
       for (const [name, field] of entries)
-        field.write(into, value[name]);
+        if (count-- > 0)
+          field.write(into, value[name]);
     },
     read(from, itemsMax) {
-      const extra = openFields(from, entries.length);
+      let left = requiredCount + openFields(from, requiredCount);
       const value = type === undefined ? {} : { type };
-      for (const [name, field] of entries)
-        value[name] = field.read(from, itemsMax);
-      closeFields(from, extra);
+      for (const [name, field] of entries) {
+        const item = left-- > 0 ? field.read(from, itemsMax) : undefined;
+        if (item !== undefined)
+          value[name] = item;
+      }
+      closeFields(from, left);
       return value;
     }
   };
@@ -7148,6 +7351,8 @@ var credits = count32;
 var name = text3(NAME_BYTES_MAX2);
 var bucket = name;
 var mode = oneOf(["linearizable", "lease", "follower", "stale"]);
+var level = optional(name);
+var stamp = optional(unsigned64);
 var once = { write: encodeOnce, read: decodeOnce };
 var operation = { write: encodeOperation, read: decodeOperation };
 var operations = listOf2(operation);
@@ -7203,8 +7408,7 @@ var OPERATION = {
   write(into, request) {
     packHead(into, 6, request);
     encodeOperation(into, request.operation);
-    if (request.tellsVersion === true)
-      packBoolean(into, true);
+    packTail(into, request);
   },
   read(from) {
     const extra = openFields(from, 6);
@@ -7224,8 +7428,7 @@ var BATCH2 = {
     packHead(into, 7, request);
     packBoolean(into, request.isAtomic);
     operations.write(into, request.operations);
-    if (request.tellsVersion === true)
-      packBoolean(into, true);
+    packTail(into, request);
   },
   read(from, operationsMax) {
     const extra = openFields(from, 7);
@@ -7242,17 +7445,40 @@ var BATCH2 = {
   }
 };
 function packHead(into, fieldCount, request) {
-  packArray(into, request.tellsVersion === true ? fieldCount + 1 : fieldCount);
+  packArray(into, fieldCount + tailCount(request));
   packInteger(into, request.deadlineMs);
   packText(into, request.bucket);
   mode.write(into, request.mode);
   packInteger(into, request.staleMs);
   encodeOnce(into, request.once);
 }
+function tailCount(tail) {
+  return tail.stamp !== undefined ? 3 : tail.level !== undefined ? 2 : Number(tail.tellsVersion === true);
+}
+function packTail(into, tail) {
+  const fieldCount = tailCount(tail);
+  if (fieldCount > 0)
+    packBoolean(into, tail.tellsVersion === true);
+  if (fieldCount > 1)
+    level.write(into, tail.level);
+  if (fieldCount > 2)
+    stamp.write(into, tail.stamp);
+}
 function closeRequest(from, extra, request) {
-  const tellsVersion = extra > 0 && from.yes();
-  closeFields(from, tellsVersion ? extra - 1 : extra);
-  return tellsVersion ? { ...request, tellsVersion } : request;
+  if (extra === 0)
+    return request;
+  const tail = request;
+  if (from.yes())
+    tail.tellsVersion = true;
+  else
+    from.skip();
+  const knownCount = Math.min(extra, request.type === "batch" ? 3 : 2);
+  if (knownCount > 1)
+    tail.level = level.read(from);
+  if (knownCount > 2)
+    tail.stamp = stamp.read(from);
+  closeFields(from, extra - knownCount);
+  return request;
 }
 var TRANSACTION_REQUESTS = {
   begin: [17, { deadlineMs, transaction, timeoutMs: count }],
@@ -7310,7 +7536,7 @@ var REQUESTS = {
   ping: [2, { deadlineMs }],
   operation: [3, OPERATION],
   batch: [4, BATCH2],
-  scan: [5, { deadlineMs, bucket, ...SCAN2, ...PAGES }],
+  scan: [5, { deadlineMs, bucket, ...SCAN2, ...PAGES, level, partition: optional(count) }],
   credit: [6, { target, credits }],
   cancel: [7, { target }],
   openSession: [13, { deadlineMs, ttlMs: count32 }],
@@ -7523,7 +7749,8 @@ var topology = struct({
   shardCount,
   pointsPerShard: count32,
   members: listOf2(member),
-  leaders: listOf2(integer2)
+  leaders: listOf2(integer2),
+  ring: optional(struct({ epoch: count, buckets: listOf2(words) }))
 });
 var TOPOLOGY = {
   write: (into, reply) => topology.write(into, reply.topology),
@@ -7553,8 +7780,8 @@ var INTEGRITY_REPLIES = {
     162,
     { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf2(words) }
   ],
-  records: [163, { size: count, records: listOf2(record) }],
-  blocks: [164, { size: count, batch: count, blocks: listOf2(block) }]
+  records: [163, { size: count, records: listOf2(record), bucketId: count }],
+  blocks: [164, { size: count, batch: count, blocks: listOf2(block), bucketId: count }]
 };
 var REPLIES = {
   welcome: [
@@ -7598,7 +7825,7 @@ function isLastReply(reply) {
 // src/wire/body-compression.ts
 import * as zlib from "node:zlib";
 var WORTHWHILE_SHARE = 0.9;
-var LEVEL = 1;
+var LEVEL2 = 1;
 var COMPRESSIONS = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
 function compressedBody(name, body) {
   if (body.length < COMPRESSED_BODY_BYTES_MIN)
@@ -7609,8 +7836,8 @@ function compressedBody(name, body) {
 }
 function compress(name, body) {
   if (name === "deflate")
-    return zlib.deflateSync(body, { level: LEVEL });
-  return zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL } });
+    return zlib.deflateSync(body, { level: LEVEL2 });
+  return zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL2 } });
 }
 function expand(name, compressed, expandedBytes) {
   const options = { maxOutputLength: Math.max(1, expandedBytes) };

@@ -1,5 +1,5 @@
 import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
-export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketExistsError, BucketInfo, BucketIntegrity, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseIntegrity, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, GetOptions, HistoryGoneError, InvalidArgumentError, IoError, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
+export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketExistsError, BucketInfo, BucketIntegrity, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseIntegrity, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, GetOptions, HistoryGoneError, InvalidArgumentError, IoError, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
 export { Head, Proof, ProofError, Trust, VerifiedHead } from './proof.js';
 
 /**
@@ -225,11 +225,11 @@ interface ServeOptions {
 
 /** The interface of an embedded database, which extends that of the client (client/database.ts). Types only. */
 
-type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal">;
+type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal" | "level" | "partition">;
 /**
  * A bucket with synchronous reads. They see every acknowledged write, and throw the errors with which `get` and `scan`
- * reject. They throw INVALID_ARGUMENT if the database has `workers`, or if the bucket's schema validates
- * asynchronously.
+ * reject. They throw INVALID_ARGUMENT if the database has `workers`, if the bucket's schema validates
+ * asynchronously, or if it is a quorum bucket.
  */
 interface EmbeddedBucket<T> extends Bucket<T> {
     getSync(key: Key): T | undefined;
