@@ -30,6 +30,7 @@ import { EntryKind } from "../../src/record/entry-format.ts";
 import { encodeGroupHeader, GROUP_HEADER_BYTES, GroupHeader } from "../../src/record/group-format.ts";
 import { encodeResult } from "../../src/record/result-format.ts";
 import { encodeSegmentHeader } from "../../src/record/segment-format.ts";
+import { CATALOG_COPY_FILE, RING_FILE } from "../../src/record/system/ring-format.ts";
 import { encodeGenerationPointer } from "../../src/storage/generation-format.ts";
 import { encodeFrame, encodeSnapshot, FrameKind } from "../../src/storage/manifest-format.ts";
 import { encodeSnapshotDescription } from "../../src/storage/snapshot-format.ts";
@@ -210,6 +211,16 @@ const WRITTEN = {
     headerBytes: (bytes) => bytes.length - 4,
   },
   "generation.meta": { of: [encodeGenerationPointer({ ...IDENTITY, generation: 1 })] },
+  "ring.meta": {
+    of: [RING_FILE.encode(null)],
+    versionOf: (view) => view.getUint32(4, true),
+    headerBytes: (bytes) => bytes.length - 1,
+  },
+  "catalog.meta": {
+    of: [CATALOG_COPY_FILE.encode(null)],
+    versionOf: (view) => view.getUint32(4, true),
+    headerBytes: (bytes) => bytes.length - 1,
+  },
   "signing.key": { of: [encodeSigningSecret(NONE)], versionOf: (view) => view.getUint32(4, true) },
 };
 
