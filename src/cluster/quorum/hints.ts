@@ -17,7 +17,7 @@ import { type Done, isError, NIL, type Result, type ScanEntry } from "../../reco
 import { waiterOf } from "../api/request.ts";
 import { LocalBucket, type LocalShard } from "./local-shard.ts";
 import { SWEEP_PAGE } from "./page-digest.ts";
-import { MESSAGE_AGE_MS_MAX, type QuorumHost, pause, paceMs } from "./quorum-host.ts";
+import { isTimely, MESSAGE_AGE_MS_MAX, type QuorumHost, pause, paceMs } from "./quorum-host.ts";
 import { type Ask, AskKind } from "./replica-frame-format.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
 
@@ -147,13 +147,17 @@ export class Hints {
     account.isDelivering = false;
   }
 
-  /** A hint is dropped if its node does not own the key any more. A former owner would never delete it. */
+  /**
+   * A hint is dropped if its node does not own the key any more, because a former owner would never delete it. It is
+   * also dropped if it was made by a clock that was ahead, because it would become valid after the purge of a later
+   * tombstone.
+   */
   #send(owner: NodeId, hint: ScanEntry, done: Done): void {
     const { node, links, counts } = this.#parts;
     const { bucket: id, key } = decodeWhole(KEY, hint.key)!;
     const { madeMs, version } = decodeWhole(VALUE, hint.value)!;
     const bucket = node.ring.current?.buckets.get(id);
-    if (bucket?.ownersOf(key).includes(owner) !== true) {
+    if (bucket?.ownersOf(key).includes(owner) !== true || !isTimely(madeMs, node.environment.clock.wallMs())) {
       this.#dropped();
       return done(NIL);
     }

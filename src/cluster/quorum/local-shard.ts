@@ -8,6 +8,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../core/durability.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import type { Clock } from "../../env/clock.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import { type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import { type Waiter, waiterOf } from "../api/request.ts";
@@ -28,6 +29,7 @@ export interface LocalWrite {
   readonly bucket: number;
   readonly key: Uint8Array;
   readonly value?: Uint8Array;
+  /** A time of this node's own clock. */
   readonly expiryMs?: number;
   readonly durability?: number;
 }
@@ -41,6 +43,11 @@ export class LocalShard {
   /** The buckets in which it has lost data (local-damage.ts). */
   lackingIds: ReadonlySet<number> = new Set();
   readonly #write = new Write();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Whether it is about to accept operations. */
   get isStarting(): boolean {
@@ -51,7 +58,7 @@ export class LocalShard {
   /** The caller may reuse the bytes after the call. */
   write(command: LocalWrite, waiter: Waiter, tag: number): void {
     const { type, bucket, key, value = EMPTY_BYTES, expiryMs = 0, durability = SYNC } = command;
-    const write = this.#write.set(type, rangeOf(key), rangeOf(value), 0, expiryMs);
+    const write = this.#write.set(type, rangeOf(key), rangeOf(value), 0, expiryMs === 0 ? 0 : this.#shardMs(expiryMs));
     write.bucket = bucket;
     write.durability = durability;
     const outcome = this.group?.admission?.write(write, waiter, tag) ?? NOT_OPEN;
@@ -89,6 +96,14 @@ export class LocalShard {
     return yield* awaited<Result[]>((done) =>
       gather(commands.length, (place, answer) => this.write(commands[place]!, waiterOf(answer), 0), done),
     );
+  }
+
+  /**
+   * The shard judges expiry by the cluster's time, which never goes back. So it stays ahead for long after a leader's
+   * clock was wrong, and would make the shard forget tombstones and hints too early.
+   */
+  #shardMs(ownMs: number): number {
+    return ownMs + Math.max(0, (this.group?.admission?.readingMs() ?? 0) - this.#clock.wallMs());
   }
 
   #terms(minIndex: number): ReadTerms {

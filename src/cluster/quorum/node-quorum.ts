@@ -36,7 +36,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
   readonly node: QuorumHost;
   limits: QuorumLimits = QUORUM_LIMITS;
   valueBytesMax = Number.POSITIVE_INFINITY;
-  readonly local = new LocalShard();
+  readonly local: LocalShard;
   readonly replica: Replica;
   readonly links: ReplicaLinks;
   readonly hints: Hints;
@@ -55,6 +55,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
 
   constructor(node: QuorumHost, system: SystemAccess, keyUse: KeyUse) {
     this.node = node;
+    this.local = new LocalShard(node.environment.clock);
     this.replica = new Replica(node, this.local);
     this.links = new ReplicaLinks(node, this.replica);
     this.hints = new Hints(this);

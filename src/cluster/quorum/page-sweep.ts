@@ -8,9 +8,10 @@
  */
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
+import { stampMs } from "../../core/stamp.ts";
 import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { isLiveAt, purgeTimeIn, withPurgeTime } from "../../record/quorum-version-format.ts";
+import { isLiveAt, purgeTimeIn, stampIn, withPurgeTime } from "../../record/quorum-version-format.ts";
 import { isError, type Result, type ScanEntry } from "../../record/result.ts";
 import { waiterOf } from "../api/request.ts";
 import { ownedResult } from "../commit/read-results.ts";
@@ -107,7 +108,9 @@ export class PageSweep {
     counts.purgedKeys += due.length;
     yield* this.#askAll(
       due.flatMap(({ key, value, owners }) => {
-        const ask = this.#ask(AskKind.fill, key, withPurgeTime(value, this.#madeMs + PURGE_DELAY_MS));
+        // Once an owner has forgotten the tombstone, every new write must have a later stamp.
+        const purgeMs = Math.max(this.#madeMs, stampMs(stampIn(value))) + PURGE_DELAY_MS;
+        const ask = this.#ask(AskKind.fill, key, withPurgeTime(value, purgeMs));
         return owners.map((owner) => [owner, ask] as const);
       }),
     );

@@ -51,6 +51,11 @@ export interface QuorumHost {
   localGroupFailed(cause: EnvelopeError): void;
 }
 
+/** Whether a message or hint that was made at this time is still valid. If not, it is too old or a clock is wrong. */
+export function isTimely(madeMs: number, nowMs: number): boolean {
+  return madeMs >= nowMs - MESSAGE_AGE_MS_MAX && madeMs <= nowMs + SKEW_MS_MAX;
+}
+
 /** The time that background work on these entries takes at a rate. */
 export function paceMs(entries: readonly ScanEntry[], bytesPerSecond: number): number {
   const byteCount = entries.reduce((sum, { key, value }) => sum + key.length + value.length + KEY_COST_BYTES, 0);

@@ -9,12 +9,12 @@ import { SYNC } from "../../core/durability.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { HybridClock, type Stamp, stampMs } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { headerOf, isVersion, stampIn, valueIn } from "../../record/quorum-version-format.ts";
+import { headerOf, isVersion, purgeTimeIn, stampIn, valueIn } from "../../record/quorum-version-format.ts";
 import { type Done, errorResult, OK, type ScanEntry } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import type { LocalShard } from "./local-shard.ts";
 import { digestOf, SWEEP_PAGE, versionHash } from "./page-digest.ts";
-import { MESSAGE_AGE_MS_MAX, type QuorumHost, SKEW_MS_MAX } from "./quorum-host.ts";
+import { isTimely, type QuorumHost, SKEW_MS_MAX } from "./quorum-host.ts";
 import { type Ask, AskKind, COMPARISON, HASHES, SCAN } from "./replica-frame-format.ts";
 import { ALL_PARTITIONS, type Ring, type RingBucket } from "./ring.ts";
 
@@ -74,11 +74,12 @@ export class Replica {
   #merge({ layout }: Ring, { id, name }: RingBucket, { key, body, madeMs }: Ask, waiter: Waiter, tag: number): void {
     const nowMs = this.#node.environment.clock.wallMs();
     if (!isVersion(body)) return waiter.resolve(tag, MALFORMED);
-    if (madeMs < nowMs - MESSAGE_AGE_MS_MAX || madeMs > nowMs + SKEW_MS_MAX) return waiter.resolve(tag, OTHER_TIME);
+    if (!isTimely(madeMs, nowMs)) return waiter.resolve(tag, OTHER_TIME);
     this.observe(stampIn(body), nowMs);
     // Moves and purges rely on what other replicas have confirmed, so only a single node may answer before its sync.
     const durability = layout.holders.length === 1 ? this.#node.catalog.ref(name).settings.durability : SYNC;
-    this.#local.write({ type: CommandType.merge, bucket: id, key, value: body, durability }, waiter, tag);
+    const expiryMs = purgeTimeIn(body);
+    this.#local.write({ type: CommandType.merge, bucket: id, key, value: body, expiryMs, durability }, waiter, tag);
   }
 
   #scan(bucket: RingBucket, { body }: Ask, done: Done): void {
@@ -98,7 +99,9 @@ export class Replica {
     });
   }
 
-  #compare(from: NodeId, bucket: RingBucket, { key, body }: Ask, done: Done): void {
+  #compare(from: NodeId, bucket: RingBucket, { key, body, madeMs }: Ask, done: Done): void {
+    // A sender with a wrong clock would go on to purge values that have not expired.
+    if (!isTimely(madeMs, this.#node.environment.clock.wallMs())) return done(OTHER_TIME);
     const comparison = decodeWhole(COMPARISON, new Uint8Array(body));
     if (comparison === null) return done(MALFORMED);
     const scan = {

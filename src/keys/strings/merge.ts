@@ -2,7 +2,7 @@
 import { compareBytes } from "../../core/bytes/bytes.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { headerOf, isLiveAt, isVersion, purgeTimeIn } from "../../record/quorum-version-format.ts";
+import { headerOf, isLiveAt, isVersion } from "../../record/quorum-version-format.ts";
 import { NIL, OK, type Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import { invalid, NEVER, type WriteRow } from "../command.ts";
@@ -29,6 +29,7 @@ function applyMerge(context: KeyContext): Result | null {
     if (isLiveAt(context.nowMs, stored)) result = OK;
     if (order === 0) return result;
   }
-  // An expired value stays in the shard, because it hides older versions as a tombstone does.
-  return context.put(bytes, valueStart, valueEnd, purgeTimeIn(bytes, valueStart)) ? result : null;
+  // The expiry is the purge time. An expired value stays in the shard, because it hides older versions as a tombstone
+  // does.
+  return context.put(bytes, valueStart, valueEnd, command.expiryMs) ? result : null;
 }

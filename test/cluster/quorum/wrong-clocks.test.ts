@@ -1,0 +1,54 @@
+/** A clock that is wrong by days is refused by the other nodes. It must leave no harm behind when it is corrected. */
+import { expect, test } from "bun:test";
+import { HOUR_MS, QuorumCluster } from "./quorum-cluster.ts";
+
+const DAY_MS = 24 * HOUR_MS;
+
+function whileWrong(cluster, name, errorMs, run) {
+  cluster.nodes[name].jumpClock(errorMs);
+  run();
+  cluster.nodes[name].jumpClock(-errorMs);
+  cluster.settle(1_500);
+  cluster.sweep();
+}
+
+test("a sweep with a clock that is ahead does not purge values before their expiry", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.ask("n2", `set session v ${DAY_MS}`, "all");
+  whileWrong(cluster, "n1", 2 * DAY_MS, () => cluster.sweep());
+  expect(cluster.ask("n2", "get session")).toBe("v");
+});
+
+test("tombstones and hints keep their time after a leader's clock has moved the cluster's time ahead", () => {
+  const cluster = new QuorumCluster(3);
+  const leader = cluster.running.find((node) => node.isLeader);
+  whileWrong(cluster, leader.name, 2 * DAY_MS, () => cluster.settle(1_000));
+  cluster.ask("n2", "del k", "all");
+  cluster.sweep();
+  expect([cluster.total("purgedKeys"), cluster.copies()]).toEqual([1, { k: 3 }]);
+  cluster.kill("n3");
+  cluster.ask("n1", "set other v");
+  cluster.start("n3");
+  cluster.until(() => cluster.nodes.n1.quorum.figures().hints.length === 0);
+  expect(cluster.total("hintsDelivered")).toBe(1);
+  cluster.skip(4 * DAY_MS);
+  expect(cluster.copies()).toEqual({ other: 3 });
+});
+
+test("hints from a clock that was ahead are dropped, and do not wait for their day", () => {
+  const cluster = new QuorumCluster(3);
+  whileWrong(cluster, "n1", 2 * DAY_MS, () => expect(cluster.ask("n1", "set k v", "one")).toBe("ok"));
+  expect(cluster.nodes.n1.quorum.figures().hints).toEqual([]);
+  expect(cluster.stored("n2")).toEqual({ k: "v" });
+});
+
+// Otherwise an owner that still has the tombstone would delete a write that the other owners have acknowledged.
+test("a tombstone stays until a day after its stamp, also if that is far ahead", () => {
+  const cluster = new QuorumCluster(3);
+  whileWrong(cluster, "n1", 2 * DAY_MS, () => cluster.ask("n1", "del k", "one"));
+  cluster.sweep();
+  cluster.skip(2.9 * DAY_MS);
+  expect(cluster.copies()).toEqual({ k: 3 });
+  cluster.skip(3 * DAY_MS);
+  expect(cluster.copies()).toEqual({});
+});
