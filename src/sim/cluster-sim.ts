@@ -7,6 +7,7 @@
  *   - with clocks that were set, keys live as long as requested (lifetimes.ts)
  *   - the logs hold every write once, in the order in which its connection sent it (see committed-writes.ts)
  *   - heads and proofs agree with the acknowledged writes (ledger-clients.ts, state-clients.ts, witness.ts)
+ *   - quorum buckets converge, lose nothing, and forget what was deleted (quorum-end.ts)
  *
  * and during the whole run:
  *
@@ -20,6 +21,7 @@
  */
 
 import { hasCommitRecords, openBank } from "./bank/bank.ts";
+import type { ClusterRun } from "./cluster-run.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { Divergence } from "./faults/divergence.ts";
@@ -35,15 +37,20 @@ import { load } from "./clients/loader.ts";
 import { Misfortunes, type Stage } from "./faults/misfortunes.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import { Chronicle } from "./clients/chronicle.ts";
+import { QuorumClients } from "./clients/quorum-clients.ts";
+import { QuorumEnd } from "./quorum-end.ts";
 import { RaftRules } from "./checks/raft-rules.ts";
 import { isAtRest } from "./faults/rest.ts";
 import { Scheduler } from "./world/scheduler.ts";
 import { Schism } from "./faults/schism.ts";
 import {
+  areClocksSet,
   clientCountOf,
   clientOf,
   hasProofs,
+  hasTurnover,
   isHunted,
+  quorumClientCountOf,
   SCENARIOS,
   type Scenario,
   scenarioOf,
@@ -73,32 +80,6 @@ const LOOK_MS = 1;
 /** More events at one instant count as an endless loop. */
 const INSTANT_EVENTS_MAX = 100_000;
 
-export interface ClusterRun {
-  readonly seed: number;
-  /** The failures of the run; empty if there are none. */
-  readonly violations: readonly string[];
-  /** Equal for two runs of one seed. */
-  readonly fingerprint: string;
-  readonly callCount: number;
-  readonly undecidedCount: number;
-  /** Number of buckets emptied. */
-  readonly renewalCount: number;
-  /** Number of node restarts. */
-  readonly restartCount: number;
-  /** Number of faults, including omitted ones. */
-  readonly misfortuneCount: number;
-  readonly clientCount: number;
-  /** Virtual time with faults, and in total. */
-  readonly troubledMs: number;
-  readonly simulatedMs: number;
-  /** Virtual time until the cluster was at rest; 0 if it was not, or if the run failed before. */
-  readonly restMs: number;
-  /** Number of compared replica states. */
-  readonly stateCount: number;
-  /** The last lines of the trace. */
-  readonly tail: readonly string[];
-}
-
 /** `listener` gets every line of the trace. */
 export async function runClusterSim(
   seed: number,
@@ -127,6 +108,7 @@ class ClusterSim {
   readonly #watch: NodeChecker;
   readonly #watchClients: WatchClients;
   readonly #tasks: Tasks;
+  readonly #quorum: QuorumClients | null;
   readonly #scenario: Scenario;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
@@ -144,7 +126,8 @@ class ClusterSim {
     const { random } = this.#scheduler;
     const scenario = scenarioOf(weather, random);
     this.#troubledMs = Math.min(SCENARIOS[scenario].troubledMs, shortening.troubledMsMax);
-    this.#shape = shapeOf(random, scenario);
+    const quorumClientCount = quorumClientCountOf(seed, scenario);
+    this.#shape = shapeOf(random, scenario, quorumClientCount > 0);
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
     const syncDelayMs = syncDelayOf(random, scenario);
     this.#scenario = scenario;
@@ -163,12 +146,13 @@ class ClusterSim {
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(weather, usedNodes, shortening.clientsMax);
     this.#tasks = this.#newTasks(scenario);
-    this.witness = new Witness(scenario === "members" ? 1 : this.#nodes.length);
+    this.#quorum = quorumClientCount === 0 ? null : new QuorumClients(this.#tasks, this.#nodes, quorumClientCount);
+    this.witness = new Witness(hasTurnover(scenario) ? 1 : this.#nodes.length);
     if (hasProofs(seed, weather)) this.#startProofs();
     else if (scenario === "divergence")
       this.#tasks.start([this.#divergence.inPlainBucket(this.#tasks, random.pick(this.#nodes))]);
     const { watched } = this.#rules.writes;
-    this.#watchClients = new WatchClients(seed, scenario === "clocks", this.#scheduler, this.#nodes, watched);
+    this.#watchClients = new WatchClients(seed, areClocksSet(scenario), this.#scheduler, this.#nodes, watched);
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
     this.#observers.push(this.#divergence);
     this.#misfortunes = new Misfortunes(seed, shortening);
@@ -237,11 +221,12 @@ class ClusterSim {
     this.#violations.push(...this.#rules.writes.findLost(this.#history.keys()));
     if (this.#scenario === "clocks" && this.#violations.length === 0)
       this.#violations.push(...judgeLifetimes(this.#staying, this.#scheduler.random, this.#advance.bind(this)));
+    if (this.#quorum !== null && this.#violations.length === 0) this.#judgeQuorum(this.#quorum);
     return {
       seed: this.#seed,
       violations: this.#violations,
       fingerprint: this.#trace.fingerprint,
-      callCount: this.#history.callCount,
+      callCount: this.#history.callCount + (this.#quorum?.callCount ?? 0),
       undecidedCount,
       renewalCount: this.#history.renewalCount,
       restartCount: this.#nodes.reduce((sum, node) => sum + node.lifeCount - 1, 0),
@@ -253,6 +238,14 @@ class ClusterSim {
       stateCount: this.#states.comparedCount,
       tail: this.#trace.tail(100),
     };
+  }
+
+  #judgeQuorum(clients: QuorumClients): void {
+    const end = new QuorumEnd(this.#nodes, this.#scheduler, clients, this.#nemesis.calendar, (ms) => {
+      this.#advance(ms, () => false);
+      return this.#violations.length === 0;
+    });
+    this.#violations.push(...end.judge());
   }
 
   /** Collects the violations of all observers, which end the run. */
@@ -327,7 +320,7 @@ class ClusterSim {
   #isAtRest(): boolean {
     if (!this.#tasks.isIdle) return false;
     if (!this.#clients.every((client) => client.isIdle)) return false;
-    return isAtRest(this.#nodes, this.#shape, this.#scenario === "members") && !this.#staying.some(hasCommitRecords);
+    return isAtRest(this.#nodes, this.#shape, hasTurnover(this.#scenario)) && !this.#staying.some(hasCommitRecords);
   }
 
   /** The nodes without permanent damage. */

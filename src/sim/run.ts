@@ -2,7 +2,8 @@
  * Campaigns: one weather, many seeds, for the command `sim` and for tests. Each seed runs independently, so the result
  * does not depend on the number of threads (src/cli/sim/sim-pool.ts).
  */
-import { type ClusterRun, runClusterSim } from "./cluster-sim.ts";
+import type { ClusterRun } from "./cluster-run.ts";
+import { runClusterSim } from "./cluster-sim.ts";
 import type { Shortening } from "./faults/shortening.ts";
 import { type Least, shrink } from "./faults/shrink.ts";
 import type { Weather } from "./weathers.ts";

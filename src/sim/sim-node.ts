@@ -16,9 +16,8 @@ import { NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
-import { leadershipReserveBytes } from "../log/disk-room.ts";
-import { SYNC } from "../core/durability.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
+import type { ShardReader } from "../shard/reads/shard-reader.ts";
 import type { Shard } from "../shard/shard.ts";
 import { NodeLog } from "./checks/node-log.ts";
 import { RaftRules } from "./checks/raft-rules.ts";
@@ -29,31 +28,16 @@ import { SimClock } from "./world/sim-clock.ts";
 import { DAMAGE_CODES, SimDisk, SimulatedCrash } from "./world/sim-disk.ts";
 import type { Survival } from "./world/sim-inode.ts";
 import type { Wire } from "./world/sim-network.ts";
-import { openSimShard, SEGMENT_BYTES, VALUE_BYTES_MAX } from "./sim-shard.ts";
+import { addressOf, CLUSTER, COMPARE_BYTES_PER_SECOND, settingsOf } from "./sim-settings.ts";
+import { openSimShard, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { Trace } from "./world/trace.ts";
 import type { SimClusterShape } from "./weathers.ts";
 
-const CLUSTER = "simulated";
 const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
 export const CLOCK_DRIFT_MAX = 0.05;
-const PEER_PORT = 9101;
 const CAPACITY_BYTES = 1 << 30;
-const KIB = 1024;
-/** Small, so that a short run reaches them. */
-const LIMITS = {
-  valueBytesMax: VALUE_BYTES_MAX,
-  logRetainBytes: 64 * KIB,
-  appendBytesMax: 4 * KIB,
-  inflightBytesMax: 16 * KIB,
-  inflightCountMax: 16,
-  tailBytesMax: 32 * KIB,
-};
-/** A leader compares its shards four times a second. */
-const COMPARE_BYTES_PER_SECOND = 2 * KIB ** 3;
 const LEAVE_POLL_MS = 5;
-/** Number of values that a setting takes over a node's lives. */
-const SETTINGS_COUNT = 3;
 /** A node that was not accepted restarts after this time. */
 const JOIN_MS = 2500;
 
@@ -87,10 +71,11 @@ export class SimNode {
   #life: Life | null = null;
   #lifeCount = 0;
   #isDamaged = false;
+  #hasLeft = false;
   /** The node has restarted, or will, with an empty disk. */
   isWiped = false;
   /** It applies from the next start. */
-  rack = "";
+  rack: string;
   /** One of its values was changed with valid checksums. */
   hasDiverged = false;
   /** Removed for good. */
@@ -107,6 +92,7 @@ export class SimNode {
     const { random } = scheduler;
     this.name = name;
     this.#world = world;
+    this.rack = shape.rackCount === undefined ? "" : `rack${Number(name.slice(1)) % shape.rackCount}`;
     const isExact = shape.hasExactClocks === true;
     this.#clockRate = isExact ? 1 : 1 - CLOCK_DRIFT_MAX + 2 * CLOCK_DRIFT_MAX * random.fraction();
     this.#wallOffsetMs = isExact ? 0 : random.between(-500, 500);
@@ -122,6 +108,14 @@ export class SimNode {
   /** Whether it considers itself the leader of shard 0. */
   get isLeader(): boolean {
     return this.coordinator?.status.shards()[0]?.role === "leader";
+  }
+
+  get hasLostData(): boolean {
+    return this.isWiped || this.#isDamaged || (this.isRetired && !this.#hasLeft);
+  }
+
+  get wallOffsetMs(): number {
+    return this.#wallOffsetMs;
   }
 
   get lifeCount(): number {
@@ -230,7 +224,7 @@ export class SimNode {
   #join(life: Life): void {
     const { electionMs, requestTimeoutMs, replicationFactor } = this.#world.shape;
     const { nodeName: name, incarnation } = life.identity;
-    const settings = { valueBytesMax: LIMITS.valueBytesMax, electionMs, replicationFactor };
+    const settings = { valueBytesMax: VALUE_BYTES_MAX, electionMs, replicationFactor };
     const request = { name, incarnation, peerAddress: addressOf(name), rack: "", ...settings };
     const options = { seed: addressOf(this.seedName()), answerMs: 2 * requestTimeoutMs, giveUpMs: JOIN_MS };
     new Joiner(life.env, request, options, (outcome) => {
@@ -245,7 +239,7 @@ export class SimNode {
   }
 
   #takePart(life: Life): void {
-    const { memberNames, shardCount, ...settings } = this.#world.shape;
+    const { shape } = this.#world;
     const { env, identity, shards } = life;
     const hasPeers = identity.members.members.length > 1;
     const openShard = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
@@ -257,37 +251,21 @@ export class SimNode {
       shards.push(opened.shard);
       return opened.port;
     };
-    const names = memberNames.includes(this.name) ? memberNames : [this.name];
-    const peers = names.map((name) => ({ name, address: addressOf(name) }));
-    const options = {
-      ...settings,
-      ...LIMITS,
-      valueBytesMax: this.#valueBytesMaxOf(identity),
-      uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES) / shardCount),
-      clusterName: CLUSTER,
-      durability: SYNC,
-      syncsAllPins: true,
-      peerAddress: addressOf(this.name),
-      peers,
-      rack: this.rack,
-    };
+    const options = { ...settingsOf(shape, identity, this.#lifeCount), rack: this.rack };
     const node = new ClusterNode(env, options, identity, openShard);
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
     node.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND;
+    if (shape.quorumLimits !== undefined) node.quorum.limits = shape.quorumLimits;
     life.node = node;
     node.start();
-  }
-
-  /** When the cluster permits different settings, each life of a node has another one. */
-  #valueBytesMaxOf({ features }: Identity): number {
-    return VALUE_BYTES_MAX - (features.valueBytesMax === undefined ? 0 : this.#lifeCount % SETTINGS_COUNT) * KIB;
   }
 
   /** The cluster has removed this member, so the node has nothing more to do. */
   #forgotten(life: Life): void {
     if (this.#life !== life) return;
     this.#world.trace.note(`${this.name} has left the cluster`);
+    this.#hasLeft = true;
     this.retire();
   }
 
@@ -379,11 +357,20 @@ export class SimNode {
    * files.
    */
   state(shard: number, stamp: Stamp, buckets: ReadonlySet<number>): ReplicaState | null {
+    return this.#read(shard, (reader) => replicaState(reader, stamp, buckets));
+  }
+
+  /** Reads the node's part of the quorum buckets. Null in the same cases as `state`. */
+  readLocal<Found>(read: (reader: ShardReader) => Found): Found | null {
+    return this.#read(this.#world.shape.shardCount, read);
+  }
+
+  #read<Found>(shard: number, read: (reader: ShardReader) => Found): Found | null {
     const reader = this.#life?.shards[shard]?.reader;
     if (reader === undefined || this.disk.isDead) return null;
     return this.disk.spare(() => {
       try {
-        return replicaState(reader, stamp, buckets);
+        return read(reader);
       } catch (thrown) {
         const isInsideEntry = thrown instanceof EnvelopeError && thrown.code === "HISTORY_GONE";
         if (isInsideEntry || (this.#isDamaged && this.excuses(thrown))) return null;
@@ -391,8 +378,4 @@ export class SimNode {
       }
     });
   }
-}
-
-function addressOf(name: string): string {
-  return `${name}:${PEER_PORT}`;
 }

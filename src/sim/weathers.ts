@@ -19,7 +19,11 @@
  *              (expiring-keys.ts)
  *   divergence the ordinary faults, and one replica gets a different value with valid checksums (divergence.ts)
  *   proofs     a ledger and a state bucket are written and proved, under the faults of one of several other weathers
+ *   quorum     clients of quorum buckets under the ordinary faults, while clocks differ and nodes are away for days
+ *   moves      the same clients, while nodes also join, leave, and lose their disks and are removed by force
  */
+import type { QuorumLimits } from "../core/levels.ts";
+
 export const WEATHERS = [
   "mixed",
   "renewals",
@@ -34,6 +38,8 @@ export const WEATHERS = [
   "expiries",
   "divergence",
   "proofs",
+  "quorum",
+  "moves",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 
@@ -44,6 +50,9 @@ export interface SimClusterShape {
   readonly replicationFactor: number;
   /** Otherwise each node's clock has an error of its own, in time and in rate. */
   readonly hasExactClocks?: boolean;
+  /** Only runs with quorum buckets have these two. */
+  readonly quorumLimits?: QuorumLimits;
+  readonly rackCount?: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;

@@ -32,7 +32,8 @@ export function replicaState(reader: ShardReader, stamp: Stamp, buckets: Readonl
   return state;
 }
 
-function entriesOf(reader: ShardReader, bucket: number, at: ReadPoint): [Uint8Array, Uint8Array][] {
+/** Without a read point, the entries of the present. */
+export function entriesOf(reader: ShardReader, bucket: number, at: ReadPoint | null): [Uint8Array, Uint8Array][] {
   const entries: [Uint8Array, Uint8Array][] = [];
   using walk = reader.iterate({ bucket, prefix: EMPTY_BYTES, low: EMPTY_BYTES, high: KEYS_END }, at);
   for (walk.first(); walk.valid; walk.next()) entries.push([walk.key.slice(), walk.value.slice()]);

@@ -39,6 +39,9 @@ const ORDINARY_RATES = {
   wipe: 2,
 };
 
+/** The rules of quorum buckets depend on wall clocks, so these faults keep track of them (calendar.ts). */
+const CALENDAR_RATES = { clockJump: 0, clockLeap: 0, clockError: 10, wrongClock: 3, dayPasses: 4, absence: 8 };
+
 /** The other scenarios with random faults have the ordinary rates. */
 const RATES = {
   // Leaders change while all nodes run: requests to a former leader are refused.
@@ -98,6 +101,8 @@ const RATES = {
     freezeLeader: 3,
   },
   expiries: { ...ORDINARY_RATES, clockJump: 0, clockLeap: 0 },
+  quorum: { ...ORDINARY_RATES, ...CALENDAR_RATES, diskFull: 5, slowDisk: 4, localRot: 8 },
+  moves: { ...ORDINARY_RATES, ...CALENDAR_RATES, wipe: 0, join: 25, leave: 25, replace: 12 },
 };
 
 type KeysOfEach<Table> = Table extends unknown ? keyof Table : never;

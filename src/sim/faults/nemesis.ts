@@ -5,7 +5,9 @@
  *
  * A run damages one node at most, because acknowledged data of that node may be lost and the others must be a majority.
  */
+import { LOCAL_DIRECTORY } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
+import { Calendar, DAY_MS } from "./calendar.ts";
 import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
 import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
@@ -40,16 +42,23 @@ const LEAP_MS_MAX = 3_600_000;
 /** Chance that a node restarts directly after its files were damaged, so that it finds the damage at once. */
 const ROT_RESTART_CHANCE = 0.5;
 
+/** A node is away while some days pass. The others sweep in between. */
+const ABSENT_DAYS_MAX = 3;
+const ABSENT_DAY_MS: Range = { min: 200, max: 600 };
+
 /** Stops a node for this time. */
 type Freeze = (node: SimNode, ms: number) => void;
 
 export class Nemesis {
+  readonly calendar: Calendar;
   readonly #stage: Stage;
   /** Draws the consequences of faults, and the time between them. */
   readonly #random: Random;
   readonly #scenario: Scenario;
   readonly #turnover: Turnover;
   #spoiled: SimNode | null = null;
+  /** Only the local shard of that node is damaged. The node stays, because the other owners must restore it. */
+  #isRestorable = false;
   /** True when there are no more faults. */
   isOver = false;
 
@@ -57,7 +66,12 @@ export class Nemesis {
     this.#stage = stage;
     this.#random = chanceOf(seed, 0);
     this.#scenario = scenario;
-    this.#turnover = new Turnover(stage, (name) => this.#watched(recruit(name)));
+    this.calendar = new Calendar(stage);
+    this.#turnover = new Turnover(stage, (name) => {
+      const node = this.#watched(recruit(name));
+      if (scenario === "moves") this.calendar.set(node);
+      return node;
+    });
     for (const node of stage.nodes) this.#watched(node);
     if (isStruck(scenario)) this.#strikeLater();
   }
@@ -83,7 +97,8 @@ export class Nemesis {
   end(): void {
     this.isOver = true;
     this.#stage.wire.healAll();
-    this.#spoiled?.retire();
+    if (!this.#isRestorable) this.#spoiled?.retire();
+    if (this.#scenario === "moves") this.calendar.correctAll();
     for (const node of this.#stage.nodes) {
       node.disk.cancelPlans();
       node.disk.giveRoom();
@@ -163,8 +178,16 @@ export class Nemesis {
     },
     clockJump: (victim, random) => victim.jumpClock(random.between(-JUMP_MS_MAX, JUMP_MS_MAX)),
     clockLeap: (victim, random) => victim.jumpClock(random.between(-LEAP_MS_MAX, LEAP_MS_MAX)),
+    clockError: (victim, random) => this.calendar.misadjust(victim, random, true),
+    wrongClock: (victim, random) => {
+      this.calendar.misadjust(victim, random, false);
+      this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => this.calendar.set(victim));
+    },
+    dayPasses: () => this.calendar.pass(DAY_MS),
+    absence: (victim, random) => this.#sendAway(victim, random),
     wipe: (victim, random) => this.#wipe(victim, random),
     rot: (victim, random) => this.#rot(victim, random),
+    localRot: (victim, random) => this.#rotLocalShard(victim, random),
     join: (_, random) => this.#turnover.join(random),
     leave: (victim) => this.#turnover.leave(victim),
     replace: (victim, random) => this.#turnover.replace(victim, random),
@@ -208,14 +231,23 @@ export class Nemesis {
     this.#restartLater(victim, random);
   }
 
-  #rot(victim: SimNode, random: Random): void {
+  #rot(victim: SimNode, random: Random, directory = ""): void {
     if (this.#stage.nodes.length < 3) return;
     this.#spoiled ??= victim;
     const node = this.#spoiled;
-    const done = rot(node.disk, random);
+    const done = rot(node.disk, random, directory);
     if (done === null) return;
     node.damaged(done);
     if (node.isUp && random.chance(ROT_RESTART_CHANCE)) this.#kill(node, random);
+  }
+
+  /** Every key must have another owner. */
+  #rotLocalShard(victim: SimNode, random: Random): void {
+    const ring = victim.quorum?.node.ring.current;
+    const isSettled = ring?.layout.phase === "settled" && ring.layout.hosts.length === this.#stage.nodes.length;
+    if (!isSettled || ring.buckets.size < 2 || ring.buckets.values().some(({ owners }) => owners.replicas < 2)) return;
+    this.#isRestorable ||= this.#spoiled === null;
+    if (this.#isRestorable) this.#rot(victim, random, LOCAL_DIRECTORY);
   }
 
   // ---- lives
@@ -230,6 +262,21 @@ export class Nemesis {
   #kill(node: SimNode, random: Random): void {
     node.kill();
     this.#restartLater(node, random);
+  }
+
+  /** The node is switched off, suspended or cut off for some days. */
+  #sendAway(node: SimNode, random: Random): void {
+    const { scheduler, wire } = this.#stage;
+    const dayMs = drawn(random, ABSENT_DAY_MS);
+    const dayCount = random.between(1, ABSENT_DAYS_MAX);
+    for (let day = 1; day <= dayCount; day++)
+      scheduler.schedule(day * dayMs, null, () => this.isOver || this.calendar.pass(DAY_MS));
+    const awayMs = (dayCount + 0.5) * dayMs;
+    const dice = random.fraction();
+    if (dice < 0.4) return this.powerCut(node, awayMs);
+    if (dice < 0.8) return node.suspend(awayMs);
+    this.isolate([node]);
+    scheduler.schedule(awayMs, null, () => wire.healAll());
   }
 
   #restartLater(node: SimNode, random: Random): void {

@@ -12,9 +12,10 @@ const SEGMENT = /^(.*)\/\d{8,}\.evp$/;
 const SPARED_SEGMENTS = 3;
 const BITS_MAX = 3;
 
-/** Describes the damage; null if there is no file to damage yet. */
-export function rot(disk: SimDisk, random: Random): string | null {
-  const targets = [...disk.files().filter((path) => TABLE.test(path)), ...sealedSegments(disk.files())];
+/** Damages a file whose path contains `directory`. Describes the damage; null if there is no such file yet. */
+export function rot(disk: SimDisk, random: Random, directory = ""): string | null {
+  const files = disk.files().filter((path) => path.includes(directory));
+  const targets = [...files.filter((path) => TABLE.test(path)), ...sealedSegments(files)];
   const path = random.pickIfAny(targets);
   const byteCount = path === undefined ? 0 : disk.byteCount(path);
   // A table may just have been created.

@@ -2,6 +2,7 @@
  * The parameters of a run apart from its faults (nemesis.ts): cluster, network, disks and clients. They are drawn from
  * the seed's random numbers after the scenario, the weather of that run.
  */
+import { QUORUM_LIMITS } from "../../core/levels.ts";
 import type { Random } from "../../core/random.ts";
 import { FrameReader, FrameType } from "../../wire/peer-frame-format.ts";
 import type { Range } from "../world/scheduler.ts";
@@ -55,6 +56,15 @@ const ORDINARY = {
   timings: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
 };
 
+/** Days take some seconds, and with fewer heartbeats those cost less. */
+const QUORUM = {
+  ...ORDINARY,
+  thinkMsMax: 100,
+  troubledMs: 5000,
+  betweenMs: { min: 50, max: 500 },
+  timings: { heartbeatMs: 40, electionMs: 120, requestTimeoutMs: 600 },
+};
+
 export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = {
   ordinary: ORDINARY,
   divergence: { ...ORDINARY, nodeCounts: [3, 3, 5] },
@@ -97,6 +107,8 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
     timings: { heartbeatMs: 50, electionMs: 250, requestTimeoutMs: 600 },
   },
   full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
+  quorum: { ...QUORUM, nodeCounts: [3, 3, 4, 5] },
+  moves: { ...QUORUM, nodeCounts: [1, 3, 3, 4, 5], troubledMs: 6000 },
 };
 
 /** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
@@ -115,15 +127,43 @@ export function isHunted(scenario: Scenario): boolean {
   return scenario === "hunt" || scenario === "ballots";
 }
 
-export function shapeOf(random: Random, scenario: Scenario): SimClusterShape {
+/** Whether members join and leave. */
+export function hasTurnover(scenario: Scenario): boolean {
+  return scenario === "members" || scenario === "moves";
+}
+
+/** Whether clocks often jump by hours. */
+export function areClocksSet(scenario: Scenario): boolean {
+  return scenario === "clocks" || scenario === "quorum" || scenario === "moves";
+}
+
+/** The other weathers have a few clients of quorum buckets in every 29th run. */
+export function quorumClientCountOf(seed: number, scenario: Scenario): number {
+  if (scenario === "quorum" || scenario === "moves") return 6;
+  return seed % 29 === 0 ? 2 : 0;
+}
+
+/** Moves are slow enough for other faults to meet them, and some runs have little or no room for hints. */
+function quorumShapeOf(random: Random): Pick<SimClusterShape, "quorumLimits" | "rackCount"> {
+  const quorumLimits = {
+    ...QUORUM_LIMITS,
+    sweepIntervalMs: random.pick([200, 400, 1000]),
+    moveBytesPerSecond: random.pick([64, 256, 4096]) * 1024,
+    hintBytes: random.pick([0, 8192, QUORUM_LIMITS.hintBytes, QUORUM_LIMITS.hintBytes]),
+  };
+  return { quorumLimits, rackCount: random.pick([1, 1, 2, 3]) };
+}
+
+export function shapeOf(random: Random, scenario: Scenario, hasQuorumBuckets: boolean): SimClusterShape {
   const counts = SCENARIOS[scenario].nodeCounts;
   const nodeCount = counts.length === 1 ? counts[0]! : random.pick(counts);
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
     shardCount: isHunted(scenario) ? 1 : scenario === "transfers" || scenario === "expiries" ? 3 : random.between(1, 2),
-    replicationFactor: scenario === "members" ? PLACED_REPLICAS : nodeCount,
+    replicationFactor: hasTurnover(scenario) ? PLACED_REPLICAS : nodeCount,
     hasExactClocks: scenario === "expiries",
     ...SCENARIOS[scenario].timings,
+    ...(hasQuorumBuckets ? quorumShapeOf(random) : {}),
   };
 }
 
@@ -181,9 +221,9 @@ export function hasProofs(seed: number, weather: Weather): boolean {
   return weather === "proofs" || seed % 11 === 0;
 }
 
-/** The weather `proofs` has few other clients, so that most flushes and most damage concern its two buckets. */
+/** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
-  return weather === "proofs" ? 1 : random.between(3, 6);
+  return weather === "proofs" || weather === "quorum" || weather === "moves" ? 1 : random.between(3, 6);
 }
 
 export function syncDelayOf(random: Random, scenario: Scenario): Range {

@@ -4,7 +4,7 @@
  * Hildebrandt, "Simplifying and Isolating Failure-Inducing Input" (2002). Any violation counts, not only the first one
  * seen.
  */
-import type { ClusterRun } from "../cluster-sim.ts";
+import type { ClusterRun } from "../cluster-run.ts";
 import type { Shortening } from "./shortening.ts";
 
 const TIME_SHARES = [0.25, 0.5, 0.75, 0.9];

@@ -1,5 +1,5 @@
 /**
- * Members that join and leave a simulated cluster, in the scenario `members`. New nodes join through any running one. A
+ * Members that join and leave a simulated cluster, in `members` and `moves`. New nodes join through any running one. A
  * leaving node is retired by its operator, and moves its replicas by itself. A node may also lose its disk for good;
  * then its operator removes it and adds another one. There are only as many losses as a cluster must tolerate: one at a
  * time, until the cluster has removed the node, and none that would leave a group without a majority by any member's
@@ -55,7 +55,8 @@ export class Turnover {
     this.#stage.trace.note(`${victim.name} loses its disk for good`);
     this.#lost = victim;
     victim.retire();
-    this.#letGo(victim.name);
+    // A move of quorum buckets waits for a member unless it is removed by force.
+    this.#letGo(victim.name, this.#stage.shape.quorumLimits !== undefined);
     this.join(random);
   }
 
@@ -74,16 +75,16 @@ export class Turnover {
     );
   }
 
-  #letGo(name: string): void {
+  #letGo(name: string, isForced = false): void {
     this.#leaving.add(name);
     const again = (): void => {
       const record = this.#census.find((member) => member.name === name);
-      if (record?.state === "leaving") return;
+      if (record?.state === "leaving" && (record.forced === true || !isForced)) return;
       const up = this.#stage.nodes.filter((node) => node.memberAdmin !== null);
       const node = this.#stage.scheduler.random.pickIfAny(up);
       // Its process may end at any time without an answer, so the request is repeated.
       if (record !== undefined && node?.process?.alive === true)
-        node.memberAdmin?.retire(record, false, () => undefined);
+        node.memberAdmin?.retire(record, isForced, () => undefined);
       this.#stage.scheduler.schedule(OPERATOR_MS, null, again);
     };
     this.#stage.trace.note(`${name} is to leave the cluster`);

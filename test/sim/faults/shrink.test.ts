@@ -1,6 +1,7 @@
 /** A failure is reduced to its necessary parts, the result still fails, and its written form describes the same run. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { type ClusterRun, runClusterSim } from "../../../src/sim/cluster-sim.ts";
+import type { ClusterRun } from "../../../src/sim/cluster-run.ts";
+import { runClusterSim } from "../../../src/sim/cluster-sim.ts";
 import { describeNumbers, parseNumbers, type Shortening, WHOLE } from "../../../src/sim/faults/shortening.ts";
 import { shrink } from "../../../src/sim/faults/shrink.ts";
 

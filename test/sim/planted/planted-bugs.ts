@@ -8,6 +8,7 @@ import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
 import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 import { PLANTED_PROOF_BUGS } from "./planted-proof-bugs.ts";
+import { PLANTED_QUORUM_BUGS } from "./planted-quorum-bugs.ts";
 
 export interface Change {
   readonly file: string;
@@ -26,6 +27,7 @@ export interface PlantedBug {
 export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_COMMIT_BUGS,
   ...PLANTED_PROOF_BUGS,
+  ...PLANTED_QUORUM_BUGS,
   "a tool repeats a write without a session": {
     changes: [{ file: "src/sim/clients/loader.ts", text: "{ session, sequence: 1 }", replacement: "undefined" }],
     seedCount: 20,

@@ -1,0 +1,26 @@
+/** The outcome of one run of a simulated cluster. */
+export interface ClusterRun {
+  readonly seed: number;
+  /** The failures of the run; empty if there are none. */
+  readonly violations: readonly string[];
+  /** Equal for two runs of one seed. */
+  readonly fingerprint: string;
+  readonly callCount: number;
+  readonly undecidedCount: number;
+  /** Number of buckets emptied. */
+  readonly renewalCount: number;
+  /** Number of node restarts. */
+  readonly restartCount: number;
+  /** Number of faults, including omitted ones. */
+  readonly misfortuneCount: number;
+  readonly clientCount: number;
+  /** Virtual time with faults, and in total. */
+  readonly troubledMs: number;
+  readonly simulatedMs: number;
+  /** Virtual time until the cluster was at rest; 0 if it was not, or if the run failed before. */
+  readonly restMs: number;
+  /** Number of compared replica states. */
+  readonly stateCount: number;
+  /** The last lines of the trace. */
+  readonly tail: readonly string[];
+}

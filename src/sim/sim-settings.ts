@@ -1,0 +1,45 @@
+/** The settings of a simulated node. Its limits are small, so that a short run reaches them. */
+import type { Identity } from "../cluster/members/identity.ts";
+import { SYNC } from "../core/durability.ts";
+import { leadershipReserveBytes } from "../log/disk-room.ts";
+import { SEGMENT_BYTES, VALUE_BYTES_MAX } from "./sim-shard.ts";
+import type { SimClusterShape } from "./weathers.ts";
+
+export const CLUSTER = "simulated";
+const PEER_PORT = 9101;
+const KIB = 1024;
+const LIMITS = {
+  logRetainBytes: 64 * KIB,
+  appendBytesMax: 4 * KIB,
+  inflightBytesMax: 16 * KIB,
+  inflightCountMax: 16,
+  tailBytesMax: 32 * KIB,
+};
+/** A leader compares its shards four times a second. */
+export const COMPARE_BYTES_PER_SECOND = 2 * KIB ** 3;
+/** Number of values that a setting takes over a node's lives. */
+const SETTINGS_COUNT = 3;
+
+export function addressOf(name: string): string {
+  return `${name}:${PEER_PORT}`;
+}
+
+export function settingsOf(shape: SimClusterShape, { nodeName, features }: Identity, lifeCount: number) {
+  const { memberNames, shardCount, replicationFactor, heartbeatMs, electionMs, requestTimeoutMs } = shape;
+  const names = memberNames.includes(nodeName) ? memberNames : [nodeName];
+  return {
+    ...LIMITS,
+    replicationFactor,
+    heartbeatMs,
+    electionMs,
+    requestTimeoutMs,
+    // When the cluster permits different settings, each life of a node has another one.
+    valueBytesMax: VALUE_BYTES_MAX - (features.valueBytesMax === undefined ? 0 : lifeCount % SETTINGS_COUNT) * KIB,
+    uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES) / shardCount),
+    clusterName: CLUSTER,
+    durability: SYNC,
+    syncsAllPins: true,
+    peerAddress: addressOf(nodeName),
+    peers: names.map((name) => ({ name, address: addressOf(name) })),
+  };
+}
