@@ -15,7 +15,7 @@ const KEYS_OF_CLIENT = 500;
 const THINK_MS = 30;
 const FAILED_SHARE_MAX = 0.001;
 const LOST = [1, 3];
-const FAULTS = ["kill", "stop", "cut", "swallow"] as const;
+const FAULTS = ["kill", "stop", "cut", "hold", "swallow"] as const;
 
 const { values } = parseArgs({
   options: {
@@ -79,7 +79,7 @@ async function isConnected(node: number): Promise<boolean> {
 
 async function isSettled(): Promise<boolean> {
   using client = await cluster.client([0]);
-  return /^quorum_phase:settled\r\nquorum_hosts:3/m.test(await said(client, "INFO envelopedb"));
+  return /^quorum_hosts:3\r\nquorum_moving:0/m.test(await said(client, "INFO envelopedb"));
 }
 
 function setFault(node: number, fault: (typeof FAULTS)[number] | null): void {
@@ -90,6 +90,7 @@ function setFault(node: number, fault: (typeof FAULTS)[number] | null): void {
       const link = cluster.links.link(from, to);
       if (faults.includes("cut")) link.cut();
       else if (faults.includes("swallow")) link.swallow();
+      else if (faults.includes("hold")) link.hold();
       else link.heal();
     }
   }
@@ -111,6 +112,9 @@ async function injectFaults(endMs: number): Promise<number> {
     // A node is connected when it and the other sound nodes have found each other again.
     const isBack = async (): Promise<boolean> => {
       const sound = cluster.nodes.filter((one) => one === node || states[one]!.fault === null);
+      // A connection that has lost bytes stays dead until one of its ends gives it up.
+      const links = sound.filter((one) => one !== node).flatMap((one) => cluster.links.both(node, one));
+      if (links.some(({ deadCount }) => deadCount > 0)) return false;
       const lists = await Promise.all(sound.map(async (one) => (await cluster.status(one))?.members ?? []));
       return lists.every((list) => sound.every((one) => list.some((m) => m.name === `n${one + 1}` && m.connected)));
     };
@@ -181,7 +185,10 @@ async function compareOwners(nodes: readonly number[], hasLostDisks = false): Pr
     const { last, unknown } = written.get(key)!;
     return ![last, ...unknown].includes(copies[place]![0]!);
   });
-  console.log(`${keys.length} keys: ${unequal.length} without three equal owners, ${outdated.length} without their last write`);
-  for (const key of [...unequal, ...outdated].slice(0, 10)) console.log(key, copies[keys.indexOf(key)], written.get(key));
+  console.log(
+    `${keys.length} keys: ${unequal.length} without three equal owners, ${outdated.length} without their last write`,
+  );
+  for (const key of [...unequal, ...outdated].slice(0, 10))
+    console.log(key, copies[keys.indexOf(key)], written.get(key));
   return unequal.length + (hasLostDisks ? 0 : outdated.length);
 }

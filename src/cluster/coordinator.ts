@@ -17,6 +17,7 @@ import type { BucketRef, Ordering, QuorumTerms, ReadMode, ShardPage, ShardScan, 
 import type { Write, WriteOptions } from "./api/write.ts";
 import type { BackupAdmin } from "./catalog/backup-admin.ts";
 import type { Publication } from "./changes/changes-frame-format.ts";
+import type { RepairStart } from "../core/reports/quorum-report.ts";
 import type { NoticeListener } from "./changes/notice-streams.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts";
 import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
@@ -148,6 +149,8 @@ export interface Members {
   transferShard(shard: number, name: string, waiter: Waiter, tag: number): void;
   /** Sets the number of replicas of each shard; ok as soon as that plan is committed. */
   setReplicas(count: number, waiter: Waiter, tag: number): void;
+  /** Makes the members sweep their quorum buckets now. `done` is called within a second, before the sweeps end. */
+  repair(done: (start: RepairStart) => void): void;
 }
 
 /** This node and its shards. */

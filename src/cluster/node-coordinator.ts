@@ -25,6 +25,7 @@ import { NOT_UPGRADED } from "./moments/past-routes.ts";
 import { NodeClients } from "./node-clients.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { NodeQuorum } from "./quorum/node-quorum.ts";
+import { beginRepair, flatQuorumFigures } from "./quorum/quorum-status.ts";
 import type { RingKeeper } from "./quorum/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
@@ -168,6 +169,7 @@ function membersOf(node: NodeParts): Members {
       node.membership.transfer(shard, name, resolving(waiter, tag));
       node.turns.wake();
     },
+    repair: (done) => beginRepair(node.quorum, done),
     setReplicas: (count, waiter, tag) => node.membership.admin.setReplicas(count, resolving(waiter, tag)),
   };
 }
@@ -199,7 +201,12 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Sta
         quarantined: group.quarantinedCount,
         disk: group.diskCondition,
       })),
-    figures: () => ({ ...health.figures(node.turns.count), ...commits.figures(), ...node.comparisons.figures() }),
+    figures: () => ({
+      ...health.figures(node.turns.count),
+      ...commits.figures(),
+      ...node.comparisons.figures(),
+      ...flatQuorumFigures(node.quorum),
+    }),
     shardStats: (done) => askGroups((group, answer) => group.stats(answer), done),
     locks: (done) => (features.isAgreed(Feature.twoPhaseCommit) ? collectLocks(dispatcher, done) : done([])),
     maintain(what, waiter, tag) {

@@ -14,6 +14,7 @@ import { HotKeysPage } from "./pages/hot-keys.tsx";
 import { IntegrityPage } from "./pages/integrity.tsx";
 import { EventsPage, SlowPage } from "./pages/journals.tsx";
 import { KeysPage } from "./pages/keys.tsx";
+import { RingPage } from "./pages/ring.tsx";
 import { SettingsPage } from "./pages/settings.tsx";
 import { ShardPage } from "./pages/shard.tsx";
 import { UsersPage } from "./pages/users.tsx";
@@ -26,6 +27,12 @@ const SECTIONS = {
     { path: "cluster", title: "Cluster", Page: ClusterPage, icon: "M3 3h14v6H3zM3 11h14v6H3zM6 6h1M6 14h1" },
     { path: "charts", title: "Charts", Page: ChartsPage, icon: "M3 3v14h14M6 13l3-5 3 3 5-6" },
     { path: "shards", title: "Shards", Page: ShardPage, icon: "M10 3l7 4-7 4-7-4zM3 10.5l7 4 7-4M3 14l7 4 7-4" },
+    {
+      path: "ring",
+      title: "Ring",
+      Page: RingPage,
+      icon: "M3 10a7 7 0 1 0 14 0 7 7 0 1 0-14 0M7 10a3 3 0 1 0 6 0 3 3 0 1 0-6 0M10 3v4M4 13.5l3.4-2M16 13.5l-3.4-2",
+    },
     { path: "slow", title: "Slow operations", Page: SlowPage, icon: "M3 10a7 7 0 1 0 14 0 7 7 0 1 0-14 0M10 6v4l3 2" },
     { path: "events", title: "Events", Page: EventsPage, icon: "M3 5h1M7 5h10M3 10h1M7 10h10M3 15h1M7 15h10" },
   ],
@@ -71,6 +78,7 @@ export function Frame(props: FrameProps): VNode {
   const { page, query } = useAddress();
   const { data: live, error } = useLive();
   const { title = "No such page", Page } = PAGES.find(({ path }) => path === page) ?? {};
+  const hasRing = live?.figures.nodes.some(({ report }) => report?.quorum !== undefined) === true;
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => {
     document.title = `${title} · EnvelopeDB`;
@@ -80,7 +88,7 @@ export function Frame(props: FrameProps): VNode {
   }, [title]);
   return (
     <div class="frame">
-      <Sidebar {...props} page={page} onSkip={() => heading.current?.focus()} />
+      <Sidebar {...props} page={page} hasRing={hasRing} onSkip={() => heading.current?.focus()} />
       <main>
         <div class="page-head">
           <div>
@@ -134,9 +142,9 @@ function LostNode({ figures }: { readonly figures: Figures }): VNode {
   );
 }
 
-type SidebarProps = FrameProps & { readonly page: string; readonly onSkip: () => void };
+type SidebarProps = FrameProps & { readonly page: string; readonly hasRing: boolean; readonly onSkip: () => void };
 
-function Sidebar({ page, session, onLogOut, onSkip }: SidebarProps): VNode {
+function Sidebar({ page, hasRing, session, onLogOut, onSkip }: SidebarProps): VNode {
   const [isOpen, setOpen] = useState(false);
   return (
     <header class={isOpen ? "sidebar open" : "sidebar"}>
@@ -151,19 +159,21 @@ function Sidebar({ page, session, onLogOut, onSkip }: SidebarProps): VNode {
         {Object.entries(SECTIONS).map(([section, pages]) => (
           <div key={section}>
             <p>{section}</p>
-            {pages.map(({ path, title, icon }) => (
-              <a
-                key={path}
-                href={link(path)}
-                aria-current={path === page ? "page" : undefined}
-                onClick={() => setOpen(false)}
-              >
-                <svg viewBox="0 0 20 20" aria-hidden="true">
-                  <path d={icon} />
-                </svg>
-                {title}
-              </a>
-            ))}
+            {pages
+              .filter(({ path }) => hasRing || path !== "ring")
+              .map(({ path, title, icon }) => (
+                <a
+                  key={path}
+                  href={link(path)}
+                  aria-current={path === page ? "page" : undefined}
+                  onClick={() => setOpen(false)}
+                >
+                  <svg viewBox="0 0 20 20" aria-hidden="true">
+                    <path d={icon} />
+                  </svg>
+                  {title}
+                </a>
+              ))}
           </div>
         ))}
       </nav>

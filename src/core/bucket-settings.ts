@@ -363,10 +363,7 @@ export function contradictionIn(settings: Partial<BucketSettings>): string | nul
 export function quorumConflictIn(settings: Partial<BucketSettings>): string | null {
   const isQuorum = settings.consistency === "quorum";
   const [unfit] = Object.keys(
-    settingsWhere(
-      settings,
-      (row, value) => isSet(row, value) && (isQuorum ? ORDERED_FIELDS : QUORUM_FIELDS).includes(row.field),
-    ),
+    settingsWhere(settings, (row, value) => isSet(row, value) && !fitsKind(row.field, isQuorum)),
   );
   const name = BUCKET_SETTINGS.find(({ field }) => field === unfit)?.name;
   if (name === undefined) return null;
@@ -402,4 +399,9 @@ export function settingTexts(settings: Partial<BucketSettings>): [name: string, 
 /** The name of a setting in the reply of BUCKET INFO. */
 export function infoName(field: string): string {
   return field.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}
+
+/** Whether a quorum bucket, or else a Raft bucket, can have the setting. */
+export function fitsKind(field: keyof BucketSettings, isQuorum: boolean): boolean {
+  return !(isQuorum ? ORDERED_FIELDS : QUORUM_FIELDS).includes(field);
 }

@@ -1,8 +1,15 @@
 /**
  * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
  */
+import { quorumStatus } from "../cluster/quorum/quorum-status.ts";
 import { at } from "../core/assert.ts";
-import type { ConnectionFigures, NodeFigures, ShardFigures, ThreadFigures } from "../core/reports/node-figures.ts";
+import type {
+  ConnectionFigures,
+  NodeFigures,
+  ShardFigures,
+  StoreFigures,
+  ThreadFigures,
+} from "../core/reports/node-figures.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
@@ -66,7 +73,19 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
     figures: coordinator.status.figures(),
     threads,
     shards,
+    ...quorumFigures(core, local),
   };
+}
+
+function quorumFigures(
+  { node: { quorum } }: NodeCore,
+  meter: Omit<StoreFigures, "disk" | "quarantined"> | undefined,
+): Pick<NodeFigures, "quorum"> {
+  const status = quorumStatus(quorum);
+  if (status === null) return {};
+  const { group } = quorum.local;
+  if (group === null || meter === undefined) return { quorum: { ...status, shard: null } };
+  return { quorum: { ...status, shard: { ...meter, disk: group.diskCondition, quarantined: group.quarantinedCount } } };
 }
 
 function shardFigures({ node, shards }: NodeCore, threadCount: number): readonly ShardFigures[] {

@@ -1,8 +1,11 @@
 /** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
-import type { NodeFigures } from "../core/reports/node-figures.ts";
+import { type NodeFigures, storesOf } from "../core/reports/node-figures.ts";
 import { showBytes, showCount, showMs } from "../core/text/quantities.ts";
+import { error, type Finding, warning } from "./finding.ts";
 import { sumOf } from "./latencies.ts";
 import { intervalOf, isSilent } from "./overview.ts";
+import { quorumFindings, startOrRemove } from "./quorum-findings.ts";
+import { type RingView, ringOf } from "./ring-view.ts";
 import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
 
 const SKEW_MS_MAX = 250;
@@ -17,14 +20,6 @@ const UNEVEN_BYTES_MIN = 16 * 1024 * 1024;
 const UNEVEN_RATIO = 3;
 const CERTIFICATE_MS_MIN = 30 * 86_400_000;
 
-export interface Finding {
-  readonly severity: "warning" | "error";
-  /** Null if it concerns the whole cluster. */
-  readonly node: string | null;
-  readonly message: string;
-  readonly advice: string;
-}
-
 export interface CheckResult {
   readonly check: string;
   readonly status: "ok" | Finding["severity"];
@@ -37,6 +32,7 @@ interface Evidence {
   /** Those that have answered. */
   readonly nodes: readonly (NodeFigures & { readonly name: string })[];
   readonly shards: readonly ShardRow[];
+  readonly ring: RingView | null;
 }
 
 const CHECKS: Readonly<Record<string, (evidence: Evidence) => Iterable<Finding>>> = {
@@ -55,8 +51,10 @@ const CHECKS: Readonly<Record<string, (evidence: Evidence) => Iterable<Finding>>
 
 export function diagnose(earlier: Figures | null, figures: Figures): readonly CheckResult[] {
   const nodes = figures.nodes.flatMap(({ name, report }) => (report === null ? [] : { ...report, name }));
-  const evidence = { earlier, figures, nodes, shards: shardRows(figures) };
-  return Object.entries(CHECKS).map(([check, find]) => {
+  const ring = ringOf(figures);
+  const evidence = { earlier, figures, nodes, shards: shardRows(figures), ring };
+  const checks = ring === null ? CHECKS : { ...CHECKS, "quorum-buckets": () => quorumFindings(figures, ring) };
+  return Object.entries(checks).map(([check, find]) => {
     const findings = [...find(evidence)];
     return { check, status: statusOf(findings), findings };
   });
@@ -66,20 +64,14 @@ export function statusOf(findings: readonly Finding[]): CheckResult["status"] {
   return findings.some(({ severity }) => severity === "error") ? "error" : findings.length > 0 ? "warning" : "ok";
 }
 
-function warning(node: string | null, message: string, advice: string): Finding {
-  return { severity: "warning", node, message, advice };
-}
-
-function error(node: string | null, message: string, advice: string): Finding {
-  return { severity: "error", node, message, advice };
-}
-
-function* members({ figures, nodes }: Evidence): Iterable<Finding> {
+function* members({ figures, nodes, ring }: Evidence): Iterable<Finding> {
   for (const { name } of figures.nodes.filter(({ problem }) => isSilent(problem))) {
     yield error(
       name,
       `${name} does not answer.`,
-      `Start it, or check the network. If it is gone for good: envelopedb cluster remove ${name}`,
+      ring?.holders.some((holder) => holder.name === name)
+        ? startOrRemove(name)
+        : `Start it, or check the network. If it is gone for good: envelopedb cluster remove ${name}`,
     );
   }
   for (const { name, peers } of nodes) {
@@ -156,10 +148,11 @@ function* clockSkew({ figures }: Evidence): Iterable<Finding> {
 /** Judges the syncs between the two reports, or those since the start if there were too few. */
 function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
   const advice = "Every write waits for this. Put the data directory on a local SSD that no other busy program uses.";
-  const syncCount = (node?: NodeFigures): number => sumOf(node?.shards ?? [], ({ syncTimes }) => syncTimes.count);
+  const stores = (node?: NodeFigures) => (node === undefined ? [] : storesOf(node));
+  const syncCount = (node?: NodeFigures): number => sumOf(stores(node), ({ syncTimes }) => syncTimes.count);
   const meanMs = (field: "writeTimes" | "syncTimes", now: NodeFigures, before?: NodeFigures): number => {
     const growth = (part: "sumMs" | "count"): number =>
-      sumOf(now.shards, (shard) => shard[field][part] - (before?.shards[shard.shard]?.[field][part] ?? 0));
+      sumOf(stores(now), (shard) => shard[field][part]) - sumOf(stores(before), (shard) => shard[field][part]);
     return growth("count") < SYNC_SAMPLES_MIN ? 0 : growth("sumMs") / growth("count");
   };
   for (const node of nodes) {
@@ -172,7 +165,7 @@ function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
         `The disk of ${node.name} is slow: a synced write takes ${showMs(ms)} on average.`,
         advice,
       );
-    else if (node.shards.some(({ disk }) => disk === "slow")) {
+    else if (stores(node).some(({ disk }) => disk === "slow")) {
       yield warning(
         node.name,
         `The disk of ${node.name} is slow: a recent write took longer than an election waits.`,
@@ -184,7 +177,9 @@ function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
 
 function* diskSpace({ nodes }: Evidence): Iterable<Finding> {
   const advice = "Enlarge the disk or remove other files from it. Compaction needs free space too.";
-  for (const { name, disk, shards } of nodes) {
+  for (const node of nodes) {
+    const { name, disk } = node;
+    const shards = storesOf(node);
     const neededBytes = Math.max(
       FREE_BYTES_MIN,
       sumOf(shards, (shard) => shard.storage.tableBytes + shard.storage.valueFileBytes) / 4,
@@ -201,7 +196,9 @@ function* diskSpace({ nodes }: Evidence): Iterable<Finding> {
 }
 
 function* storage({ nodes }: Evidence): Iterable<Finding> {
-  for (const { name, shards } of nodes) {
+  for (const node of nodes) {
+    const { name } = node;
+    const shards = storesOf(node);
     const damaged = sumOf(shards, ({ quarantined }) => quarantined);
     if (damaged > 0) {
       yield error(

@@ -3,7 +3,7 @@
  * its own uptime. A node that has restarted or missed a report has no rates, so counters that begin anew cause no
  * spike.
  */
-import type { MemberReport, NodeFigures, OperationFigures } from "../core/reports/node-figures.ts";
+import { type MemberReport, type NodeFigures, type OperationFigures, storesOf } from "../core/reports/node-figures.ts";
 import { perSecond, quantileMs, sumOf } from "./latencies.ts";
 import { type Figures, figuresOf, largest, type ShardRow, shardRows } from "./shard-rows.ts";
 
@@ -161,12 +161,14 @@ export function isSilent(state: string | null): boolean {
 
 function healthOf({ nodes }: Figures, shards: readonly ShardRow[]): Overview["health"] {
   if (shards.length === 0 || shards.some(({ leader }) => leader === null)) return "unavailable";
-  const isDegraded = nodes.some(
-    ({ problem, report }) =>
-      isSilent(problem) ||
-      report?.shards.some(
-        ({ disk, quarantined, differing = [] }) => disk !== "well" || quarantined + differing.length > 0,
-      ),
-  );
+  const isDegraded = nodes.some(({ problem, report }) => isSilent(problem) || (report !== null && isImpaired(report)));
   return isDegraded ? "degraded" : "healthy";
+}
+
+function isImpaired(node: NodeFigures): boolean {
+  return (
+    storesOf(node).some(({ disk, quarantined }) => disk !== "well" || quarantined > 0) ||
+    node.shards.some(({ differing = [] }) => differing.length > 0) ||
+    (node.quorum?.damage.lacking.length ?? 0) > 0
+  );
 }

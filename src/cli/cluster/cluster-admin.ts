@@ -3,7 +3,10 @@
  * nodes. The changes return when they have been decided; `status` shows their progress.
  */
 import { EnvelopeError, type ErrorCode, isErrorCode } from "../../core/errors.ts";
-import { visibleJson } from "../../core/text/visible-text.ts";
+import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
+import { stalledMove, startOrRemove } from "../../overview/quorum-findings.ts";
+import { HOLDER_TEXTS, phaseText, type RingView, ringOf } from "../../overview/ring-view.ts";
+import type { Figures } from "../../overview/shard-rows.ts";
 import { type Reply, replyText, textsOf } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
@@ -39,6 +42,7 @@ type Row = Readonly<Partial<Record<Field, string>>>;
 interface ClusterView {
   readonly members: readonly Row[];
   readonly shards: readonly Row[];
+  readonly ring: RingView | null;
 }
 
 /** Prints members and shards. Returns 1 if a shard has no leader, a member is not connected, or a replica differs. */
@@ -47,13 +51,30 @@ export async function clusterStatus(targets: readonly Target[], isJson: boolean)
   const view = {
     members: rowsOf(await answer(client, ["MEMBER", "LIST"])),
     shards: rowsOf(await answer(client, ["MEMBER", "SHARDS"])),
+    ring: await askRing(client),
   };
   process.stdout.write(`${isJson ? visibleJson(JSON.stringify(asObject(view))) : asTables(view)}\n`);
   const isWell = view.members.every((member) => member.connected === "1");
   return isWell && view.shards.every((shard) => shard.leader && !shard.differing) ? 0 : 1;
 }
 
-function asTables({ members, shards }: ClusterView): string {
+/** Asks the other members only if this one has a quorum bucket. */
+async function askRing(client: RespClient): Promise<RingView | null> {
+  const info = replyText(await client.command("INFO", "envelopedb")) ?? "";
+  return /^quorum_buckets:/m.test(info) ? ringOf(await askJson<Figures>(client, "REPORT", "FIGURES")) : null;
+}
+
+function ringParagraphs(ring: RingView): readonly string[] {
+  const titles = ["holder", ...Object.keys(HOLDER_TEXTS).map((title) => title.toLowerCase())];
+  const cells = ring.holders.map((row) => [row.name, ...Object.values(HOLDER_TEXTS).map((text) => text(row))]);
+  return [
+    `The ring of quorum buckets is ${phaseText(ring)}.`,
+    textTable([titles, ...cells]),
+    ...stalledMove(ring).map(({ message, advice }) => visibleLines(`${message} ${advice}`)),
+  ];
+}
+
+function asTables({ members, shards, ring }: ClusterView): string {
   const memberCells = members.map((member) => {
     const { name, id, peer, rack, state, suspicion, leading } = member;
     return [name, id, peer, rack, state, connectionWords(member), suspicion, leading];
@@ -65,11 +86,11 @@ function asTables({ members, shards }: ClusterView): string {
   const alarms = shards
     .filter(({ differing }) => differing)
     .map(({ shard, differing }) => `Replicas of shard ${shard} differ (${differing}). Run cluster check.`);
-  return [memberTable, shardTable, ...alarms].join("\n\n");
+  return [memberTable, shardTable, ...(ring === null ? [] : ringParagraphs(ring)), ...alarms].join("\n\n");
 }
 
 /** Uses the names of /status, and null for missing values. */
-function asObject({ members, shards }: ClusterView): object {
+function asObject({ members, shards, ring }: ClusterView): object {
   return {
     members: members.map((member) => ({
       name: member.name,
@@ -90,6 +111,7 @@ function asObject({ members, shards }: ClusterView): object {
       learners: wordList(shard.learners),
       ...(shard.differing ? { differing: wordList(shard.differing) } : {}),
     })),
+    ...(ring === null ? {} : { ring: { epoch: ring.epoch, phase: ring.phase, holders: ring.holders } }),
   };
 }
 
@@ -105,10 +127,20 @@ function connectionWords({ connected, unreachable_since: since }: Row): string {
 /** Sends a change, as arguments of MEMBER, and prints the result. Throws the node's refusal. */
 export async function changeCluster(targets: readonly Target[], change: readonly string[]): Promise<number> {
   using client = await connectForAdmin(targets);
+  const [action, name, force] = change;
+  const ring = action === "REMOVE" && force === undefined ? await askRing(client) : null;
+  const leaver = ring?.holders.find((holder) => holder.name === name);
   const reply = await answer(client, ["MEMBER", ...change]).catch(async (cause: EnvelopeError) => {
     throw cause.code === "INVALID_ARGUMENT" ? await namedRefusal(client, change, cause) : cause;
   });
   process.stdout.write(`${replyText(reply) ?? ""}\n`);
+  if (leaver === undefined) return 0;
+  const advice = leaver.isUp
+    ? "Keep it running until it ends by itself. To see the progress: envelopedb cluster status"
+    : `It is down. ${startOrRemove(leaver.name)}`;
+  process.stderr.write(
+    `${leaver.name} stays a member until it has handed over its keys of quorum buckets. ${advice}\n`,
+  );
   return 0;
 }
 
@@ -136,6 +168,20 @@ export async function answer(client: RespClient, command: readonly string[]): Pr
   const reply = await client.command(...command);
   if (reply.kind !== "error") return reply;
   throw new EnvelopeError(CODES[reply.code] ?? (isErrorCode(reply.code) ? reply.code : "UNAVAILABLE"), reply.message);
+}
+
+/** Sends a command whose reply is one JSON document, and parses it. */
+export async function askJson<Document>(client: RespClient, ...command: string[]): Promise<Document> {
+  try {
+    return JSON.parse(replyText(await answer(client, command)) ?? "");
+  } catch (cause) {
+    const isUnknown = cause instanceof EnvelopeError && cause.message.startsWith("unknown command");
+    if (!isUnknown && !(cause instanceof SyntaxError)) throw cause;
+    throw new EnvelopeError(
+      "PROTOCOL",
+      `${client.target?.address} runs an older version or is no EnvelopeDB; give --target an upgraded node`,
+    );
+  }
 }
 
 /** Maps, which RESP2 writes as lists of alternating names and values. A list inside becomes one text. */

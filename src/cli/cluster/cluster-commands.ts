@@ -27,6 +27,13 @@ export function addClusterChanges(cluster: Command, finish: (exitCode: number) =
       const { checkCluster } = await import("./cluster-check.ts");
       finish(await checkCluster(targetsOf(flags), flags.json));
     });
+  addTargetOptions(cluster.command("repair"))
+    .description("sweep all quorum buckets now, so that the owners of every key have its newest version")
+    .option("--json", "print the result as one line of JSON", false)
+    .action(async (flags: TargetFlags & { json: boolean }) => {
+      const { repairCluster } = await import("./cluster-repair.ts");
+      finish(await repairCluster(targetsOf(flags), flags.json));
+    });
   addTargetOptions(cluster.command("add"))
     .description("reserve a name for a node that will join")
     .argument("<name>")

@@ -5,7 +5,8 @@ import { showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { type CheckResult, diagnose, statusOf } from "../../overview/diagnosis.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
-import { askJson, connectForReports, printJson } from "./nodes.ts";
+import { askJson } from "../cluster/cluster-admin.ts";
+import { connectForReports, printJson } from "./nodes.ts";
 
 const OBSERVED_MS = 500;
 const COLORS = { ok: "green", warning: "yellow", error: "red" } as const;

@@ -7,7 +7,8 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { overviewOf } from "../../overview/overview.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
-import { askJson, connectForReports, isTerminal, printJson, printList } from "./nodes.ts";
+import { askJson } from "../cluster/cluster-admin.ts";
+import { connectForReports, isTerminal, printJson, printList } from "./nodes.ts";
 import { hotKeyList, loadList, nodeList, shardList } from "./top-lists.ts";
 import { keyUseText, summaryLines, TopScreen, type Update } from "./top-screen.ts";
 

@@ -23,6 +23,8 @@ interface Pass {
   readonly layout: Layout;
   /** Whether it runs at the rate of moves. */
   readonly isUrgent: boolean;
+  /** The count of dropped hints at its beginning. */
+  readonly dropCount: number;
   missed: ReadonlySet<NodeId>;
   keyCount: number;
 }
@@ -35,6 +37,9 @@ export class Sweeps {
   #begunCount = 0;
   #last: EndedSweep | null = null;
   #wholeMs: number | null = null;
+  /** The monotonic time of the last whole sweep or of the first tick, and the dropped hints that it has made up for. */
+  #ageFromMs: number | null = null;
+  #sweptDropCount = 0;
   /** The layout in which the last sweep began, and the monotonic time at which it ended. */
   #begunLayout = 0;
   #endedMs: number;
@@ -52,6 +57,9 @@ export class Sweeps {
       keyCount: this.#pass?.keyCount ?? null,
       last: this.#last,
       wholeMs: this.#wholeMs,
+      wholeAgeMs: Math.round(this.#nowMs - (this.#ageFromMs ?? this.#nowMs)),
+      intervalMs: this.#parts.limits.sweepIntervalMs,
+      unsweptDrops: this.#parts.counts.hintsDropped - this.#sweptDropCount,
     };
   }
 
@@ -66,6 +74,7 @@ export class Sweeps {
   }
 
   tick(layout: Layout): void {
+    this.#ageFromMs ??= this.#nowMs;
     if (this.#pass !== null || this.#parts.local.isStarting) return;
     const isNew = layout.number !== this.#begunLayout;
     if (isNew) this.dueIn(layout.phase === "settled" && layout.hosts.length === 1 ? FIRST_ALONE_MS : 0);
@@ -73,7 +82,8 @@ export class Sweeps {
     if (!this.#isRequested && this.#nowMs < Math.min(this.#dueMs, this.#endedMs + this.#parts.limits.sweepIntervalMs))
       return;
     const isUrgent = this.#isRequested || layout.phase !== "settled";
-    this.#pass = { number: ++this.#begunCount, layout, isUrgent, missed: new Set(), keyCount: 0 };
+    const dropCount = this.#parts.counts.hintsDropped;
+    this.#pass = { number: ++this.#begunCount, layout, isUrgent, dropCount, missed: new Set(), keyCount: 0 };
     this.#dueMs = Number.POSITIVE_INFINITY;
     this.#isRequested = false;
     run(this.#sweep(this.#pass));
@@ -105,6 +115,8 @@ export class Sweeps {
     if (missed.some((id) => links.canAsk(id))) this.dueIn(RETRY_MS);
     if (missed.length > 0) return;
     this.#wholeMs = endedMs;
+    this.#ageFromMs = this.#nowMs;
+    this.#sweptDropCount = pass.dropCount;
     this.sweptLayout = pass.layout.number;
   }
 

@@ -1,13 +1,19 @@
 /** Buckets and their settings. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { BUCKET_SETTINGS, type BucketSetting, CHANGEABLE_SETTINGS, isLimit } from "../../core/bucket-settings.ts";
+import {
+  BUCKET_SETTINGS,
+  type BucketSetting,
+  CHANGEABLE_SETTINGS,
+  fitsKind,
+  isLimit,
+} from "../../core/bucket-settings.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { link } from "../address.ts";
 import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, send } from "../api.ts";
-import { Button, DialogButton, Field, millisecondsOf, numberOf, textOf } from "../parts/forms.tsx";
-import { Card, NameLink, whenLoaded } from "../parts/layout.tsx";
+import { Button, Choice, DialogButton, Field, millisecondsOf, numberOf, textOf } from "../parts/forms.tsx";
+import { Badge, Card, NameLink, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
@@ -16,6 +22,10 @@ type Shown = Readonly<Record<string, unknown>>;
 
 const BYTE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024 };
 const TIME_UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+const KINDS: Readonly<Record<string, string>> = {
+  raft: "Writes have one order, and need a majority of the replicas.",
+  quorum: "Each request chooses how many replicas must answer. There are no transactions or conditions.",
+};
 const COUNT_TIMEOUT_MS = 600_000;
 
 export function BucketsPage(): VNode {
@@ -27,10 +37,15 @@ export function BucketsPage(): VNode {
     send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
     ["Bucket", 9, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
-    ["Content", 13, ({ name }) => <Content key={revision} name={name} />, "wrap"],
-    ["Settings", 17, (bucket) => summary(false, { ...bucket }), "wrap"],
-    ["Limits", 12, (bucket) => summary(true, { ...bucket }), "wrap"],
-    ["Shard", 4, ({ shard }) => String(shard ?? "all")],
+    [
+      "Kind",
+      5.5,
+      ({ consistency }) => <Badge tone={consistency === "quorum" ? "accent" : "plain"}>{consistency}</Badge>,
+    ],
+    ["Content", 12, ({ name }) => <Content key={revision} name={name} />, "wrap"],
+    ["Settings", 15, (bucket) => summary(false, { ...bucket }), "wrap"],
+    ["Limits", 10, (bucket) => summary(true, { ...bucket }), "wrap"],
+    ["Shard", 4, ({ shard, consistency }) => (consistency === "quorum" ? "ring" : String(shard ?? "all"))],
     ["Actions", 15, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
   ];
   const aside = (
@@ -38,7 +53,7 @@ export function BucketsPage(): VNode {
       <Button onClick={() => setShowsSpare(!showsSpare)}>{showsSpare ? "Hide" : "Show"} buckets 1 to 15</Button>
       <DialogButton label="New bucket" action="Create" tone="primary" submit={create}>
         <Field label="Name" name="name" required />
-        <SettingFields rows={BUCKET_SETTINGS} shown={{}} />
+        <NewBucketFields />
       </DialogButton>
     </>
   );
@@ -61,7 +76,9 @@ export function BucketsPage(): VNode {
 function summary(areLimits: boolean, shown: Shown): string {
   const texts = BUCKET_SETTINGS.filter((row) => isLimit(row) === areLimits).flatMap(({ name, label, type }) => {
     const value = shown[name] as number | string;
-    return value === type.show(type.unset) ? [] : `${areLimits ? "" : `${label}: `}${type.display(value)}`;
+    return name === "consistency" || value === type.show(type.unset)
+      ? []
+      : `${areLimits ? "" : `${label}: `}${type.display(value)}`;
   });
   return texts.join(" · ") || "none";
 }
@@ -107,7 +124,7 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
         action="Save"
         submit={(form) => send("PATCH", path, changesIn(form, CHANGEABLE_SETTINGS, { ...bucket })).then(onChange)}
       >
-        <SettingFields rows={CHANGEABLE_SETTINGS} shown={{ ...bucket }} />
+        <SettingFields rows={settingsOf(bucket.consistency, CHANGEABLE_SETTINGS)} shown={{ ...bucket }} />
       </DialogButton>
       {!isLedger && removal("Empty", () => send("POST", `${path}/empty`))}
       {name !== "0" &&
@@ -123,6 +140,22 @@ function typed({ form }: BucketSetting["type"], value: unknown): string {
   const units = form === "size" ? BYTE_UNITS : form === "duration" ? TIME_UNITS : {};
   const [unit, size] = Object.entries<number>(units).find((entry) => value % entry[1] === 0) ?? ["", 1];
   return `${value / size}${unit}`;
+}
+
+/** The settings that a bucket of this kind accepts. */
+function settingsOf(consistency: string, rows: readonly BucketSetting[]): readonly BucketSetting[] {
+  return rows.filter(({ field }) => field !== "consistency" && fitsKind(field, consistency === "quorum"));
+}
+
+function NewBucketFields(): VNode {
+  const [kind, setKind] = useState("raft");
+  return (
+    <>
+      <Choice label="Kind" name="consistency" value={kind} options={Object.keys(KINDS)} onChange={setKind} />
+      <small>{KINDS[kind]} The kind cannot be changed later.</small>
+      <SettingFields rows={settingsOf(kind, BUCKET_SETTINGS)} shown={{}} />
+    </>
+  );
 }
 
 function SettingFields({ rows, shown }: { readonly rows: readonly BucketSetting[]; readonly shown: Shown }): VNode {
@@ -144,7 +177,9 @@ function SettingFields({ rows, shown }: { readonly rows: readonly BucketSetting[
 
 /** Only the fields that were edited, because limits need another right than the other settings. */
 function changesIn(form: FormData, rows: readonly BucketSetting[], before: Shown): Shown {
-  const edited = rows.filter(({ name, type }) => textOf(form, name).trim() !== typed(type, before[name]));
+  const edited = rows.filter(
+    ({ name, type }) => form.has(name) && textOf(form, name).trim() !== typed(type, before[name]),
+  );
   const entered = ({ name, type }: BucketSetting): unknown => {
     if (type.form === "text") return textOf(form, name).trim() || type.show(type.unset);
     if (type.form === "duration") return millisecondsOf(form, name);

@@ -8,7 +8,7 @@ import { isSilent, type NodeRow } from "../../overview/overview.ts";
 import type { ShardRow } from "../../overview/shard-rows.ts";
 import { link, type PageProps } from "../address.ts";
 import { Chart } from "../parts/chart.tsx";
-import { Badge, BoldName, Card, Name, Tiles } from "../parts/layout.tsx";
+import { Badge, BoldName, Card, Findings, Name, Tiles } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 
 const NODE_COLUMNS: readonly Column<NodeRow>[] = [
@@ -73,12 +73,7 @@ export function ClusterPage({ live: { overview, history, earlier, figures } }: P
             </Badge>
           ))}
         </div>
-        {findings.map(({ severity, message, advice }, i) => (
-          <p key={i} class={`finding ${severity}`}>
-            <b>{visibleText(message)}</b>
-            {visibleText(advice)}
-          </p>
-        ))}
+        <Findings findings={findings} />
       </Card>
     </>
   );

@@ -1,6 +1,7 @@
 /** The small parts of pages. Their sizes do not depend on the figures in them, so updates move nothing. */
 import type { ComponentChildren, VNode } from "preact";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
+import type { Finding } from "../../overview/finding.ts";
 import { ApiError } from "../api.ts";
 import type { Loaded } from "../use-loaded.ts";
 
@@ -125,6 +126,19 @@ export function Time({ ms }: { readonly ms: number }): VNode {
     <time dateTime={iso} title={iso}>
       {TIME.format(ms)}
     </time>
+  );
+}
+
+export function Findings({ findings }: { readonly findings: readonly Finding[] }): VNode {
+  return (
+    <>
+      {findings.map(({ severity, message, advice }, i) => (
+        <p key={i} class={`finding ${severity}`}>
+          <b>{visibleText(message)}</b>
+          {visibleText(advice)}
+        </p>
+      ))}
+    </>
   );
 }
 

@@ -3,6 +3,7 @@
  * to other nodes, to the console and to the command line, so a field is never renamed or removed. Counts begin at the
  * start of the node.
  */
+import type { QuorumStatus } from "./quorum-report.ts";
 
 /** Upper bounds of the buckets of every histogram. */
 export const LATENCY_BOUNDS_MS: readonly number[] = [
@@ -81,6 +82,24 @@ export interface NodeFigures {
   readonly figures: Readonly<Record<string, number>>;
   readonly threads: readonly ThreadFigures[];
   readonly shards: readonly ShardFigures[];
+  /** Absent without a quorum bucket. */
+  readonly quorum?: NodeQuorumFigures;
+}
+
+export interface NodeQuorumFigures extends QuorumStatus {
+  /** The local shard. Null until it is opened. */
+  readonly shard: StoreFigures | null;
+}
+
+/** The figures that the local shard of quorum buckets has too. */
+export type StoreFigures = Pick<
+  ShardFigures,
+  "disk" | "quarantined" | "writeTimes" | "syncTimes" | "storage" | "levels"
+>;
+
+/** The shards of a node, and then its local shard if it has one. */
+export function storesOf({ shards, quorum }: NodeFigures): readonly StoreFigures[] {
+  return quorum?.shard == null ? shards : [...shards, quorum.shard];
 }
 
 export type MemoryPurpose =

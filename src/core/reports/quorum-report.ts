@@ -59,5 +59,42 @@ export interface QuorumFigures {
     readonly last: EndedSweep | null;
     /** When the last sweep that missed no member ended; null if there was none since the start. */
     readonly wholeMs: number | null;
+    /** The time since then, or since this process first saw a ring. */
+    readonly wholeAgeMs: number;
+    readonly intervalMs: number;
+    /** The hints that were dropped since that sweep began. */
+    readonly unsweptDrops: number;
   };
+}
+
+/** The figures of a node with the ring that it knows. Members appear by their names. */
+export interface QuorumStatus extends QuorumFigures {
+  /** See record/system/ring-format.ts. */
+  readonly layout: {
+    readonly number: number;
+    readonly phase: "moving" | "cleaning" | "settled";
+    readonly hosts: readonly string[];
+    readonly holders: readonly string[];
+  };
+  readonly buckets: readonly { readonly name: string; readonly replicas: number }[];
+  /** For each number of replicas that a bucket has: the owners of each partition, as places in `hosts`. */
+  readonly placements: readonly { readonly replicas: number; readonly owners: readonly (readonly number[])[] }[];
+}
+
+/** The answer to MEMBER REPAIR. It has no members if there is no quorum bucket. */
+export interface RepairStart {
+  readonly members: readonly {
+    readonly name: string;
+    /** The member has finished when `sweeps.last.number` is at least this. Null if it did not answer. */
+    readonly sweep: number | null;
+    /** Its `counts.sentKeys` before the repair. */
+    readonly sentKeys: number;
+  }[];
+}
+
+export function hintTotals({ hints }: Pick<QuorumFigures, "hints">): { count: number; bytes: number } {
+  return hints.reduce((sum, { count, bytes }) => ({ count: sum.count + count, bytes: sum.bytes + bytes }), {
+    count: 0,
+    bytes: 0,
+  });
 }

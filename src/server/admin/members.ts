@@ -1,5 +1,6 @@
 /** Administration of the members of the cluster. Main thread only. */
 import { isAddress } from "../../core/address.ts";
+import type { RepairStart } from "../../core/reports/quorum-report.ts";
 import { isMemberName, isReplicationFactor } from "../../record/system/member-format.ts";
 import { type Actor, type Done, operatorAct, perform, waiterFor } from "./actor.ts";
 import { invalidArgument } from "../../core/errors.ts";
@@ -32,4 +33,9 @@ export function setReplicas(actor: Actor, count: number, done: Done): void {
     if (isReplicationFactor(count)) actor.coordinator.members.setReplicas(count, waiterFor(done), 0);
     else done(invalidArgument("a shard has from 1 to 9 replicas"));
   });
+}
+
+/** Makes every member begin a sweep of its quorum buckets. */
+export function repairMembers(actor: Actor, done: Done<RepairStart>): void {
+  perform(actor, operatorAct("member|repair"), done, (done) => actor.coordinator.members.repair(done));
 }

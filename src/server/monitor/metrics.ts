@@ -2,13 +2,16 @@
  * The metrics of a node: the name and meaning of each, and its place in the figures. docs/reference/monitoring.md lists
  * them.
  */
-import type {
-  ClusterReport,
-  NodeFigures,
-  OperationFigures,
-  ShardFigures,
-  ThreadFigures,
+import {
+  type ClusterReport,
+  type NodeFigures,
+  type OperationFigures,
+  type ShardFigures,
+  type StoreFigures,
+  storesOf,
+  type ThreadFigures,
 } from "../../core/reports/node-figures.ts";
+import { hintTotals, type QuorumStatus } from "../../core/reports/quorum-report.ts";
 import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
 import { addLatencies, NO_LATENCIES } from "../../core/reports/histogram.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -87,6 +90,13 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
   ["raft_applied_index", "The last entry applied here.", (s) => s.appliedIndex],
   ["raft_lag_entries", "Committed entries that a replica has not confirmed to this leader.", (s) => s.lags.map(({ name, entries }) => [{ peer: name }, entries])],
   ["raft_commit_duration_seconds", "Time from the proposal of an entry to its commit.", (s) => s.commitTimes],
+  ["state_keys", "Keys in the tries of the state buckets.", (s) => s.storage.stateKeys],
+  ["states_rebuilding", "State buckets that have no root here at present.", (s) => s.storage.statesRebuilding],
+  ["differing_replicas", "Replicas that differ from others and are not repaired.", (s) => s.differing?.length],
+];
+
+// biome-ignore format: one line for each metric
+const OF_STORE: readonly Metric<StoreFigures>[] = [
   ["log_write_duration_seconds", "Time to write a group of entries.", (s) => s.writeTimes],
   ["log_sync_duration_seconds", "Time to sync the log.", (s) => s.syncTimes],
   ["memtable_fill_ratio", "Used part of the active memtable.", ({ storage: s }) => s.memtableBytes / s.memtableBytesMax],
@@ -102,18 +112,41 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
   ["write_stalls_total", "Times that no memtable was free.", (s) => s.storage.stallCount],
   ["disk_used_bytes", "Size of the files of a shard.", ({ storage: s }) => by("purpose", { log: s.segmentBytes, tables: s.tableBytes, values: s.valueFileBytes })],
   ["disk_written_bytes_total", "Bytes written.", ({ storage: s }) => by("purpose", { log: s.logBytes, flush: s.flushBytes, compaction: s.compactionBytes })],
-  ["state_keys", "Keys in the tries of the state buckets.", (s) => s.storage.stateKeys],
-  ["states_rebuilding", "State buckets that have no root here at present.", (s) => s.storage.statesRebuilding],
-  ["differing_replicas", "Replicas that differ from others and are not repaired.", (s) => s.differing?.length],
   ["quarantined_files", "Files that are known to be damaged.", (s) => s.quarantined],
 ];
 
+// biome-ignore format: one line for each metric
+const OF_QUORUM: readonly Metric<QuorumStatus>[] = [
+  ["operations_total", "Operations on keys that this node has coordinated.", ({ counts: c }) => by("kind", { read: c.reads, write: c.writes })],
+  ["refusals_total", "Requests that did not reach their level.", (q) => q.counts.refusals],
+  ["hedged_reads_total", "Reads that asked further owners because one was slow.", (q) => q.counts.hedges],
+  ["read_repairs_total", "Repairs of owners by reads.", (q) => q.counts.readRepairs],
+  ["restamps_total", "Writes that were repeated with a later stamp.", (q) => q.counts.restamps],
+  ["sent_bytes_total", "Requests and answers sent to other nodes.", (q) => q.sentBytes],
+  ["hints_total", "Writes that an owner has missed.", ({ counts: c }) => by("outcome", { stored: c.hintsStored, delivered: c.hintsDelivered, dropped: c.hintsDropped })],
+  ["hints_waiting", "Hints that this node keeps for a member.", (q) => q.hints.map(({ node, count }) => [{ peer: node }, count])],
+  ["hint_bytes", "Size of the hints on this node.", (q) => hintTotals(q).bytes],
+  ["hint_bytes_max", "The setting hintBytes.", (q) => q.hintBytesMax],
+  ["sweep_keys_total", "Keys that sweeps have handled.", ({ counts: c }) => by("action", { examined: c.sweptKeys, sent: c.sentKeys, cleaned: c.cleanedKeys, purged: c.purgedKeys })],
+  ["sweep_progress_keys", "Keys that the running sweep has examined.", (q) => q.sweeps.keyCount],
+  ["sweep_age_seconds", "Time since the last sweep that missed no member, or since the start.", (q) => q.sweeps.wholeAgeMs / 1000],
+  ["sweep_interval_seconds", "The setting sweepIntervalMs.", (q) => q.sweeps.intervalMs / 1000],
+  ["phase", "1 for the phase of the ring.", (q) => by("phase", { settled: 0, moving: 0, cleaning: 0, [q.layout.phase]: 1 })],
+  ["move_pending", "1 while this node has not done its part in the phase of a move.", (q) => Number(q.layout.phase !== "settled" && q.sweptLayout !== q.layout.number)],
+  ["hosts", "Nodes that own keys.", (q) => q.layout.hosts.length],
+  ["replicas_max", "The most replicas that a bucket asks for.", (q) => q.placements.at(-1)?.replicas],
+  ["lacking_buckets", "Buckets in which this node has lost data and counts for no level.", (q) => q.damage.lacking.length],
+];
+
 export function metricsOf(node: NodeFigures): readonly Family[] {
+  const { shards, quorum } = node;
   return [
     ...families("process_", OF_PROCESS, [node], () => ({})),
     ...families(PREFIX, OF_NODE, [node], () => ({})),
     ...families(PREFIX, OF_THREAD, node.threads, (thread) => ({ thread })),
-    ...families(PREFIX, OF_SHARD, node.shards, (shard) => ({ shard })),
+    ...families(PREFIX, OF_SHARD, shards, (shard) => ({ shard })),
+    ...families(PREFIX, OF_STORE, storesOf(node), (place) => ({ shard: place < shards.length ? place : "local" })),
+    ...families(`${PREFIX}quorum_`, OF_QUORUM, quorum === undefined ? [] : [quorum], () => ({})),
   ];
 }
 
@@ -154,7 +187,12 @@ export function visibleFigures(figures: NodeFigures, principal: Principal): Node
     const latencies = addLatencies(merged.get(name)?.latencies ?? NO_LATENCIES, series.latencies);
     merged.set(name, { ...series, bucket, latencies });
   }
-  return { ...figures, operations: [...merged.values()] };
+  const visible = { ...figures, operations: [...merged.values()] };
+  const { quorum } = figures;
+  if (quorum === undefined) return visible;
+  const buckets = quorum.buckets.filter(({ name }) => principal.sees(name));
+  const lacking = quorum.damage.lacking.map((name) => (principal.sees(name) ? name : ""));
+  return { ...visible, quorum: { ...quorum, buckets, damage: { ...quorum.damage, lacking } } };
 }
 
 export function visibleClusterFigures(

@@ -8,13 +8,14 @@
  *   MEMBER TRANSFER <shard> <name>    the member, a voter of the shard, becomes its leader
  *   MEMBER REPLICAS <count>           sets the number of replicas of each shard
  *   MEMBER CHECK [cursor]             compares the next keys of all replicas; JSON (core/reports/comparison.ts)
+ *   MEMBER REPAIR                     every member begins a sweep; JSON (core/reports/quorum-report.ts)
  *   MEMBER ROOTS <bucket>             the root of a ledger or state in each replica; JSON
  */
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { checkReplicas, listRoots } from "../../admin/comparisons.ts";
-import { addMember, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
+import { addMember, removeMember, repairMembers, setReplicas, transferShard } from "../../admin/members.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
@@ -35,6 +36,7 @@ export const MEMBER_COMMANDS: readonly CommandEntry[] = [
       { audit: AUDITED }),
     subcommand("replicas <count>", 3, "Set the number of replicas of each shard.", replicas, { audit: AUDITED }),
     subcommand("check [<cursor>]", -2, "Compare the next keys of all replicas, and repair a minority.", check),
+    subcommand("repair", 2, "Let every member sweep its quorum buckets now.", repair, { audit: AUDITED }),
     subcommand("roots <bucket>", 3, "The root of a ledger or state in each replica.", roots),
   ]),
 ];
@@ -77,6 +79,10 @@ function transfer(client: ConnectedClient, request: RequestArguments): void {
 function check(client: ConnectedClient, request: RequestArguments): void {
   if (request.count > 3) return client.replyError(wrongArity("member|check"));
   administer(client, checkReplicas, [request.count === 3 ? request.text(2) : null], (step) => JSON.stringify(step));
+}
+
+function repair(client: ConnectedClient): void {
+  administer(client, repairMembers, [], (start) => JSON.stringify(start));
 }
 
 function roots(client: ConnectedClient, request: RequestArguments): void {

@@ -1,6 +1,7 @@
-/** Routes that compare replicas. The functions of server/admin/ check the right. */
+/** Routes that compare and repair replicas. The functions of server/admin/ check the right. */
 import { z } from "zod";
 import { checkReplicas, listRoots } from "../../admin/comparisons.ts";
+import { repairMembers } from "../../admin/members.ts";
 import { jsonReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";
 
@@ -30,6 +31,23 @@ export const COMPARISON_ROUTES: readonly Route[] = [
       unknown: z.array(z.object({ shard: z.int(), node: z.string() })).describe("Replicas that were not compared."),
     }),
     handle: async ({ body, caller }) => jsonReply(200, await caller.admin(checkReplicas, body.cursor ?? null)),
+  }),
+  route("repairQuorumBuckets", "POST /v1/cluster/repair", {
+    summary: "Makes every member begin a sweep of its quorum buckets; /v1/cluster/figures shows the progress",
+    access: "cluster",
+    reply: z.object({
+      members: z.array(
+        z.object({
+          name: z.string(),
+          sweep: z
+            .int()
+            .nullable()
+            .describe("It has finished when `quorum.sweeps.last.number` is at least this. Null if it did not answer."),
+          sentKeys: z.int().describe("Its `quorum.counts.sentKeys` before the repair."),
+        }),
+      ),
+    }),
+    handle: async ({ caller }) => jsonReply(200, await caller.admin(repairMembers)),
   }),
   route("getReplicaRoots", "GET /v1/cluster/roots", {
     summary: "The root of a ledger or state bucket in each replica, at one position",
