@@ -146,3 +146,69 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: [{ labels: '{alertname="EnvelopeDBCertificateExpires", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_quorum_phase{instance="bad",phase="settled"}', values: 0+0x30 }
+      - { series: 'envelopedb_quorum_phase{instance="good",phase="settled"}', values: 0+0x30 }
+      - { series: 'envelopedb_peer_connected{instance="bad",peer="n2"}', values: 0+0x30 }
+      - { series: 'envelopedb_peer_connected{instance="good",peer="n2"}', values: 1+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",peer=""})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBMoveWaits", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_quorum_hint_bytes{instance="bad"}', values: 90+0x30 }
+      - { series: 'envelopedb_quorum_hint_bytes{instance="good"}', values: 10+0x30 }
+      - { series: 'envelopedb_quorum_hint_bytes_max{instance="bad"}', values: 100+0x30 }
+      - { series: 'envelopedb_quorum_hint_bytes_max{instance="good"}', values: 100+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBHintsNearLimit", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_quorum_hints_total{instance="bad",outcome="dropped"}', values: 0+5x30 }
+      - { series: 'envelopedb_quorum_hints_total{instance="good",outcome="dropped"}', values: 7+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBHintsDropped", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_quorum_sweep_age_seconds{instance="bad"}', values: 100000+60x30 }
+      - { series: 'envelopedb_quorum_sweep_age_seconds{instance="good"}', values: 0+60x30 }
+      - { series: 'envelopedb_quorum_sweep_interval_seconds{instance="bad"}', values: 3600+0x30 }
+      - { series: 'envelopedb_quorum_sweep_interval_seconds{instance="good"}', values: 3600+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBSweepOverdue", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_quorum_hosts{instance="bad"}', values: 2+0x30 }
+      - { series: 'envelopedb_quorum_hosts{instance="good"}', values: 3+0x30 }
+      - { series: 'envelopedb_quorum_replicas_max{instance="bad"}', values: 3+0x30 }
+      - { series: 'envelopedb_quorum_replicas_max{instance="good"}', values: 3+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBTooFewOwners", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_quorum_lacking_buckets{instance="bad"}', values: 1+0x30 }
+      - { series: 'envelopedb_quorum_lacking_buckets{instance="good"}', values: 0+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBReplicaLacksData", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_clock_behind_seconds{instance="bad"}', values: 0+0x21 2000+0x9 }
+      - { series: 'envelopedb_clock_behind_seconds{instance="good"}', values: 0+0x30 }
+      - { series: 'envelopedb_quorum_hosts{instance="bad"}', values: 3+0x30 }
+      - { series: 'envelopedb_quorum_hosts{instance="good"}', values: 3+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBClockNearLimit", instance="bad"}', value: 1 }]

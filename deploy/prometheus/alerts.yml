@@ -137,3 +137,59 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} ends within 30 days"
           description: Replace its files. The node reads them without a restart.
+      - alert: EnvelopeDBMoveWaits
+        expr: envelopedb_quorum_phase{phase="settled"} == 0 and on (job, instance) envelopedb_peer_connected == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot finish a move of quorum buckets while a member is down"
+          description: Start the member, or remove it with cluster remove --force.
+      - alert: EnvelopeDBHintsNearLimit
+        expr: envelopedb_quorum_hint_bytes > 0.8 * envelopedb_quorum_hint_bytes_max
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The hints on {{ $labels.instance }} take over 80 % of hintBytes"
+          description: Bring back the absent member. A sweep delivers the writes whose hints are dropped.
+      - alert: EnvelopeDBHintsDropped
+        expr: increase(envelopedb_quorum_hints_total{outcome="dropped"}[10m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps dropping hints"
+          description: Bring back the absent member, or raise hintBytes. A sweep delivers these writes.
+      - alert: EnvelopeDBSweepOverdue
+        expr: envelopedb_quorum_sweep_age_seconds > envelopedb_quorum_sweep_interval_seconds + 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has finished no whole sweep for over a day"
+          description: Owners may differ, and tombstones stay. Run envelopedb doctor.
+      - alert: EnvelopeDBTooFewOwners
+        expr: envelopedb_quorum_hosts < envelopedb_quorum_replicas_max and envelopedb_quorum_hosts > 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A quorum bucket asks for more replicas than there are nodes"
+          description: Add nodes. Until then its keys have fewer replicas.
+      - alert: EnvelopeDBReplicaLacksData
+        expr: envelopedb_quorum_lacking_buckets > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has lost data of quorum buckets, and counts for no level"
+          description: It is filled when all members are up. See docs/guide/troubleshooting.md.
+      - alert: EnvelopeDBClockNearLimit
+        expr: abs(envelopedb_clock_behind_seconds) > 1800 and envelopedb_quorum_hosts > 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by more than half an hour"
+          description: Quorum buckets refuse writes between clocks that differ by an hour. Set the clock now.

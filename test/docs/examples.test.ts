@@ -11,7 +11,18 @@ import { authorityFile, certificateFlags } from "../../src/cli/security/certs.ts
 import { TestCluster } from "../process/test-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const GUIDES = ["import", "backup", "transactions", "security", "client", "history", "changes", "embedded", "proofs"];
+const GUIDES = [
+  "import",
+  "backup",
+  "transactions",
+  "security",
+  "client",
+  "history",
+  "changes",
+  "embedded",
+  "proofs",
+  "quorum-buckets",
+];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];
 /** Sends the commands of examples to the test's node instead of the default port. */
 const SHELL_PRELUDE = `envelopedb() {

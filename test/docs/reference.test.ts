@@ -237,11 +237,11 @@ test("every log message is explained, under its level, and no others", () => {
 });
 
 test("every figure of INFO is explained, and no others", async () => {
-  const said = await ask("SET a 1", "INFO everything keyspace shards");
+  const said = await ask("SET a 1", "BUCKET CREATE figures CONSISTENCY quorum", "INFO everything keyspace shards");
   const fields = [...said.matchAll(/^(\w+):(.*)\r$/gm)];
   const ofShards = (/^shard0:(applied_index=.*)\r$/m.exec(said)?.[1] ?? "").split(",");
   const names = [...fields.map(([, name = ""]) => name), ...ofShards].map((field) => field.replace(/=.*/, ""));
-  const numbered = names.filter((name) => !/^(db|shard|member)\d+$|^errorstat_/.test(name));
+  const numbered = names.filter((name) => !/^(db|shard|member)\d+$|^local$|^errorstat_/.test(name));
   const documented = new Set(
     rowsUnder("docs/reference/monitoring.md", "figure", "field").flatMap(([cell = ""]) => codeIn(cell)),
   );

@@ -310,6 +310,20 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await page.reload();
   });
 
+  test("a quorum bucket is created, and the ring shows its owners", async () => {
+    expect(await page.locator("nav").getByRole("link", { name: "Ring", exact: true }).count()).toBe(0);
+    await follow("Buckets");
+    await click("New bucket");
+    await page.getByLabel("Kind", { exact: true }).selectOption("quorum");
+    await submit({ Name: "carts", Replicas: "2" });
+    await sees("quorum", row("carts"));
+    await follow("Ring");
+    await sees("2 owners each");
+    await sees(/ ago$/, row("n3"));
+    expect(await page.locator(".ring path").count()).toBe(128);
+    await expectUsable();
+  });
+
   test("a state proves that a key is absent, and a ledger takes a new key and can be dropped", async () => {
     await click("New key");
     await submit({ Key: "added", Value: "new" });
