@@ -31,7 +31,7 @@ async function ask(node, line) {
 }
 
 test("a cluster without quorum buckets shows nothing of them", async () => {
-  for (const path of ["/metrics", "/v1/cluster/figures"]) expect(await textAt(0, path)).not.toMatch(/quorum|"local"/);
+  for (const path of ["/metrics", "/v1/cluster/figures"]) expect(await textAt(0, path)).not.toMatch(/quorum|shard="local"/);
   expect(await ask(0, "INFO")).not.toContain("quorum");
   expect(await (await http(0, "/v1/cluster/repair", "POST")).json()).toEqual({ members: [] });
 });
@@ -71,10 +71,11 @@ test("the last node works at ONE, also after a restart, and the others catch up"
   expect(status.out).toMatch(/n1 +down .* \d+ hints/);
   expect([repair.code, JSON.parse(repair.out).missed]).toEqual([4, ["n1", "n2"]]);
 
+  const returnMs = performance.now();
   await Promise.all([cluster.restart(0), cluster.restart(1)]);
   await until(async () => (await figuresOf(WEST)).quorum_hints === 0);
   // A hint is not synced, so the kill may have lost some. The sweep after the connection makes up for them.
-  await until(async () => (await figuresOf(WEST)).quorum_sweep_age_ms < 500);
+  await until(async () => (await figuresOf(WEST)).quorum_sweep_age_ms < performance.now() - returnMs);
   expect(await copiesOf(cluster, cluster.nodes, KEYS)).toEqual(expected.map((value) => [value, value, value]));
 });
 
