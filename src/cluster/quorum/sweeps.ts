@@ -15,6 +15,9 @@ import { paceMs, pause } from "./quorum-host.ts";
 
 /** A sweep that missed a connected member is repeated after this time. A member that connects causes one anyway. */
 const RETRY_MS = 5_000;
+/** How often a phase of a move abandons a sweep. Later ones run to their end, for the sake of the other owners. */
+const ABANDONED_MAX = 3;
+const ABANDONED_RETRY_MS = 1_000;
 /** A single node has nothing to repair, and first sweeps after this time to purge tombstones. */
 const FIRST_ALONE_MS = 60_000;
 
@@ -27,6 +30,7 @@ interface Pass {
   readonly dropCount: number;
   missed: ReadonlySet<NodeId>;
   keyCount: number;
+  isAbandoned: boolean;
 }
 
 export class Sweeps {
@@ -45,6 +49,7 @@ export class Sweeps {
   #endedMs: number;
   #dueMs = Number.POSITIVE_INFINITY;
   #isRequested = false;
+  #abandonedCount = 0;
 
   constructor(parts: SweepParts) {
     this.#parts = parts;
@@ -78,12 +83,21 @@ export class Sweeps {
     if (this.#pass !== null || this.#parts.local.isStarting) return;
     const isNew = layout.number !== this.#begunLayout;
     if (isNew) this.dueIn(layout.phase === "settled" && layout.hosts.length === 1 ? FIRST_ALONE_MS : 0);
+    if (isNew) this.#abandonedCount = 0;
     this.#begunLayout = layout.number;
     if (!this.#isRequested && this.#nowMs < Math.min(this.#dueMs, this.#endedMs + this.#parts.limits.sweepIntervalMs))
       return;
     const isUrgent = this.#isRequested || layout.phase !== "settled";
     const dropCount = this.#parts.counts.hintsDropped;
-    this.#pass = { number: ++this.#begunCount, layout, isUrgent, dropCount, missed: new Set(), keyCount: 0 };
+    this.#pass = {
+      number: ++this.#begunCount,
+      layout,
+      isUrgent,
+      dropCount,
+      missed: new Set(),
+      keyCount: 0,
+      isAbandoned: false,
+    };
     this.#dueMs = Number.POSITIVE_INFINITY;
     this.#isRequested = false;
     run(this.#sweep(this.#pass));
@@ -93,8 +107,18 @@ export class Sweeps {
     return this.#parts.node.environment.clock.monotonicMs();
   }
 
-  #isOvertaken({ layout }: Pass): boolean {
-    return this.#isRequested || this.#parts.node.ring.current?.layout.number !== layout.number;
+  /**
+   * A move needs a sweep that misses no member, and the first page often misses a new node that is still opening its
+   * local shard. Finishing that sweep would double the time of the move.
+   */
+  #abandonIfFutile(pass: Pass): void {
+    if (pass.layout.phase === "settled" || this.#abandonedCount === ABANDONED_MAX) return;
+    pass.isAbandoned = pass.missed.size > 0 && [...pass.missed].every((id) => this.#parts.links.canAsk(id));
+    if (pass.isAbandoned) this.#abandonedCount += 1;
+  }
+
+  #isOvertaken({ layout, isAbandoned }: Pass): boolean {
+    return isAbandoned || this.#isRequested || this.#parts.node.ring.current?.layout.number !== layout.number;
   }
 
   /** A bucket that is created meanwhile needs no sweep for a move, because all its writes go to the new owners. */
@@ -102,7 +126,7 @@ export class Sweeps {
     const { node, links } = this.#parts;
     for (const id of [...node.ring.current!.buckets.keys()]) yield* this.#sweepBucket(pass, id);
     this.#pass = null;
-    if (this.#isOvertaken(pass)) return this.dueIn(0);
+    if (this.#isOvertaken(pass)) return this.dueIn(pass.isAbandoned ? ABANDONED_RETRY_MS : 0);
     const endedMs = node.environment.clock.wallMs();
     const missed = [...pass.missed];
     this.#endedMs = this.#nowMs;
@@ -138,6 +162,7 @@ export class Sweeps {
       counts.sweptKeys += page.entries.length;
       after = page.entries.at(-1)?.key ?? null;
       isCut = page.isCut;
+      this.#abandonIfFutile(pass);
       const rate = pass.isUrgent ? limits.moveBytesPerSecond : limits.sweepBytesPerSecond;
       yield* pause(node, beganMs + paceMs(page.entries, rate) - this.#nowMs);
     }

@@ -79,6 +79,26 @@ test("a bucket gets more replicas as nodes join, and keys move without a surplus
   expect(copiesOf(cluster)).toEqual([200, 3]);
 });
 
+test("a move does not finish a sweep that has missed the new node, once that node can be asked", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.pipeline(
+    "n1",
+    numbered(100, (key) => `set ${key} ${"v".repeat(50_000)}`),
+    "all",
+  );
+  cluster.sweep();
+  cluster.setLimits({ moveBytesPerSecond: 512 * 1024 });
+  const { counts, node } = cluster.nodes.n1.quorum;
+  const before = counts.sweptKeys;
+  cluster.start("n4");
+  cluster.until(() => node.ring.current.layout.phase === "moving");
+  cluster.kill("n4");
+  cluster.settle(1_500);
+  cluster.start("n4");
+  cluster.until(() => node.ring.current.layout.phase === "cleaning");
+  expect(counts.sweptKeys - before).toBeLessThan(170);
+});
+
 test("after two nodes are removed by force, every key has three owners again", () => {
   const cluster = new QuorumCluster(5, { replicationFactor: 5 });
   cluster.pipeline("n1", SETS, "all");
