@@ -119,7 +119,8 @@ const BATCH: SettingType<number> = {
 };
 
 const REPLICAS: SettingType<number> = {
-  ...limit(REPLICAS_MAX, (count) => showCount(count, "replica")),
+  ...limit(REPLICAS_MAX, String),
+  unsetText: String(DEFAULT_REPLICAS),
   syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`,
 };
 

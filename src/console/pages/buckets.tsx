@@ -36,15 +36,15 @@ export function BucketsPage(): VNode {
   const create = (form: FormData): Promise<void> =>
     send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
-    ["Bucket", 9, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
+    ["Bucket", 8, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
     [
       "Kind",
-      5.5,
+      6,
       ({ consistency }) => <Badge tone={consistency === "quorum" ? "accent" : "plain"}>{consistency}</Badge>,
     ],
-    ["Content", 12, ({ name }) => <Content key={revision} name={name} />, "wrap"],
-    ["Settings", 15, (bucket) => summary(false, { ...bucket }), "wrap"],
-    ["Limits", 10, (bucket) => summary(true, { ...bucket }), "wrap"],
+    ["Content", 9, ({ name }) => <Content key={revision} name={name} />, "wrap"],
+    ["Settings", 13, (bucket) => summary(false, { ...bucket }), "wrap"],
+    ["Limits", 8, (bucket) => summary(true, { ...bucket }), "wrap"],
     ["Shard", 4, ({ shard, consistency }) => (consistency === "quorum" ? "ring" : String(shard ?? "all"))],
     ["Actions", 15, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
   ];
@@ -144,7 +144,11 @@ function typed({ form }: BucketSetting["type"], value: unknown): string {
 
 /** The settings that a bucket of this kind accepts. */
 function settingsOf(consistency: string, rows: readonly BucketSetting[]): readonly BucketSetting[] {
-  return rows.filter(({ field }) => field !== "consistency" && fitsKind(field, consistency === "quorum"));
+  const isQuorum = consistency === "quorum";
+  // Only a ledger has a batch.
+  return rows.filter(
+    ({ name, field }) => name !== "consistency" && fitsKind(name === "batch" ? "integrity" : field, isQuorum),
+  );
 }
 
 function NewBucketFields(): VNode {

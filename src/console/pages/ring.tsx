@@ -21,9 +21,9 @@ const COLUMNS: readonly Column<HolderRow>[] = [
   ["Node", 5, ({ name }) => <BoldName text={name} />],
   ["Role", 8, (row) => <Badge tone={toneOf(row)}>{HOLDER_TEXTS.Role(row)}</Badge>],
   ["Rack", 6, ({ rack }) => <Name text={rack || UNKNOWN} />],
-  ["Data", 6, HOLDER_TEXTS.Data, "number"],
-  ["Hints for it", 12, HOLDER_TEXTS["Hints for it"], "number"],
-  ["Whole sweep", 9, HOLDER_TEXTS["Whole sweep"], "number"],
+  ["Data", 6, HOLDER_TEXTS.Data],
+  ["Hints for it", 12, HOLDER_TEXTS["Hints for it"], "wrap"],
+  ["Whole sweep", 9, HOLDER_TEXTS["Whole sweep"]],
   [
     "Progress",
     14,
@@ -33,7 +33,7 @@ const COLUMNS: readonly Column<HolderRow>[] = [
         {row.sweep && <Bar share={row.sweep.share} />}
       </div>
     ),
-    "number",
+    "wrap",
   ],
 ];
 
@@ -47,7 +47,6 @@ export function RingPage({ live: { figures } }: PageProps): VNode {
   const { holders, phase } = ring;
   const ages = holders.filter(({ isUp }) => isUp).map(({ sweptAgoMs }) => sweptAgoMs ?? Number.POSITIVE_INFINITY);
   const oldestMs = Math.max(0, ...ages);
-  const repairCount = sumOf(figures.nodes, ({ report }) => report?.quorum?.counts.readRepairs ?? 0);
   const findings = [...quorumFindings(figures, ring)];
   const doneCount = holders.filter(({ isDone }) => isDone).length;
   return (
@@ -69,14 +68,18 @@ export function RingPage({ live: { figures } }: PageProps): VNode {
               "write",
             ),
           ],
-          ["Last whole sweep", Number.isFinite(oldestMs) ? showMs(oldestMs) : "none yet", "the oldest of all nodes"],
-          ["Data", showBytes(sumOf(holders, ({ bytes }) => bytes ?? 0)), showCount(repairCount, "read repair")],
+          ["Last whole sweep", Number.isFinite(oldestMs) ? showMs(oldestMs) : "none yet", "the oldest one"],
+          ["Data", showBytes(sumOf(holders, ({ bytes }) => bytes ?? 0)), "in all replicas"],
         ]}
       />
       <Card title="Nodes" aside={phaseText(ring)}>
         <Table label="Nodes of the ring" columns={COLUMNS} rows={holders} />
-        <Findings findings={findings} />
       </Card>
+      {findings.length > 0 && (
+        <Card title="Findings">
+          <Findings findings={findings} />
+        </Card>
+      )}
       <Owners ring={ring} />
     </>
   );

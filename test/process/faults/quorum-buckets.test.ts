@@ -31,7 +31,8 @@ async function ask(node, line) {
 }
 
 test("a cluster without quorum buckets shows nothing of them", async () => {
-  for (const path of ["/metrics", "/v1/cluster/figures"]) expect(await textAt(0, path)).not.toMatch(/quorum|shard="local"/);
+  for (const path of ["/metrics", "/v1/cluster/figures"])
+    expect(await textAt(0, path)).not.toMatch(/quorum|shard="local"/);
   expect(await ask(0, "INFO")).not.toContain("quorum");
   expect(await (await http(0, "/v1/cluster/repair", "POST")).json()).toEqual({ members: [] });
 });
