@@ -9,6 +9,10 @@ export interface KeyPlace {
   readonly name: string;
 }
 
+export interface EditedKey extends KeyPlace {
+  readonly isQuorum: boolean;
+}
+
 export interface StoredValue {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly etag: string;
@@ -61,21 +65,28 @@ export async function readKey(place: KeyPlace): Promise<StoredValue> {
 /**
  * Replaces the version that the user has seen (null: none) and keeps the expiry. Without `value` it deletes the key.
  */
-export async function changeKey(place: KeyPlace, seen: StoredValue | null, value?: Uint8Array): Promise<void> {
-  const headers = seen === null ? { "if-none-match": "*" } : { "if-match": seen.etag };
-  try {
-    if (value === undefined) await request("DELETE", keyPath(place), { headers });
-    else
-      await request("PUT", `${keyPath(place)}${seen === null ? "" : "&keepTtl=true"}`, {
-        headers,
-        body: Uint8Array.from(value),
-      });
-  } catch (cause) {
-    if (!(cause instanceof ApiError) || cause.status !== 412) throw cause;
-    throw new Error(
-      seen === null
-        ? "This key exists already."
-        : "The key has changed since it was loaded, so nothing was done. Reload it and try again.",
-    );
+export async function changeKey(place: EditedKey, seen: StoredValue | null, value?: Uint8Array): Promise<void> {
+  const conflict = new Error(
+    seen === null
+      ? "This key exists already."
+      : "The key has changed since it was loaded, so nothing was done. Reload it and try again.",
+  );
+  const write = (query: string, headers: Record<string, string>): Promise<unknown> =>
+    value === undefined
+      ? request("DELETE", keyPath(place), { headers })
+      : request("PUT", keyPath(place) + query, { headers, body: Uint8Array.from(value) });
+  if (place.isQuorum) {
+    // A quorum bucket has no conditions, so a write between this read and the next request is overwritten.
+    const present = await readKey(place).catch((cause) => (hasStatus(cause, 404) ? null : Promise.reject(cause)));
+    if (present?.etag !== seen?.etag) throw conflict;
+    await write(present?.expiresAtMs == null ? "" : `&expiresAtMs=${present.expiresAtMs}`, {});
+    return;
   }
+  const written =
+    seen === null ? write("", { "if-none-match": "*" }) : write("&keepTtl=true", { "if-match": seen.etag });
+  await written.catch((cause) => Promise.reject(hasStatus(cause, 412) ? conflict : cause));
+}
+
+function hasStatus(cause: unknown, status: number): boolean {
+  return cause instanceof ApiError && cause.status === status;
 }

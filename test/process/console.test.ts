@@ -310,20 +310,6 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await page.reload();
   });
 
-  test("a quorum bucket is created, and the ring shows its owners", async () => {
-    expect(await page.locator("nav").getByRole("link", { name: "Ring", exact: true }).count()).toBe(0);
-    await follow("Buckets");
-    await click("New bucket");
-    await page.getByLabel("Kind", { exact: true }).selectOption("quorum");
-    await submit({ Name: "carts", Replicas: "2" });
-    await sees("quorum", row("carts"));
-    await follow("Ring");
-    await sees("2 owners each");
-    await sees(/ ago$/, row("n3"));
-    expect(await page.locator(".ring path").count()).toBe(128);
-    await expectUsable();
-  });
-
   test("a state proves that a key is absent, and a ledger takes a new key and can be dropped", async () => {
     await click("New key");
     await submit({ Key: "added", Value: "new" });
@@ -338,6 +324,36 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await page.goto(`${origin}/console/#/keys?bucket=config&key=none`);
     await click("Verify");
     await sees("lacks this key");
+  });
+
+  test("a quorum bucket is created and edited, and the ring shows its owners", async () => {
+    expect(await page.locator("nav").getByRole("link", { name: "Ring", exact: true }).count()).toBe(0);
+    await follow("Buckets");
+    await click("New bucket");
+    await page.getByLabel("Kind", { exact: true }).selectOption("quorum");
+    await submit({ Name: "carts", Replicas: "2" });
+    await sees("quorum", row("carts"));
+    await follow("carts", "main");
+    await click("New key");
+    await submit({ Key: "ann", Value: "book" });
+    await click("Set TTL");
+    await submit({ "Time to live": "1h" });
+    await sees("expires in");
+    await click("Edit");
+    await submit({ Value: "lamp" });
+    await sees("lamp");
+    await sees("expires in");
+    await click("New key");
+    await submit({ Key: "ann" }, /exists already/);
+    await click("Cancel");
+    await click("Delete");
+    await submit();
+    await sees("Choose a key");
+    await follow("Ring");
+    await sees("2 owners each");
+    await sees(/ ago$/, row("n3"));
+    expect(await page.locator(".ring path").count()).toBe(128);
+    await expectUsable();
   });
 
   test("a backup is listed", async () => {

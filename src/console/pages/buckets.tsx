@@ -37,11 +37,7 @@ export function BucketsPage(): VNode {
     send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
     ["Bucket", 8, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
-    [
-      "Kind",
-      6,
-      ({ consistency }) => <Badge tone={consistency === "quorum" ? "accent" : "plain"}>{consistency}</Badge>,
-    ],
+    ["Kind", 6, ({ consistency }) => <Badge tone={consistency === "quorum" ? "accent" : "plain"}>{consistency}</Badge>],
     ["Content", 9, ({ name }) => <Content key={revision} name={name} />, "wrap"],
     ["Settings", 13, (bucket) => summary(false, { ...bucket }), "wrap"],
     ["Limits", 8, (bucket) => summary(true, { ...bucket }), "wrap"],

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { link } from "../address.ts";
 import { ApiError, type Bucket, get, send } from "../api.ts";
-import { bytesOf, changeKey, type KeyPlace, keyPath, readKey, type StoredValue } from "../key-api.ts";
+import { bytesOf, changeKey, type EditedKey, keyPath, readKey, type StoredValue } from "../key-api.ts";
 import { Button, DialogButton, Field, millisecondsOf } from "../parts/forms.tsx";
 import { Badge, Card, Time, whenLoaded } from "../parts/layout.tsx";
 import { download, editedValue, ValueFields, ValueView } from "../parts/value.tsx";
@@ -14,7 +14,7 @@ import { KeyProof } from "./key-proof.tsx";
 const EDITED_BYTES_MAX = 1024 * 1024;
 const VERSIONS_MAX = 50;
 
-interface DetailsProps extends KeyPlace {
+interface DetailsProps extends EditedKey {
   readonly revision: number;
   readonly nowMs: number;
   readonly hasHistory: boolean;
@@ -53,7 +53,7 @@ export function KeyDetails(props: DetailsProps): VNode {
       {integrity !== "none" && (shown || isAbsent) && (
         <KeyProof key={shown?.etag} bucket={props.bucket} name={name} shown={shown?.bytes ?? null} />
       )}
-      {integrity !== "ledger" && (
+      {integrity !== "ledger" && !props.isQuorum && (
         <Card title="History">
           {hasHistory ? (
             <History {...props} />

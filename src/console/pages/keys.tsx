@@ -28,8 +28,9 @@ function Browser({ live, query, buckets }: PageProps & { readonly buckets: reado
   );
   const [revision, setRevision] = useState(0);
   const onChange = (): void => setRevision((count) => count + 1);
+  const isQuorum = buckets.some(({ name, consistency }) => name === bucket && consistency === "quorum");
   const create = async (form: FormData): Promise<void> => {
-    await changeKey({ bucket, name: textOf(form, "key") }, null, editedValue(form));
+    await changeKey({ bucket, name: textOf(form, "key"), isQuorum }, null, editedValue(form));
     go("keys", { bucket, prefix, key: textOf(form, "key") });
     onChange();
   };
@@ -63,6 +64,7 @@ function Browser({ live, query, buckets }: PageProps & { readonly buckets: reado
               key={`${bucket}/${chosen}`}
               {...common}
               name={chosen}
+              isQuorum={isQuorum}
               hasHistory={hasHistory}
               integrity={buckets.find(({ name }) => name === bucket)?.integrity ?? "none"}
               onChange={onChange}
