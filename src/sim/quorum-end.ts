@@ -48,10 +48,10 @@ export class QuorumEnd {
     if (this.#staying.every((node) => node.quorum?.node.ring.epoch === 0)) return [];
     this.#calendar.correctAll();
     for (let period = 0; ; period++) {
-      const beganCounts = this.#staying.map(({ quorum }) => quorum?.sweeps.figures.begunCount ?? 0);
       const pending = this.#await(() => this.#removeLost() ?? this.#move() ?? this.#damage() ?? this.#difference());
       const wrong = pending === null ? this.#wrongVersions() : [pending];
       if (wrong.length > 0 || period === PERIOD_COUNT) return wrong.length > 0 ? wrong : this.#leftovers();
+      const beganCounts = this.#staying.map(({ quorum }) => quorum?.sweeps.figures.begunCount ?? 0);
       const unswept = this.#await(() => this.#unswept(beganCounts));
       if (unswept !== null) return [unswept];
       this.#calendar.pass(PERIOD_MS);

@@ -21,7 +21,9 @@ const OTHER_REPLICAS = [1, 2, 2, 4, 5];
 const KEYS_IN_USE = 4;
 const USES_MAX = 16;
 const OLD_KEY_CHANCE = 0.3;
-const OLD_DELETE_CHANCE = 0.15;
+const OLD_DELETE_CHANCE = 0.2;
+/** A wait takes 20 ms on average. */
+const FOUNDING_WAITS = 26;
 const PIPELINE_MAX = 6;
 const PADDING_BYTES = 3000;
 const LIFE_MS_MAX = 500;
@@ -56,12 +58,14 @@ export class QuorumClients {
   readonly buckets: readonly SimBucket[];
   readonly #tasks: Tasks;
   readonly #nodes: readonly SimNode[];
+  readonly #foundingWaitCount: number;
   #time = 0;
 
   constructor(tasks: Tasks, nodes: readonly SimNode[], clientCount: number) {
     const { random } = tasks;
     this.#tasks = tasks;
     this.#nodes = nodes;
+    this.#foundingWaitCount = random.chance(0.8) ? FOUNDING_WAITS : 0;
     this.buckets = [3, random.pick(OTHER_REPLICAS)].map((replicas, place) => ({
       name: `quorum${place}`,
       replicas,
@@ -69,7 +73,7 @@ export class QuorumClients {
       inUse: [],
     }));
     const pace: Pace = {
-      giveUpMs: 200,
+      giveUpMs: 60,
       delayMs: () => random.fraction() * 40,
       deliver: (result, resume) => resume(result),
     };
@@ -87,6 +91,8 @@ export class QuorumClients {
 
   *#work(): Task {
     const { random } = this.#tasks;
+    // A ring that is made before the catalog has all racks begins with a move, which any absent node holds up.
+    for (let i = 0; i < this.#foundingWaitCount; i++) yield (_, waiter) => waiter.resolve(0, OK);
     for (const { name, replicas } of this.buckets) {
       while (!this.#tasks.isClosing) {
         const result = yield (node, waiter) =>

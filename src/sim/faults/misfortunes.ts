@@ -40,7 +40,7 @@ const ORDINARY_RATES = {
 };
 
 /** The rules of quorum buckets depend on wall clocks, so these faults keep track of them (calendar.ts). */
-const CALENDAR_RATES = { clockJump: 0, clockLeap: 0, clockError: 10, wrongClock: 3, dayPasses: 4, absence: 8 };
+const CALENDAR_RATES = { clockJump: 0, clockLeap: 0, clockError: 10, wrongClock: 3, dayPasses: 4, absence: 14 };
 
 /** The other scenarios with random faults have the ordinary rates. */
 const RATES = {

@@ -44,7 +44,7 @@ const ROT_RESTART_CHANCE = 0.5;
 
 /** A node is away while some days pass. The others sweep in between. */
 const ABSENT_DAYS_MAX = 3;
-const ABSENT_DAY_MS: Range = { min: 200, max: 600 };
+const ABSENT_DAY_MS: Range = { min: 300, max: 700 };
 
 /** Stops a node for this time. */
 type Freeze = (node: SimNode, ms: number) => void;
@@ -73,7 +73,7 @@ export class Nemesis {
       return node;
     });
     for (const node of stage.nodes) this.#watched(node);
-    if (isStruck(scenario)) this.#strikeLater();
+    if (isStruck(scenario)) this.#strikeLater(SCENARIOS[scenario].calmMs);
   }
 
   /**
@@ -134,8 +134,8 @@ export class Nemesis {
     return node;
   }
 
-  #strikeLater(): void {
-    this.#stage.scheduler.schedule(drawn(this.#random, SCENARIOS[this.#scenario].betweenMs), null, () => {
+  #strikeLater(calmMs = 0): void {
+    this.#stage.scheduler.schedule(calmMs + drawn(this.#random, SCENARIOS[this.#scenario].betweenMs), null, () => {
       if (this.isOver) return;
       const misfortune = this.#stage.misfortunes.next();
       if (misfortune !== null) this.#strike(misfortune.number, misfortune.random);

@@ -52,6 +52,8 @@ const ORDINARY = {
   /** Virtual time with faults, and between two faults that occur at random times. */
   troubledMs: 4000,
   betweenMs: { min: 50, max: 700 },
+  /** Additional time before the first of those faults. */
+  calmMs: 0,
   /** About a tenth of the defaults, so that little virtual time is enough. */
   timings: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
 };
@@ -61,6 +63,7 @@ const QUORUM = {
   ...ORDINARY,
   thinkMsMax: 100,
   troubledMs: 5000,
+  calmMs: 600,
   betweenMs: { min: 50, max: 500 },
   timings: { heartbeatMs: 40, electionMs: 120, requestTimeoutMs: 600 },
 };

@@ -29,12 +29,12 @@ export const PLANTED_QUORUM_BUGS = {
     "#mayStampAgain = true;",
     "#mayStampAgain = false;",
   ),
-  // A former owner does not wait for the new ones, neither to end the move nor to delete its keys.
+  // A former owner deletes its keys when it has tried to send them, and not when the new ones have confirmed them.
   "a write is lost in a move": {
     seedCount: 60,
     weather: "moves",
     changes: [
-      { file: "src/cluster/quorum/sweeps.ts", text: "if (missed.length > 0) return;", replacement: "" },
+      { file: "src/cluster/quorum/page-sweep.ts", text: 'phase === "moving" ||', replacement: "" },
       {
         file: "src/cluster/quorum/page-sweep.ts",
         text: "#clean(confirmed.filter(",
