@@ -101,7 +101,7 @@ const RATES = {
     freezeLeader: 3,
   },
   expiries: { ...ORDINARY_RATES, clockJump: 0, clockLeap: 0 },
-  quorum: { ...ORDINARY_RATES, ...CALENDAR_RATES, diskFull: 5, slowDisk: 4, localRot: 8 },
+  quorum: { ...ORDINARY_RATES, ...CALENDAR_RATES, diskFull: 5, slowDisk: 4, localRot: 20 },
   moves: { ...ORDINARY_RATES, ...CALENDAR_RATES, wipe: 0, join: 25, leave: 25, replace: 12 },
 };
 

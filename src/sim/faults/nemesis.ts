@@ -42,6 +42,9 @@ const LEAP_MS_MAX = 3_600_000;
 /** Chance that a node restarts directly after its files were damaged, so that it finds the damage at once. */
 const ROT_RESTART_CHANCE = 0.5;
 
+/** Several files of a local shard are damaged at once, because a compaction may remove one before it is read. */
+const LOCAL_ROT_FILES = 3;
+
 /** A node is away while some days pass. The others sweep in between. */
 const ABSENT_DAYS_MAX = 3;
 const ABSENT_DAY_MS: Range = { min: 300, max: 700 };
@@ -247,7 +250,7 @@ export class Nemesis {
     const isSettled = ring?.layout.phase === "settled" && ring.layout.hosts.length === this.#stage.nodes.length;
     if (!isSettled || ring.buckets.size < 2 || ring.buckets.values().some(({ owners }) => owners.replicas < 2)) return;
     this.#isRestorable ||= this.#spoiled === null;
-    if (this.#isRestorable) this.#rot(victim, random, LOCAL_DIRECTORY);
+    for (let i = 0; i < LOCAL_ROT_FILES && this.#isRestorable; i++) this.#rot(victim, random, LOCAL_DIRECTORY);
   }
 
   // ---- lives
