@@ -8,7 +8,7 @@
  */
 import { LocalBucket } from "../cluster/quorum/local-shard.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
-import { expiryIn, isLiveAt, stampIn, valueIn } from "../record/quorum-version-format.ts";
+import { expiryIn, isLiveAt, purgeTimeIn, stampIn, valueIn } from "../record/quorum-version-format.ts";
 import { entriesOf } from "./checks/replica-state.ts";
 import { type QuorumClients, type SimBucket, stampNumber, valueText } from "./clients/quorum-clients.ts";
 import { type Calendar, DAY_MS } from "./faults/calendar.ts";
@@ -104,8 +104,11 @@ export class QuorumEnd {
 
   #difference(): string | null {
     for (const { name, histories } of this.#buckets) {
-      const stored = this.#staying.map((node) => versionsOn(node, name));
       const { quorum, coordinator } = this.#staying[0]!;
+      // After a wrong clock, some owners keep a tombstone beyond its purge time.
+      const isDue = (version: Uint8Array): boolean =>
+        purgeTimeIn(version) !== 0 && purgeTimeIn(version) <= quorum!.operations.wallMs();
+      const stored = this.#staying.map((node) => new Map([...versionsOn(node, name)].filter(([, one]) => !isDue(one))));
       const bucket = quorum!.node.ring.current!.buckets.get(coordinator!.buckets.ref(name).id);
       for (const [key, history] of bucket === undefined ? [] : histories) {
         const owners = bucket!.ownersOf(utf8(key));

@@ -12,7 +12,7 @@ import type { MemberAdmin } from "../cluster/members/member-admin.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
 import type { NodeQuorum } from "../cluster/quorum/node-quorum.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { NO_NODE } from "../core/ids.ts";
+import { LOCAL_DIRECTORY, NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
@@ -296,6 +296,19 @@ export class SimNode {
   damaged(what: string): void {
     this.#world.trace.note(`${this.name}: ${what}`);
     this.#isDamaged = true;
+  }
+
+  /** Its operator removes the local shard while the node is down, because it does not start with a damaged log. */
+  discardLocalShard(): void {
+    const directory = `${DIRECTORY}/${LOCAL_DIRECTORY}`;
+    const paths = this.disk.files().filter((path) => path.startsWith(directory));
+    if (paths.length === 0) return;
+    this.damaged("its local shard is removed");
+    this.disk.spare(() => {
+      for (const path of paths) this.disk.remove(path);
+      this.disk.syncDirectory(directory);
+    });
+    this.#logs.delete(this.#world.shape.shardCount);
   }
 
   /** Removes the node for good. */

@@ -94,11 +94,10 @@ export class QuorumClients {
     // A ring that is made before the catalog has all racks begins with a move, which any absent node holds up.
     for (let i = 0; i < this.#foundingWaitCount; i++) yield (_, waiter) => waiter.resolve(0, OK);
     for (const { name, replicas } of this.buckets) {
-      while (!this.#tasks.isClosing) {
-        const result = yield (node, waiter) =>
-          node.buckets.create(name, { consistency: "quorum", replicas }, waiter, 0);
-        if (result.kind !== "error" || result.code === "BUCKET_EXISTS") break;
-      }
+      // A client may give up before the answer comes, so it looks for the bucket instead.
+      const exists = (node: SimNode): boolean => (node.coordinator?.buckets.ref(name).id ?? 0) !== 0;
+      while (!this.#tasks.isClosing && !this.#nodes.some(exists))
+        yield (node, waiter) => node.buckets.create(name, { consistency: "quorum", replicas }, waiter, 0);
     }
     while (!this.#tasks.isClosing) {
       const bucket = this.buckets[random.chance(0.7) ? 0 : 1]!;

@@ -114,6 +114,7 @@ export class Nemesis {
   died(node: SimNode): void {
     if (this.#random.chance(0.7)) node.crash({ sector: survival(this.#random) });
     else node.kill();
+    if (this.#isRestorable && node === this.#spoiled) node.discardLocalShard();
     this.#restartLater(node, this.#random);
   }
 
