@@ -35,6 +35,7 @@ test("a cluster without quorum buckets shows nothing of them", async () => {
     expect(await textAt(0, path)).not.toMatch(/quorum|shard="local"/);
   expect(await ask(0, "INFO")).not.toContain("quorum");
   expect(await (await http(0, "/v1/cluster/repair", "POST")).json()).toEqual({ members: [] });
+  expect(readFileSync(join(cluster.dataOf(0), "audit.log"), "utf8")).toContain("member|repair");
 });
 
 test("the last node works at ONE, also after a restart, and the others catch up", async () => {
