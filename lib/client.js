@@ -3617,7 +3617,8 @@ var BATCH = {
   syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
 };
 var REPLICAS = {
-  ...limit(REPLICAS_MAX, (count) => showCount(count, "replica")),
+  ...limit(REPLICAS_MAX, String),
+  unsetText: String(DEFAULT_REPLICAS),
   syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
 };
 var LEVEL = { ...choice(LEVELS), parse: parseLevel };
