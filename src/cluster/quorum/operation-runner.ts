@@ -11,7 +11,7 @@ import type { BucketRef, Waiter } from "../api/request.ts";
 import type { Hints } from "./hints.ts";
 import type { KnownRing } from "./known-ring.ts";
 import type { LocalShard } from "./local-shard.ts";
-import { type Poll, type PollContext, STALE } from "./poll.ts";
+import { type Poll, type PollContext, type Refusal, STALE } from "./poll.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
@@ -20,6 +20,8 @@ import type { RingKeeper } from "./ring-keeper.ts";
 
 /** A read asks the remaining owners when it has waited between one and two of these intervals. */
 const HEDGE_MS = 20;
+/** A request at ONE waits this long for any owner. After a cut has healed, a node dials its peers within a second. */
+const RECONNECT_MS = 1_500;
 const NO_RING = errorResult("UNAVAILABLE", "this node has not heard of the bucket's ring yet; it is safe to retry");
 const BEHIND_FAILURE = errorResult("UNAVAILABLE", "earlier requests on the key have used up the time of this one");
 
@@ -72,10 +74,13 @@ export abstract class Operation {
     return this.context.nowMs > this.deadlineMs;
   }
 
-  fail(failure: ErrorResult): void {
+  fail(failure: Refusal): void {
+    const { context } = this;
     if (failure === STALE && !this.isLate) return this.start();
+    if (failure.isCutOff === true) this.deadlineMs = Math.min(this.deadlineMs, context.nowMs + RECONNECT_MS);
+    if (failure.isCutOff === true && !this.isLate) return context.park(this, false);
     this.hasFailed = true;
-    this.context.parts.counts.refusals += 1;
+    context.parts.counts.refusals += 1;
     this.finish(this.refusal(failure));
   }
 

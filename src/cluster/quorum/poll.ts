@@ -5,7 +5,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
-import { type ReplicaLinks, UNREACHABLE } from "./replica-links.ts";
+import { type ReplicaLinks, SILENT, UNREACHABLE } from "./replica-links.ts";
 import { type Ask, AskKind } from "./replica-frame-format.ts";
 import type { OwnerSet, Quorum } from "./ring.ts";
 
@@ -16,6 +16,11 @@ const SHARED_CODES: readonly string[] = ["DISKFULL", "TOO_LARGE", "OVERLOADED", 
 
 /** An owner has another epoch of the ring, so the request must be made again. */
 export const STALE = errorResult("UNAVAILABLE", "the ring has changed during the request; it is safe to retry");
+
+export interface Refusal extends ErrorResult {
+  /** The level is ONE, and this node has no working connection to any owner. */
+  readonly isCutOff?: boolean;
+}
 
 export interface PollContext {
   readonly links: ReplicaLinks;
@@ -153,7 +158,7 @@ export abstract class Poll implements Waiter {
       this.settled(this.quorum.nodes.filter((_, place) => this.#states[place] === State.failed));
   }
 
-  #refusal(state: number): ErrorResult {
+  #refusal(state: number): Refusal {
     const { nodes, level } = this.quorum;
     const set = this.#shortSet(State.unasked) ?? this.#shortSet(state)!;
     const failures = set.places.flatMap((place) => {
@@ -168,6 +173,8 @@ export abstract class Poll implements Waiter {
     const { code } = failures[0]!;
     const isShared =
       SHARED_CODES.includes(code) && failures.filter((one) => one.code === code).length === set.places.length;
-    return errorResult(isShared ? code : "NO_QUORUM", message);
+    const isCutOff =
+      level === "one" && set.places.every((place) => [UNREACHABLE, SILENT].includes(this.#failures![place]!));
+    return { ...errorResult(isShared ? code : "NO_QUORUM", message), isCutOff };
   }
 }

@@ -22,7 +22,7 @@ import { type Ask, readAsk, writeAsk } from "./replica-frame-format.ts";
 const FRAME_BYTES = 256 * 1024;
 
 export const UNREACHABLE = errorResult("UNAVAILABLE", "it is unreachable");
-const SILENT = errorResult("UNKNOWN_OUTCOME", "it did not answer");
+export const SILENT = errorResult("UNKNOWN_OUTCOME", "it did not answer");
 
 class Link {
   readonly asks = new ByteWriter();

@@ -163,3 +163,15 @@ test("emptying a bucket is confirmed only by all nodes, and removes the old keys
   expect(cluster.ask("n3", "get k", "one")).toBe("nil");
   expect(cluster.stored("n3", id)).toBe("FENCED");
 });
+
+test("at ONE, a node that has just reconnected waits for the owners instead of refusing", () => {
+  const cluster = new QuorumCluster(3, { settings: { replicas: 1 } });
+  const requests = numbered(20, (key) => `set ${key} v`);
+  cluster.kill("n3");
+  cluster.start("n3");
+  expect(new Set(cluster.pipeline("n1", requests, "one"))).toEqual(new Set(["ok"]));
+  cluster.kill("n3");
+  const beganMs = cluster.scheduler.nowMs;
+  expect(cluster.pipeline("n1", requests, "one").find((result) => result !== "ok")).toStartWith("NO_QUORUM 0 of 1");
+  expect(cluster.scheduler.nowMs - beganMs).toBeLessThan(2_000);
+});
