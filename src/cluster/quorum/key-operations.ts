@@ -205,11 +205,24 @@ abstract class KeyOperation extends Operation {
 
 /** Result: version, or stamped, or nil. */
 class KeyRead extends KeyOperation {
+  /** An OwnRead is under way. This operation only keeps its place in the order of the key. */
+  awaitsOwnRead = false;
   readonly #request: KeyReadRequest;
 
   constructor(context: OperationRunner, request: KeyReadRequest) {
     super(context, request);
     this.#request = request;
+  }
+
+  override start(): void {
+    if (!this.awaitsOwnRead) super.start();
+  }
+
+  /** The result is null if the OwnRead has failed. */
+  ownReadEnded(result: Result | null): void {
+    this.awaitsOwnRead = false;
+    if (result === null) this.start();
+    else this.finish(result);
   }
 
   protected attempt(bucket: RingBucket): void {
@@ -222,6 +235,8 @@ class KeyRead extends KeyOperation {
 export class OwnRead implements Waiter {
   readonly #context: OperationRunner;
   readonly #request: KeyReadRequest;
+  #isAnswered = false;
+  #queued: KeyRead | null = null;
 
   private constructor(context: OperationRunner, request: KeyReadRequest) {
     this.#context = context;
@@ -238,20 +253,33 @@ export class OwnRead implements Waiter {
     if (!isAlone || context.isBusyWith(ordering.id, key))
       return context.runInOrder(new KeyRead(context, request), ordering.id, key);
     const ask = { kind: AskKind.get, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES };
-    links.ask(node.identity.nodeId, ask, new OwnRead(context, request), 0);
+    const read = new OwnRead(context, request);
+    links.ask(node.identity.nodeId, ask, read, 0);
+    if (read.#isAnswered) return;
+    // The read has to wait, and a later write of the connection must not overtake it.
+    read.#queued = new KeyRead(context, request);
+    read.#queued.awaitsOwnRead = true;
+    context.runInOrder(read.#queued, ordering.id, key);
   }
 
   resolve(_: number, result: Result): void {
     const request = this.#request;
     const { ordering, key, waiter, tag } = request;
-    if (result.kind === "error") return this.#context.runInOrder(new KeyRead(this.#context, request), ordering.id, key);
-    if (result.kind !== "version") return waiter.resolve(tag, NIL);
+    const answer = result.kind === "error" ? null : this.#answerFor(result);
+    this.#isAnswered = true;
+    if (this.#queued !== null) this.#queued.ownReadEnded(answer);
+    else if (answer !== null) waiter.resolve(tag, answer);
+    else this.#context.runInOrder(new KeyRead(this.#context, request), ordering.id, key);
+  }
+
+  #answerFor(result: Result): Result {
+    if (result.kind !== "version") return NIL;
     const version =
       result instanceof ValueInPlace
         ? { bytes: result.source, start: result.start, end: result.end }
         : rangeOf(result.value);
     const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.wallMs();
-    waiter.resolve(tag, isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, request) : NIL);
+    return isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, this.#request) : NIL;
   }
 }
 

@@ -175,3 +175,12 @@ test("at ONE, a node that has just reconnected waits for the owners instead of r
   expect(cluster.pipeline("n1", requests, "one").find((result) => result !== "ok")).toStartWith("NO_QUORUM 0 of 1");
   expect(cluster.scheduler.nowMs - beganMs).toBeLessThan(2_000);
 });
+
+test("a read at ONE that waits for the local shard is not overtaken by a later write of its connection", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.ask("n1", "set k old", "all");
+  const { local, node } = cluster.nodes.n1.quorum;
+  const get = local.get.bind(local);
+  local.get = (...read) => void node.environment.clock.after(5, () => get(...read));
+  expect(cluster.pipeline("n1", ["get k", "set k new", "get k"], "one")).toEqual(["old", "ok", "new"]);
+});
