@@ -33,6 +33,8 @@ export interface StoredVersion {
   readonly holders: readonly SimNode[];
   /** The key had at least this many owners. */
   readonly ownerCount: number;
+  /** All former owners were gone, so a move that begins again hides the version until it ends. */
+  readonly isOrphaned: boolean;
   /** The number of nodes that have lost data since then. */
   lostCount(): number;
 }
@@ -108,7 +110,7 @@ function precedes(earlier: QuorumCall, stored: StoredVersion, later: QuorumCall)
   const overlap = levels.includes("all") || levels.every((level) => level === "quorum");
   const { ownerCount } = stored;
   const copyCount = { one: 1, local_quorum: 1, quorum: Math.floor(ownerCount / 2) + 1, all: ownerCount }[earlier.level];
-  return earlier.endedAt < later.beganAt && overlap && survives(stored, copyCount);
+  return earlier.endedAt < later.beganAt && overlap && !stored.isOrphaned && survives(stored, copyCount);
 }
 
 /** A move may have taken the version from its holders, so the loss of any disks counts if there are enough of them. */

@@ -190,12 +190,18 @@ export class QuorumClients {
       const version = id === 0 ? null : node.readLocal((reader) => reader.get(id, utf8(key), null));
       return version !== null && stampNumber(stampIn(version.value)) >= stamp;
     });
-    const layouts = present.flatMap((node) => node.quorum?.node.ring.current?.layout ?? []);
+    const rings = present.flatMap((node) => node.quorum?.node.ring.current ?? []);
+    const layouts = rings.map(({ layout }) => layout);
+    const isOrphaned = rings.some(({ layout, buckets }) => {
+      const bucket = buckets.values().find((one) => one.name === name);
+      return layout.phase === "moving" && bucket?.owners.former[bucket.partitionOf(utf8(key))]!.length === 0;
+    });
     const hostCounts = layouts.flatMap(({ hosts, formerHosts }) => [hosts.length, formerHosts.length || Infinity]);
     const gone = this.#nodes.filter((node) => node.isRetired);
     return {
       stamp,
       holders,
+      isOrphaned,
       ownerCount: Math.min(replicas, ...hostCounts),
       lostCount: () => this.#nodes.filter((node) => node.hasLostData && !gone.includes(node)).length,
     };
