@@ -292,6 +292,8 @@ export class Raft {
 
   /** The disk has released all entries below `firstIndex`. The one before it has `previousTerm`. */
   logReleased(firstIndex: LogIndex, previousTerm: Term): void {
+    // After a start, a single voter's shard may apply, flush and release old entries before its first sync ends.
+    if (this.isAlone) this.#log.commitTo(firstIndex - 1);
     this.#log.release(firstIndex, previousTerm);
     this.#leadership?.logReleased();
   }

@@ -136,6 +136,13 @@ describe("a leader whose log does not reach back far enough", () => {
     expect(() => one.raft.logReleased(3 as LogIndex, 1 as Term)).toThrow("committed");
   });
 
+  test("a single voter's disk may release old entries before the first commit after a start", () => {
+    const one = member(1, { term: 1, log: [1, 1, 1, 1], commit: 1 });
+    one.raft.campaign();
+    one.raft.logReleased(4 as LogIndex, 1 as Term);
+    expect(one.raft.commitIndex).toBe(3);
+  });
+
   test("old entries that arrive after they were let go of are sent to nobody", () => {
     const one = leader(3, { term: 0, log: [1, 1, 1, 1, 1], commit: 5 });
     tell(one, { ...refused(5, 1), term: 2 });
