@@ -194,7 +194,7 @@ export class QuorumClients {
     const layouts = rings.map(({ layout }) => layout);
     const isOrphaned = rings.some(({ layout, buckets }) => {
       const bucket = buckets.values().find((one) => one.name === name);
-      return layout.phase === "moving" && bucket?.owners.former[bucket.partitionOf(utf8(key))]!.length === 0;
+      return layout.phase === "moving" && bucket?.owners.former[bucket.partitionOf(utf8(key))]?.length === 0;
     });
     const hostCounts = layouts.flatMap(({ hosts, formerHosts }) => [hosts.length, formerHosts.length || Infinity]);
     const gone = this.#nodes.filter((node) => node.isRetired);
