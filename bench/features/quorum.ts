@@ -59,7 +59,7 @@ async function fill(nodes: Nodes, first: number, count: number): Promise<void> {
 /** The bytes of requests and answers that all nodes have sent to replicas. */
 async function sentBytesOf({ cluster }: Nodes): Promise<number> {
   const pages = await Promise.all(
-    cluster.nodes.map(async (node) => (await fetch(`http://127.0.0.1:${cluster.httpPort(node)}/metrics`)).text()),
+    cluster.nodes.map(async (node) => (await fetch(`http://${cluster.httpAddressOf(node)}/metrics`)).text()),
   );
   return pages.reduce((sum, page) => sum + Number(/^envelopedb_quorum_sent_bytes_total\S* (.*)$/m.exec(page)![1]), 0);
 }

@@ -9,6 +9,7 @@ import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../core/durability.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { Environment } from "../../env/environment.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import { type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import { type Waiter, waiterOf } from "../api/request.ts";
@@ -34,6 +35,8 @@ export interface LocalWrite {
   readonly durability?: number;
 }
 
+/** An entry of a page leaves as much garbage as this many bytes of messages. */
+const ENTRY_WORK_BYTES = 128;
 const NOT_OPEN = errorResult("UNAVAILABLE", "its local shard is not open");
 const WHOLE_BUCKET = { prefix: EMPTY_BYTES, lower: null, upper: null, isReverse: false, keysOnly: false } as const;
 
@@ -44,9 +47,11 @@ export class LocalShard {
   lackingIds: ReadonlySet<number> = new Set();
   readonly #write = new Write();
   readonly #clock: Clock;
+  readonly #garbage: Environment["garbage"];
 
-  constructor(clock: Clock) {
+  constructor({ clock, garbage }: Environment) {
     this.#clock = clock;
+    this.#garbage = garbage;
   }
 
   /** Whether it is about to accept operations. */
@@ -78,7 +83,13 @@ export class LocalShard {
     const admission = this.group?.admission ?? null;
     if (admission === null) return done(NOT_OPEN);
     const read = { type: "scan", asOf: null, ...WHOLE_BUCKET, ...scan } as const;
-    const waiter = waiterOf((result) => done(result as EntriesResult | ErrorResult));
+    const waiter = waiterOf((result) => {
+      // A sweep has no client whose traffic would make the thread collect its garbage.
+      for (const { value } of result.kind === "entries" ? result.entries : [])
+        this.#garbage?.note(value.length + ENTRY_WORK_BYTES);
+      this.#garbage?.collectIfDue();
+      done(result as EntriesResult | ErrorResult);
+    });
     const refusal = admission.read({ kind: "read", read }, this.#terms(this.group!.openIndex), waiter, 0);
     if (refusal !== null) waiter.resolve(0, refusal);
   }

@@ -55,7 +55,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
 
   constructor(node: QuorumHost, system: SystemAccess, keyUse: KeyUse) {
     this.node = node;
-    this.local = new LocalShard(node.environment.clock);
+    this.local = new LocalShard(node.environment);
     this.replica = new Replica(node, this.local);
     this.links = new ReplicaLinks(node, this.replica);
     this.hints = new Hints(this);
