@@ -184,3 +184,12 @@ test("a read at ONE that waits for the local shard is not overtaken by a later w
   local.get = (...read) => void node.environment.clock.after(5, () => get(...read));
   expect(cluster.pipeline("n1", ["get k", "set k new", "get k"], "one")).toEqual(["old", "ok", "new"]);
 });
+
+test("a read at ONE sees the write before it on its connection, also if another owner has confirmed that write", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.ask("n1", "set k old", "all");
+  const { local, node } = cluster.nodes.n1.quorum;
+  const write = local.write.bind(local);
+  local.write = (...command) => void node.environment.clock.after(10, () => write(...command));
+  expect(cluster.pipeline("n1", ["set k new", "get k"], "one")).toEqual(["ok", "new"]);
+});

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { errorResult } from "../../../src/record/result.ts";
 import { HOUR_MS, numbered, QuorumCluster } from "./quorum-cluster.ts";
 import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
 
@@ -30,6 +31,25 @@ test("hints beyond their space are dropped, and the sweep brings the rest", () =
   cluster.start("n3");
   cluster.settle();
   expect(copiesOf(cluster)).toEqual([200, 3]);
+  // The delivered hints have given their space back.
+  const storedCount = cluster.total("hintsStored");
+  cluster.kill("n3");
+  cluster.pipeline("n1", SETS);
+  expect(cluster.total("hintsStored")).toBe(2 * storedCount);
+});
+
+test("a dropped hint causes a sweep, also if its owner was connected all the time", () => {
+  const cluster = new QuorumCluster(3);
+  cluster.setLimits({ hintBytes: 0 });
+  cluster.sweep();
+  const { local } = cluster.nodes.n3.quorum;
+  local.write = (_, waiter, tag) => waiter.resolve(tag, errorResult("OVERLOADED", "it is busy"));
+  cluster.ask("n1", "set k v");
+  cluster.settle(100);
+  delete local.write;
+  expect(cluster.stored("n3")).toEqual({});
+  cluster.settle(6_000);
+  expect(cluster.stored("n3")).toEqual({ k: "v" });
 });
 
 test("a sweep sends only what differs", () => {
@@ -97,6 +117,29 @@ test("a move does not finish a sweep that has missed the new node, once that nod
   cluster.start("n4");
   cluster.until(() => node.ring.current.layout.phase === "cleaning");
   expect(counts.sweptKeys - before).toBeLessThan(170);
+  // These keys fill several pages.
+  cluster.setLimits({ moveBytesPerSecond: 1 << 30 });
+  cluster.untilSettled(4);
+  expect(copiesOf(cluster)).toEqual([100, 3]);
+  expect(Object.keys(cluster.stored("n4")).length).toBeGreaterThan(50);
+});
+
+test("former owners keep their keys until the move has ended, so the loss of a new owner loses none", () => {
+  const cluster = new QuorumCluster(2, { settings: { replicas: 1 } });
+  cluster.pipeline("n1", SETS);
+  cluster.sweep();
+  // The move cannot end without the sweep of this node.
+  const { sweeps } = cluster.nodes.n2.quorum;
+  sweeps.tick = () => undefined;
+  cluster.start("n3");
+  cluster.until(() => cluster.nodes.n1.quorum.sweeps.sweptLayout === 2);
+  expect(cluster.stored("n3")).not.toEqual({});
+  cluster.kill("n3");
+  cluster.settle(2_000);
+  cluster.remove("n1", "n3", true);
+  delete sweeps.tick;
+  cluster.untilSettled(2);
+  expect(copiesOf(cluster)).toEqual([200, 1]);
 });
 
 test("after two nodes are removed by force, every key has three owners again", () => {

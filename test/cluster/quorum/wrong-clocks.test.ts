@@ -52,3 +52,9 @@ test("a tombstone stays until a day after its stamp, also if that is far ahead",
   cluster.skip(3 * DAY_MS);
   expect(cluster.copies()).toEqual({});
 });
+
+test("a later write wins over a stamp that is days ahead", () => {
+  const cluster = new QuorumCluster(3);
+  whileWrong(cluster, "n1", 2 * DAY_MS, () => cluster.ask("n1", "set k first", "one"));
+  expect(cluster.pipeline("n2", ["set k second", "get k"])).toEqual(["ok", "second"]);
+});
