@@ -20,8 +20,9 @@ export async function* quorumRows({ task, link }: Run, bucket: string): AsyncGen
   // The client gives up at once if too few replicas answer, but a tool waits for them.
   const nextPage = () =>
     pages.next().catch((cause: unknown) => {
-      if (!(cause instanceof EnvelopeError) || cause.code !== "NO_QUORUM") throw cause;
+      // A generator that has thrown reports its end, which a retry would take for the end of the bucket.
       pages = open();
+      if (!(cause instanceof EnvelopeError) || cause.code !== "NO_QUORUM") throw cause;
       caller.nodes.channelThat(() => true)?.close("the next target is tried");
       throw new EnvelopeError("UNAVAILABLE", `bucket ${bucket}: ${cause.message}`);
     });
