@@ -8,7 +8,7 @@ import type { Figures } from "./shard-rows.ts";
 
 const HINT_SHARE_MAX = 0.8;
 /** Three quarters of the hour by which clocks may differ. */
-const SKEW_MS_MAX = 45 * 60_000;
+const ALARMING_SKEW_MS = 45 * 60_000;
 /** A whole sweep may come this much later than its interval. */
 const SWEEP_DELAY_MS_MAX = 86_400_000;
 
@@ -72,7 +72,7 @@ function* clocks({ nodes }: Figures): Iterable<Finding> {
   const sorted = nodes.filter(({ report }) => report !== null).sort((a, b) => a.clockAheadMs - b.clockAheadMs);
   const [slowest, fastest] = [sorted[0]!, sorted.at(-1)!];
   const skewMs = fastest.clockAheadMs - slowest.clockAheadMs;
-  if (skewMs < SKEW_MS_MAX) return;
+  if (skewMs < ALARMING_SKEW_MS) return;
   yield error(
     null,
     `The clock of ${fastest.name} is ${showMs(skewMs)} ahead of that of ${slowest.name}.`,
