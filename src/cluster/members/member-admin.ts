@@ -138,7 +138,9 @@ export class MemberAdmin {
     if (record === undefined) return;
     if (record.incarnation === incarnation && record.peerAddress === peerAddress && record.rack === rack) return;
     this.#isBusy = true;
-    this.admit(nodeName, this.#own, (result) => this.#answered(result));
+    // An older build would ignore the condition, and its replica of the catalog would then differ.
+    const admission = this.#node.features.isAgreed(Feature.quorum) ? { ...this.#own, ifId: nodeId } : this.#own;
+    this.admit(nodeName, admission, (result) => this.#answered(result));
   }
 
   #answered(result: Result): void {

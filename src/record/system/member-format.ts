@@ -60,6 +60,8 @@ export interface Admission {
   readonly incarnation: string;
   readonly peerAddress: string;
   readonly rack: string;
+  /** Only changes the member with this id, so that a late request cannot bring back a member that has left. */
+  readonly ifId?: number;
 }
 
 /** `id` guards against a name that has been given to another member since. `forced` is as in MemberRecord. */
@@ -135,17 +137,17 @@ export function decodeCensus(bytes: Uint8Array): Census {
   return bytes.length === CENSUS_BYTES ? counts : { ...counts, replicationFactor: view.getUint32(12, true) };
 }
 
-export function encodeAdmission({ incarnation, peerAddress, rack }: Admission): Uint8Array {
-  return encode({ incarnation, peerAddress, rack });
+export function encodeAdmission({ incarnation, peerAddress, rack, ifId }: Admission): Uint8Array {
+  return encode({ incarnation, peerAddress, rack, ifId }, { ignoreUndefined: true });
 }
 
 /** Throws PROTOCOL. */
 export function decodeAdmission(bytes: Uint8Array): Admission {
-  const { incarnation, peerAddress, rack } = (decodeMap(bytes) ?? {}) as Record<string, unknown>;
+  const { incarnation, peerAddress, rack, ifId } = (decodeMap(bytes) ?? {}) as Record<string, unknown>;
   if (!isIncarnation(incarnation)) return refuse("no incarnation of a data directory");
   if (!isPeerAddress(peerAddress)) return refuse("the address of a member is host:port");
   if (!isRack(rack)) return refuse("a rack is named like a node");
-  return { incarnation, peerAddress, rack };
+  return { incarnation, peerAddress, rack, ...(typeof ifId === "number" && { ifId }) };
 }
 
 export function encodeRetirement({ id, forced }: Retirement): Uint8Array {

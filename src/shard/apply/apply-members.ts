@@ -53,13 +53,14 @@ export function applyFoundCluster(context: CommandContext): Result | null {
 export function applyAdmitMember(context: CommandContext): Result | null {
   return whereCatalogIs(context, () => {
     const name = text(context.command.key());
-    const admission = decodeAdmission(context.command.value());
+    const { ifId, ...admission } = decodeAdmission(context.command.value());
     const census = censusOf(context);
     if (!isMemberName(name))
       return errorResult("INVALID_ARGUMENT", "a node's name has 1 to 64 letters, digits, '.', '_' or '-'");
     if (census === null) return NOT_FOUNDED;
     const known = recordOf(context, name);
     const { incarnation, peerAddress, rack } = admission;
+    if (ifId !== undefined && known?.id !== ifId) return errorResult("NO_MEMBER", `${name} has left the cluster`);
     if (known === null) {
       if (census.nextId > NODE_ID_MAX) return errorResult("OVERFLOW", "every node id has been given out");
       const record: MemberRecord = { id: nodeId(census.nextId), name, ...admission, state: "member" };

@@ -170,3 +170,15 @@ test("the number of replicas is a part of the list of members, and each change o
   harness.run(admit("n3", "cc"));
   expect(catalogOf(harness).census).toEqual({ version: 3, nextId: 4, stayingCount: 3, replicationFactor: 5 });
 });
+
+test("a late change of a member's own record does not admit a member that has left", () => {
+  using harness = new ShardHarness();
+  harness.run(founding("n1"));
+  const own = (name, ifId) =>
+    system(
+      CommandType.admitMember,
+      name,
+      encodeAdmission({ incarnation: "aa", peerAddress: "a:1", rack: "east", ifId }),
+    );
+  expect(harness.run(own("n5", 5), own("n1", 2), own("n1", 1)).map(said)).toEqual(["NO_MEMBER", "NO_MEMBER", "1"]);
+});
