@@ -38,6 +38,7 @@ import { Poll } from "./poll.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
 import { type Ask, AskKind } from "./replica-frame-format.ts";
 import type { Quorum, RingBucket } from "./ring.ts";
+import { CROWDED, LARGE_VERSION_BYTES, type ValueWindow } from "./value-window.ts";
 
 /** The client's side of an operation. The operation keeps `key`. */
 interface KeyRequest {
@@ -59,16 +60,23 @@ class GetPoll extends Poll {
   /** Empty if no owner has the key. It is valid until `ended` returns, and longer if the owners differ. */
   winner: Uint8Array = EMPTY_BYTES;
   ownersDiffer = false;
+  /** The length of a version that a replica or this node had no room for. Unless it is 0, the winner is not known. */
+  putOffBytes = 0;
   #isFirst = true;
+  readonly #reader: KeyOperation;
   readonly #ended: Ended<GetPoll>;
 
-  constructor(context: OperationRunner, quorum: Quorum, ask: Ask, ended: Ended<GetPoll>) {
+  constructor(context: OperationRunner, quorum: Quorum, ask: Ask, reader: KeyOperation, ended: Ended<GetPoll>) {
     super(context, quorum, ask);
+    this.#reader = reader;
     this.#ended = ended;
   }
 
   protected answered(result: Result, isLast: boolean): void {
     const version = result.kind === "version" ? result.value : EMPTY_BYTES;
+    if (result.kind === "integer") this.putOffBytes = Number(result.value);
+    else if (!isLast && !this.#reader.hasRoom(this.quorum.level, version.length)) this.putOffBytes = version.length;
+    if (this.putOffBytes > 0) return;
     const order = this.#isFirst ? 0 : compareBytes(version, this.winner);
     if (order > 0 || this.#isFirst) this.winner = isLast && this.#isFirst ? version : slabCopy(version);
     this.ownersDiffer ||= order !== 0;
@@ -130,6 +138,7 @@ abstract class KeyOperation extends Operation {
   protected madeMs = 0;
   #lastMerge: MergePoll | null = null;
   #mayBeStored = false;
+  #window: ValueWindow | null = null;
 
   constructor(context: OperationRunner, { ordering, ref, key, waiter, tag }: KeyRequest) {
     super(context, ref, waiter, tag);
@@ -138,13 +147,26 @@ abstract class KeyOperation extends Operation {
     this.#writeLevel = ordering.writeLevel ?? ref.settings.writeLevel;
   }
 
+  /** Whether the operation may have a version of this length under way. */
+  hasRoom(level: Level, byteCount: number): boolean {
+    if (byteCount <= LARGE_VERSION_BYTES) return true;
+    this.#window ??= this.context.windowOf(level);
+    return this.#window.take(this, byteCount);
+  }
+
   /** `done` gets the winner, which is valid during the call, or null if the key has no value. */
   protected read(bucket: RingBucket, done: (version: Uint8Array | null) => void): void {
     const { context } = this;
+    // Only the answer tells the length, and by then the replicas have done the work. So a read begins with a guess.
+    if (this.#window === null && !this.hasRoom(this.#readLevel, bucket.meanReadBytes))
+      return this.#window!.wait(this, bucket.meanReadBytes);
     const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), this.#readLevel);
     const ask = this.#ask(AskKind.get, bucket, EMPTY_BYTES);
-    new GetPoll(context, quorum, ask, ({ winner, ownersDiffer }, failure) => {
+    new GetPoll(context, quorum, ask, this, ({ winner, ownersDiffer, putOffBytes }, failure) => {
       if (failure !== null) return this.fail(failure);
+      bucket.meanReadBytes += ((putOffBytes || winner.length) - bucket.meanReadBytes) >> 3;
+      if (putOffBytes > 0 && !this.hasRoom(quorum.level, putOffBytes)) return this.#window!.wait(this, putOffBytes);
+      if (putOffBytes > 0) return this.isLate ? this.fail(CROWDED) : this.start();
       const live = winner.length > 0 && isLiveAt(this.madeMs, winner) ? winner : null;
       // Every owner had a tombstone with a purge time, and some may have forgotten it by now.
       if (!ownersDiffer || purgeTimeIn(winner) !== 0) return done(live);
@@ -158,6 +180,7 @@ abstract class KeyOperation extends Operation {
 
   /** The version must not change afterwards. */
   protected merge(bucket: RingBucket, version: Uint8Array, done: (poll: MergePoll) => void): void {
+    if (!this.hasRoom(this.#writeLevel, version.length)) return this.#window!.wait(this, version.length);
     const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), this.#writeLevel);
     this.#lastMerge = new MergePoll(
       this.context,
@@ -195,6 +218,7 @@ abstract class KeyOperation extends Operation {
 
   /** The connection's next read at ONE asks this node first, so it waits until this node has the write. */
   protected override release(): void {
+    this.#window?.release(this, this.context.nextDeadlineMs);
     if (this.#lastMerge?.awaitOwnAnswer(() => super.release()) !== true) super.release();
   }
 

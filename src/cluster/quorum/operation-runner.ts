@@ -5,6 +5,7 @@
  */
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { NodeId } from "../../core/ids.ts";
+import type { Level } from "../../core/levels.ts";
 import type { QuorumCounts } from "../../core/reports/quorum-report.ts";
 import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import type { BucketRef, Waiter } from "../api/request.ts";
@@ -17,6 +18,7 @@ import type { Replica } from "./replica.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
 import type { RingBucket } from "./ring.ts";
 import type { RingKeeper } from "./ring-keeper.ts";
+import { ValueWindow } from "./value-window.ts";
 
 /** A read asks the remaining owners when it has waited between one and two of these intervals. */
 const HEDGE_MS = 20;
@@ -109,6 +111,7 @@ export class OperationRunner implements PollContext {
   /** The last operation of each queue. */
   readonly #last = new Map<number, Operation>();
   readonly #ready: Operation[] = [];
+  readonly #windows = new Map<Level, ValueWindow>();
   #parked: Operation[] = [];
   /** The reads that began in this interval, and those of the interval before. */
   #young: Poll[] = [];
@@ -131,6 +134,11 @@ export class OperationRunner implements PollContext {
 
   nameOf(node: NodeId): string {
     return this.parts.node.members.nameOf(node) ?? `node ${node}`;
+  }
+
+  /** Each level has its own, so that requests that wait for a silent owner do not hold up those that can do without. */
+  windowOf(level: Level): ValueWindow {
+    return this.#windows.get(level) ?? this.#windows.getOrInsert(level, new ValueWindow());
   }
 
   run(operation: Operation): void {

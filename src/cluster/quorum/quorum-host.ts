@@ -43,7 +43,7 @@ export interface QuorumHost {
   readonly random: Random;
   /** Identifies this process to its peers. */
   readonly session: number;
-  readonly transport: Pick<PeerTransport, "connected" | "frame">;
+  readonly transport: Pick<PeerTransport, "connected" | "frame" | "backlogBytes">;
   readonly questions: NodeQuestions;
   readonly turns: { readonly isStopped: boolean; wake(): void; wakeForPeers(): void };
   /** `onAccepting` is called when the group begins to accept operations. */

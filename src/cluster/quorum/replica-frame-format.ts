@@ -7,7 +7,8 @@
  *
  *   kind       body                answer
  *   1 merge    a version           that of the command `merge`
- *   2 get                          version, whose value is the stored version; or nil
+ *   2 get                          version, whose value is the stored version; or nil; or integer, the length of a
+ *                                  large version that the link has no room for now
  *   3 scan     SCAN                entries, whose values are stored versions. With `keysOnly` they are headers, and
  *                                  `expiryMs` is the length of the user's value. A page that is cut ends with the
  *                                  last key that was examined, which has an empty value if it is not wanted.

@@ -8,7 +8,7 @@
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { errorResult, type Result } from "../../record/result.ts";
+import { errorResult, integerResult, type Result } from "../../record/result.ts";
 import { decodeResult, encodeResult } from "../../record/result-format.ts";
 import { encodeRingPart } from "../../record/system/ring-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
@@ -17,6 +17,7 @@ import { OpenAsks } from "./open-asks.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import { type Ask, readAsk, writeAsk } from "./replica-frame-format.ts";
+import { LARGE_VERSION_BYTES, WINDOW_BYTES } from "./value-window.ts";
 
 /** A frame is sent when it has this size, so that it never delays a heartbeat for long. */
 const FRAME_BYTES = 256 * 1024;
@@ -126,7 +127,10 @@ export class ReplicaLinks {
       this.#node.turns.wakeForPeers();
     }
     link.answers.u32(id);
-    encodeResult(result, link.answers);
+    // The asker cannot know how large its answers are, so the replica must keep them from filling the link.
+    const isLarge = result.kind === "version" && result.valueBytes > LARGE_VERSION_BYTES;
+    const isPutOff = isLarge && this.#node.transport.backlogBytes(to) >= WINDOW_BYTES;
+    encodeResult(isPutOff ? integerResult(result.valueBytes) : result, link.answers);
     if (link.answers.length >= FRAME_BYTES) this.#flush(to, link);
   }
 
