@@ -9,6 +9,7 @@ import type { Entry } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Level } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
 import { CSV_HEADER, csvRow, jsonRow } from "./export-format.ts";
 import { type KeyEntry, setRequest } from "./key-entry.ts";
@@ -33,6 +34,7 @@ export interface ExportOptions {
   readonly targets: readonly Target[];
   readonly bucket: string;
   readonly snapshot: boolean;
+  readonly level?: Level;
   readonly prefix?: string;
   readonly format?: ExportFormat;
 }
@@ -47,7 +49,7 @@ export async function runExport(options: ExportOptions, signal: AbortSignal): Pr
 }
 
 async function exportBucket(options: ExportOptions, signal: AbortSignal): Promise<void> {
-  const { file, bucket, prefix = "", format = formatOf(file) } = options;
+  const { file, bucket, level, prefix = "", format = formatOf(file) } = options;
   if (format === "resp" && file === "-" && process.stdout.isTTY) {
     throw new EnvelopeError("INVALID_ARGUMENT", "RESP holds raw bytes: write it to a file or a pipe");
   }
@@ -56,7 +58,7 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   const listed = options.snapshot ? await database.buckets.list({ signal }) : [];
   const isQuorum = listed.some(({ name, consistency }) => name === bucket && consistency === "quorum");
   await using snapshot = options.snapshot && !isQuorum ? await database.snapshot({ signal }) : null;
-  const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, signal });
+  const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, level, signal });
   const progress = new ProgressLine("export", "keys", process.stderr);
   if (isQuorum) progress.note(`${bucket} is a quorum bucket, so the export is a scan and shows no single moment`);
   let keyCount = 0;

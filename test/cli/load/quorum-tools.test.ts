@@ -36,6 +36,16 @@ test("an export can be imported without sessions, and a late copy of a batch und
   expect(await bucket.getMany(["k1", "k2", "k3"])).toEqual(["later", undefined, 3]);
 });
 
+test("an export with a level scans at that level, and asks for nothing that needs a majority", async () => {
+  using directory = temporaryDirectory();
+  await using served = await filled();
+  using send = spyOn(SocketChannel.prototype, "send");
+  const { err } = await served.cli("export", join(directory.path, "q.jsonl"), "--bucket", "q", "--level", "one");
+  expect(err).toContain("1201 keys exported");
+  const requests = send.mock.calls.map(([request]) => request).filter(({ type }) => type !== "describeBucket");
+  expect([...new Set(requests.map(({ type, level }) => `${type} ${level}`))]).toEqual(["scan one"]);
+});
+
 test("backups have quorum buckets with their expiries and settings, and a restore says what they hold", async () => {
   using directory = temporaryDirectory();
   await using served = await filled();
