@@ -75,6 +75,9 @@ export class ConnectionOrdering implements Ordering {
   readLevel: Level | null = null;
   writeLevel: Level | null = null;
   fixedStamp: Stamp | null = null;
+  /** The unanswered reads of quorum buckets on the short path, and the writes that wait for them (own-read.ts). */
+  ownReadCount = 0;
+  heldWrites: (() => void)[] | null = null;
 
   /** Set while the connection has two-phase commits, or operations that wait for them. */
   keyOrder: KeyOrder | null = null;

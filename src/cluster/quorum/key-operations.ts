@@ -139,10 +139,12 @@ abstract class KeyOperation extends Operation {
   #lastMerge: MergePoll | null = null;
   #mayBeStored = false;
   #window: ValueWindow | null = null;
+  readonly #ordering: ConnectionOrdering;
 
   constructor(context: OperationRunner, { ordering, ref, key, waiter, tag }: KeyRequest) {
     super(context, ref, waiter, tag);
     this.key = key;
+    this.#ordering = ordering;
     this.#readLevel = ordering.readLevel ?? ref.settings.readLevel;
     this.#writeLevel = ordering.writeLevel ?? ref.settings.writeLevel;
   }
@@ -180,6 +182,10 @@ abstract class KeyOperation extends Operation {
 
   /** The version must not change afterwards. */
   protected merge(bucket: RingBucket, version: Uint8Array, done: (poll: MergePoll) => void): void {
+    if (this.#ordering.ownReadCount > 0) {
+      this.#ordering.heldWrites ??= [];
+      return void this.#ordering.heldWrites.push(() => this.start());
+    }
     if (!this.hasRoom(this.#writeLevel, version.length)) return this.#window!.wait(this, version.length);
     const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), this.#writeLevel);
     this.#lastMerge = new MergePoll(
@@ -228,25 +234,12 @@ abstract class KeyOperation extends Operation {
 }
 
 /** Result: version, or stamped, or nil. */
-class KeyRead extends KeyOperation {
-  /** An OwnRead is under way. This operation only keeps its place in the order of the key. */
-  awaitsOwnRead = false;
+export class KeyRead extends KeyOperation {
   readonly #request: KeyReadRequest;
 
   constructor(context: OperationRunner, request: KeyReadRequest) {
     super(context, request);
     this.#request = request;
-  }
-
-  override start(): void {
-    if (!this.awaitsOwnRead) super.start();
-  }
-
-  /** The result is null if the OwnRead has failed. */
-  ownReadEnded(result: Result | null): void {
-    this.awaitsOwnRead = false;
-    if (result === null) this.start();
-    else this.finish(result);
   }
 
   protected attempt(bucket: RingBucket): void {
@@ -255,59 +248,7 @@ class KeyRead extends KeyOperation {
   }
 }
 
-/** The short path of a read that this node's replica satisfies alone. If that fails, it becomes a KeyRead. */
-export class OwnRead implements Waiter {
-  readonly #context: OperationRunner;
-  readonly #request: KeyReadRequest;
-  #isAnswered = false;
-  #queued: KeyRead | null = null;
-
-  private constructor(context: OperationRunner, request: KeyReadRequest) {
-    this.#context = context;
-    this.#request = request;
-  }
-
-  /** Starts a read on the short path if it can, and otherwise in the order of its key. */
-  static start(context: OperationRunner, request: KeyReadRequest): void {
-    const { ordering, ref, key } = request;
-    const { links, node } = context.parts;
-    const ring = context.ring.current;
-    const bucket = ring?.buckets.get(ref.id);
-    const isAlone = bucket?.isSatisfiedBySelf(key, ordering.readLevel ?? ref.settings.readLevel) === true;
-    if (!isAlone || context.isBusyWith(ordering.id, key))
-      return context.runInOrder(new KeyRead(context, request), ordering.id, key);
-    const ask = { kind: AskKind.get, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES };
-    const read = new OwnRead(context, request);
-    links.ask(node.identity.nodeId, ask, read, 0);
-    if (read.#isAnswered) return;
-    // The read has to wait, and a later write of the connection must not overtake it.
-    read.#queued = new KeyRead(context, request);
-    read.#queued.awaitsOwnRead = true;
-    context.runInOrder(read.#queued, ordering.id, key);
-  }
-
-  resolve(_: number, result: Result): void {
-    const request = this.#request;
-    const { ordering, key, waiter, tag } = request;
-    const answer = result.kind === "error" ? null : this.#answerFor(result);
-    this.#isAnswered = true;
-    if (this.#queued !== null) this.#queued.ownReadEnded(answer);
-    else if (answer !== null) waiter.resolve(tag, answer);
-    else this.#context.runInOrder(new KeyRead(this.#context, request), ordering.id, key);
-  }
-
-  #answerFor(result: Result): Result {
-    if (result.kind !== "version") return NIL;
-    const version =
-      result instanceof ValueInPlace
-        ? { bytes: result.source, start: result.start, end: result.end }
-        : rangeOf(result.value);
-    const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.wallMs();
-    return isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, this.#request) : NIL;
-  }
-}
-
-function readResult({ bytes, start, end }: ByteRange, { metadataOnly, isStamped }: KeyReadRequest): Result {
+export function readResult({ bytes, start, end }: ByteRange, { metadataOnly, isStamped }: KeyReadRequest): Result {
   const whole = new ValueInPlace(bytes, start + headerBytesOf(bytes, start), end, expiryIn(bytes, start));
   if (!metadataOnly && !isStamped) return whole;
   const found = {
@@ -377,8 +318,9 @@ export class ExpiryChange extends KeyOperation {
 
   protected attempt(bucket: RingBucket): void {
     const version = this.#version;
-    this.madeMs = this.context.wallMs();
+    // The version keeps the time of its read, because its value may have been deleted since.
     if (version !== null) return this.merge(bucket, version, () => this.#answer(version));
+    this.madeMs = this.context.wallMs();
     this.read(bucket, (found) => {
       if (found === null || (this.expiryMs === 0 && expiryIn(found) === 0)) return this.finish(integerResult(0));
       this.#version = withExpiry(found, this.nextStamp(changeStampIn(found)), this.expiryMs);

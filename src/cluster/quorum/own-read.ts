@@ -1,0 +1,59 @@
+/**
+ * The short path of a read that this node's replica satisfies alone. Such a read has no place in the order of its key.
+ * Instead its connection counts it, and the connection's later writes wait until the count is 0. Main thread only.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import { expiryIn, isLiveAt } from "../../record/quorum-version-format.ts";
+import { NIL, type Result, ValueInPlace } from "../../record/result.ts";
+import { type Waiter, waiterOf } from "../api/request.ts";
+import { KeyRead, type KeyReadRequest, readResult } from "./key-operations.ts";
+import type { OperationRunner } from "./operation-runner.ts";
+import { AskKind } from "./replica-frame-format.ts";
+
+export class OwnRead implements Waiter {
+  readonly #context: OperationRunner;
+  readonly #request: KeyReadRequest;
+
+  private constructor(context: OperationRunner, request: KeyReadRequest) {
+    this.#context = context;
+    this.#request = request;
+  }
+
+  /** Starts a read on the short path if it can, and otherwise in the order of its key. */
+  static start(context: OperationRunner, request: KeyReadRequest): void {
+    const { ordering, ref, key } = request;
+    const { links, node } = context.parts;
+    const ring = context.ring.current;
+    const isAlone = ring?.buckets.get(ref.id)?.isSatisfiedBySelf(key, ordering.readLevel ?? ref.settings.readLevel);
+    if (isAlone !== true || ordering.heldWrites !== null || context.isBusyWith(ordering.id, key))
+      return context.runInOrder(new KeyRead(context, request), ordering.id, key);
+    ordering.ownReadCount += 1;
+    const ask = { kind: AskKind.get, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES };
+    links.ask(node.identity.nodeId, ask, new OwnRead(context, request), 0);
+  }
+
+  /** If this replica fails, the other owners are asked. */
+  resolve(_: number, result: Result): void {
+    if (result.kind === "error") {
+      const waiter = waiterOf((answer) => this.#finish(answer));
+      return this.#context.run(new KeyRead(this.#context, { ...this.#request, waiter }));
+    }
+    if (result.kind !== "version") return this.#finish(NIL);
+    const version =
+      result instanceof ValueInPlace
+        ? { bytes: result.source, start: result.start, end: result.end }
+        : rangeOf(result.value);
+    const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.wallMs();
+    this.#finish(isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, this.#request) : NIL);
+  }
+
+  #finish(result: Result): void {
+    const { ordering, waiter, tag } = this.#request;
+    waiter.resolve(tag, result);
+    const { heldWrites } = ordering;
+    if (--ordering.ownReadCount > 0 || heldWrites === null) return;
+    ordering.heldWrites = null;
+    for (const start of heldWrites) start();
+  }
+}
