@@ -134,7 +134,10 @@ abstract class KeyOperation extends Operation {
   protected readonly key: Uint8Array;
   readonly #readLevel: Level;
   readonly #writeLevel: Level;
-  /** The time at which the present attempt began. */
+  /**
+   * When a read began its present attempt, or a write its first one. Replicas must see the true age of a write, because
+   * a coordinator that was suspended for a day could otherwise send it again after the purge of a later tombstone.
+   */
   protected madeMs = 0;
   #lastMerge: MergePoll | null = null;
   #mayBeStored = false;
@@ -282,7 +285,7 @@ export class KeyWrite extends KeyOperation {
 
   protected attempt(bucket: RingBucket): void {
     const { node, counts } = this.context.parts;
-    this.madeMs = this.context.wallMs();
+    this.madeMs ||= this.context.wallMs();
     if (!this.#isStamped) setStamp(this.#version, this.nextStamp(null), node.identity.nodeId);
     this.#isStamped = true;
     this.merge(bucket, this.#version, ({ winningStamp, wasPresent }) => {
@@ -320,7 +323,7 @@ export class ExpiryChange extends KeyOperation {
     const version = this.#version;
     // The version keeps the time of its read, because its value may have been deleted since.
     if (version !== null) return this.merge(bucket, version, () => this.#answer(version));
-    this.madeMs = this.context.wallMs();
+    this.madeMs ||= this.context.wallMs();
     this.read(bucket, (found) => {
       if (found === null || (this.expiryMs === 0 && expiryIn(found) === 0)) return this.finish(integerResult(0));
       this.#version = withExpiry(found, this.nextStamp(changeStampIn(found)), this.expiryMs);

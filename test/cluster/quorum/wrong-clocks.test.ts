@@ -1,5 +1,7 @@
 /** A clock that is wrong by days is refused by the other nodes. It must leave no harm behind when it is corrected. */
 import { expect, test } from "bun:test";
+import { SILENT } from "../../../src/cluster/quorum/replica-links.ts";
+import { AskKind } from "../../../src/cluster/quorum/replica-frame-format.ts";
 import { HOUR_MS, QuorumCluster } from "./quorum-cluster.ts";
 
 const DAY_MS = 24 * HOUR_MS;
@@ -58,3 +60,21 @@ test("a later write wins over a stamp that is days ahead", () => {
   whileWrong(cluster, "n1", 2 * DAY_MS, () => cluster.ask("n1", "set k first", "one"));
   expect(cluster.pipeline("n2", ["set k second", "get k"])).toEqual(["ok", "second"]);
 });
+
+// Meanwhile the key may have been deleted, and its tombstone purged.
+test.each(["set k w", "persist k"])(
+  "a node that was suspended for days during %p does not send it again",
+  (request) => {
+    const cluster = new QuorumCluster(1);
+    cluster.ask("n1", `set k v ${9 * DAY_MS}`);
+    const { links } = cluster.nodes.n1.quorum;
+    const ask = links.ask.bind(links);
+    links.ask = (node, sent, waiter, tag) => {
+      if (sent.kind !== AskKind.merge) return ask(node, sent, waiter, tag);
+      links.ask = ask;
+      cluster.nodes.n1.jumpClock(2 * DAY_MS);
+      waiter.resolve(tag, SILENT);
+    };
+    expect(cluster.ask("n1", request, "one")).toMatch(/^UNKNOWN_OUTCOME .*over three hours old/);
+  },
+);
