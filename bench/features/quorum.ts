@@ -1,15 +1,16 @@
 /**
- * Quorum buckets beside a Raft bucket in one cluster of three nodes. The clients use the node that leads the Raft bucket.
+ * Quorum buckets beside a Raft bucket in one cluster of three nodes.
  *
- *   rates    SET and GET with 50 clients and values of 100 bytes; medians of alternating rounds
+ *   rates    SET and GET with 50 clients and values of 100 bytes, in medians of alternating rounds. The clients use the
+ *            leader of the Raft bucket, and then all nodes.
  *   sweep    the bytes that the nodes send while they sweep equal keys, and their memory as keys and hints grow
  *
  *   bun bench/features/quorum.ts [--only rates,sweep] [--rounds 5] [--keys 1000000]
  */
 import { parseArgs } from "node:util";
 import { RespPeer } from "../../test/cluster/changes/resp-peer.ts";
-import { memoryBytes, outputOf, untilIdle } from "../support/processes.ts";
-import { redisBenchmark } from "../support/redis-benchmark.ts";
+import { memoryBytes, outputOf, processorMicros, untilIdle } from "../support/processes.ts";
+import { type RedisLoad, redisBenchmark } from "../support/redis-benchmark.ts";
 import { type Nodes, startNodes } from "../support/servers.ts";
 import { printTable } from "../support/table.ts";
 import { median, medians, takeTurns } from "../support/turns.ts";
@@ -28,15 +29,27 @@ const { values } = parseArgs({
   },
 });
 
-async function compareRates(nodes: Nodes): Promise<void> {
-  const printRow = printTable("work".padEnd(14), "Raft /s", "QUORUM", "ONE", "Raft µs", "QUORUM µs", "ONE µs");
+/** Divides the clients and requests among the first `nodeCount` nodes. */
+async function load(nodes: Nodes, nodeCount: number, work: RedisLoad): Promise<{ rate: number; micros: number }> {
+  const share = { ...work, clients: Math.ceil(50 / nodeCount), requests: Math.ceil(work.requests / nodeCount) };
+  const before = processorMicros(nodes.pids);
+  const parts = await Promise.all(
+    nodes.cluster.nodes.slice(0, nodeCount).map((node) => redisBenchmark(nodes, { ...share, node })),
+  );
+  const micros = (processorMicros(nodes.pids) - before) / work.requests;
+  await untilIdle(nodes.pids);
+  return { rate: nodeCount * Math.min(...parts.map(({ rate }) => rate)), micros };
+}
+
+async function compareRates(nodes: Nodes, nodeCount: number): Promise<void> {
+  const title = nodeCount === 1 ? "on the leader" : "on all nodes";
+  const printRow = printTable(title.padEnd(14), "Raft /s", "QUORUM", "ONE", "Raft µs", "QUORUM µs", "ONE µs");
   for (const command of ["set", "get"]) {
     for (const [depth, requests] of Object.entries(REQUESTS)) {
-      const samples = await takeTurns([1, 2, 3], 1 + Number(values.rounds), async (database) => {
-        const figures = await redisBenchmark(nodes, { command, requests, depth: Number(depth), database });
-        await untilIdle(nodes.pids);
-        return figures;
-      });
+      const work = { command, requests: command === "get" ? 2 * requests : requests, depth: Number(depth) };
+      const samples = await takeTurns([1, 2, 3], 1 + Number(values.rounds), (database) =>
+        load(nodes, nodeCount, { ...work, database }),
+      );
       const [raft, ...others] = samples.map((all) => all.slice(1));
       const ratios = others.map((all) => median(all.map(({ rate }, round) => rate / raft![round]!.rate)));
       const micros = [raft!, ...others].map((all) => medians(all).micros);
@@ -100,5 +113,5 @@ for (const [place, [name, options]] of Object.entries(BUCKETS).entries()) {
   await nodes.command(`BUCKET CREATE ${name} ${options}`.trim().split(" "));
   await nodes.command(["BUCKET", "NUMBER", name, String(place + 1)]);
 }
-if (values.only.includes("rates")) await compareRates(nodes);
+if (values.only.includes("rates")) for (const nodeCount of [1, 3]) await compareRates(nodes, nodeCount);
 if (values.only.includes("sweep")) await measureSweep(nodes);

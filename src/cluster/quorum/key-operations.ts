@@ -190,7 +190,7 @@ abstract class KeyOperation extends Operation {
       return void this.#ordering.heldWrites.push(() => this.start());
     }
     if (!this.hasRoom(this.#writeLevel, version.length)) return this.#window!.wait(this, version.length);
-    const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), this.#writeLevel);
+    const quorum = bucket.commonQuorum(this.key, this.#writeLevel);
     this.#lastMerge = new MergePoll(
       this.context,
       quorum,

@@ -116,6 +116,11 @@ export class ReplicaLinks {
 
   tick(tickMs: number): void {
     this.#nowMs += tickMs;
+    for (const node of this.#links.keys()) {
+      if (this.#node.members.get(node) !== null) continue;
+      this.lost(node);
+      this.#links.delete(node);
+    }
     for (const { open } of this.#links.values())
       open.expire(this.#nowMs - this.#node.settings.requestTimeoutMs, SILENT);
   }

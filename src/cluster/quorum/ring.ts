@@ -55,7 +55,12 @@ export class RingBucket {
 
   /** Whether the answer of this node alone gives a read of the key its level. */
   isSatisfiedBySelf(key: Uint8Array, level: Level): boolean {
-    return this.owners.quorum(this.partitionOf(key), level).needsOnlySelf;
+    return this.commonQuorum(key, level).needsOnlySelf;
+  }
+
+  /** The quorum of a key, for a request to which the order of the other owners does not matter. */
+  commonQuorum(key: Uint8Array, level: Level): Quorum {
+    return this.owners.quorum(this.owners.areSameForAll ? 0 : this.partitionOf(key), level);
   }
 
   ownersOf(key: Uint8Array): readonly NodeId[] {
@@ -70,6 +75,8 @@ class Owners {
   readonly present: readonly (readonly NodeId[])[];
   /** The owners before the move that are still there. They are empty unless the layout is moving. */
   readonly former: readonly (readonly NodeId[])[];
+  /** Every host owns every key, so a key need not be hashed. */
+  readonly areSameForAll: boolean;
   readonly #layout: Layout;
   readonly #self: NodeId;
   readonly #rack: string;
@@ -77,6 +84,7 @@ class Owners {
 
   constructor(layout: Layout, replicas: number, self: Host) {
     this.replicas = replicas;
+    this.areSameForAll = Math.max(layout.hosts.length, layout.formerHosts.length) <= replicas;
     this.#layout = layout;
     this.#self = self.id;
     this.#rack = self.rack;
