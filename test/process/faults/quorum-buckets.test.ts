@@ -110,6 +110,8 @@ test("both sites write at LOCAL_QUORUM while their link is cut, and cluster repa
 
 test("a move waits for a member that is down, says so, and ends after its removal by force", async () => {
   await allConnected();
+  // The racks may have reached the catalog after the bucket was created, which causes a move of its own.
+  await until(async () => (await figuresOf(0)).quorum_moving === 0);
   await cluster.kill(WEST);
   await cluster.leader();
   await sees(0, 2);

@@ -33,7 +33,7 @@ async function expectKeys(node: number, places: readonly [string, string]): Prom
   for (const [at, database] of [0, 5].entries()) {
     expect(await ask(node, `SELECT ${database}`, `MGET ${KEYS.join(" ")}`)).toBe(KEYS.join(" "));
     const info = await ask(node, `BUCKET INFO ${database}`);
-    expect(info.replace(" integrity none batch 0", "")).toEndWith(`placement ${places[at]}`);
+    expect(info.match(/(placement|shard) \w+/g).join(" ")).toBe(`placement ${places[at]}`);
   }
 }
 
