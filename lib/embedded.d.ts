@@ -32,6 +32,10 @@ interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"
      * finished. Use it with `bun --hot`, which runs the program again in the same process.
      */
     readonly replace?: boolean;
+    /** The integrity of buckets that are created without one (default: "none"). */
+    readonly defaultIntegrity?: "none" | "state";
+    /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
+    readonly stateBytes?: number;
 }
 /**
  * Apart from `path`, these are settings of a server's storage (docs/reference/settings.md) or of a client. Each states
@@ -57,10 +61,6 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
      * "sync").
      */
     readonly durability?: string;
-    /** The integrity of buckets that are created without one (default: "none"). */
-    readonly defaultIntegrity?: "none" | "state";
-    /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
-    readonly stateBytes?: number;
     /** The longest key (default: 64 KiB). */
     readonly keyBytesMax?: number;
     /** The longest value (default: 16 MiB). */

@@ -16,6 +16,10 @@ export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "wait
    * finished. Use it with `bun --hot`, which runs the program again in the same process.
    */
   readonly replace?: boolean;
+  /** The integrity of buckets that are created without one (default: "none"). */
+  readonly defaultIntegrity?: "none" | "state";
+  /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
+  readonly stateBytes?: number;
 }
 
 /**
@@ -44,10 +48,6 @@ export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" |
    * "sync").
    */
   readonly durability?: string;
-  /** The integrity of buckets that are created without one (default: "none"). */
-  readonly defaultIntegrity?: "none" | "state";
-  /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
-  readonly stateBytes?: number;
   /** The longest key (default: 64 KiB). */
   readonly keyBytesMax?: number;
   /** The longest value (default: 16 MiB). */
