@@ -22,7 +22,7 @@ import { ValueWindow } from "./value-window.ts";
 
 /** A read asks the remaining owners when it has waited between one and two of these intervals. */
 const HEDGE_MS = 20;
-/** A request at ONE waits this long for any owner. After a cut has healed, a node dials its peers within a second. */
+/** A write at ONE waits this long for any owner. After a cut has healed, a node dials its peers within a second. */
 const RECONNECT_MS = 1_500;
 const NO_RING = errorResult("UNAVAILABLE", "this node has not heard of the bucket's ring yet; it is safe to retry");
 const BEHIND_FAILURE = errorResult("UNAVAILABLE", "earlier requests on the key have used up the time of this one");

@@ -18,7 +18,7 @@ const SHARED_CODES: readonly string[] = ["DISKFULL", "TOO_LARGE", "OVERLOADED", 
 export const STALE = errorResult("UNAVAILABLE", "the ring has changed during the request; it is safe to retry");
 
 export interface Refusal extends ErrorResult {
-  /** The level is ONE, and this node has no working connection to any owner. */
+  /** It is a write at ONE, and this node has no working connection to any owner. */
   readonly isCutOff?: boolean;
 }
 
@@ -174,7 +174,9 @@ export abstract class Poll implements Waiter {
     const isShared =
       SHARED_CODES.includes(code) && failures.filter((one) => one.code === code).length === set.places.length;
     const isCutOff =
-      level === "one" && set.places.every((place) => [UNREACHABLE, SILENT].includes(this.#failures![place]!));
+      this.ask.kind === AskKind.merge &&
+      level === "one" &&
+      set.places.every((place) => [UNREACHABLE, SILENT].includes(this.#failures![place]!));
     return { ...errorResult(isShared ? code : "NO_QUORUM", message), isCutOff };
   }
 }

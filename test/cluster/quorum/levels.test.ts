@@ -174,6 +174,17 @@ test("at ONE, a node that has just reconnected waits for the owners instead of r
   const beganMs = cluster.scheduler.nowMs;
   expect(cluster.pipeline("n1", requests, "one").find((result) => result !== "ok")).toStartWith("NO_QUORUM 0 of 1");
   expect(cluster.scheduler.nowMs - beganMs).toBeLessThan(2_000);
+  const readMs = cluster.scheduler.nowMs;
+  expect(
+    cluster
+      .pipeline(
+        "n1",
+        numbered(20, (key) => `get ${key}`),
+        "one",
+      )
+      .join(),
+  ).toContain("NO_QUORUM 0 of 1");
+  expect(cluster.scheduler.nowMs - readMs).toBeLessThan(100);
 });
 
 test("a read at ONE that waits for the local shard is not overtaken by a later write of its connection", () => {
