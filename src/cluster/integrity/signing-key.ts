@@ -8,7 +8,7 @@ import { sha256 } from "../../core/bytes/sha256.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { Environment } from "../../env/environment.ts";
 import { ED25519, keyHashOf, parseKey, signatureLine } from "../../proofs/note-format.ts";
-import { SIGNING_SECRET_BYTES } from "../members/identity-format.ts";
+import { SIGNING_KEY_FILE, SIGNING_SECRET_BYTES } from "../members/identity-format.ts";
 import type { Identity } from "../members/identity.ts";
 
 /** The DER encodings of RFC 8410, up to the 32 bytes of the key. */
@@ -22,14 +22,14 @@ export class SigningKey {
 
   /** Throws if the file cannot be read or written. A damaged one is replaced, and the next list has the new key. */
   constructor(identity: Identity, environment: Environment) {
-    let secret = caught(() => identity.readSigningSecret());
+    let secret = caught(() => identity.readFile(SIGNING_KEY_FILE));
     if (secret instanceof EnvelopeError) {
       if (secret.code !== "CORRUPTION") throw secret;
       environment.log.warn("the signing key is damaged; making a new one", { why: secret.message });
     }
     if (!(secret instanceof Uint8Array)) {
       secret = environment.secret(SIGNING_SECRET_BYTES);
-      identity.saveSigningSecret(secret);
+      identity.saveFile(SIGNING_KEY_FILE, secret);
     }
     this.#secret = createPrivateKey({ key: Buffer.concat([PRIVATE_PREFIX, secret]), format: "der", type: "pkcs8" });
     const encoded = createPublicKey(this.#secret).export({ format: "der", type: "spki" });

@@ -18,7 +18,7 @@
  * builds refuse the file.
  */
 import { decode, encode } from "@msgpack/msgpack";
-import { equalBytes, viewOf } from "../../core/bytes/bytes.ts";
+import { equalBytes, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import {
@@ -35,6 +35,7 @@ import {
   whole,
 } from "../../record/shapes.ts";
 import { memberListMap, memberListOf } from "../../record/system/member-format.ts";
+import type { MetaFile } from "../../record/system/ring-format.ts";
 import { isFeatureList } from "../api/features.ts";
 
 export const IDENTITY_FILE = "node.meta";
@@ -137,9 +138,14 @@ export function decodeIdentity(file: Uint8Array, path: string): NodeIdentity {
 //        8      4  CRC-32 of the key
 //       12     32  the private key of Ed25519 (RFC 8032)
 
-export const SIGNING_KEY_FILE = "signing.key";
+export const SIGNING_KEY_FILE: MetaFile<Uint8Array> = {
+  name: "signing.key",
+  magic: "EVPK",
+  encode: encodeSigningSecret,
+  decode: decodeSigningSecret,
+};
 export const SIGNING_SECRET_BYTES = 32;
-const KEY_START = Uint8Array.of(0x45, 0x56, 0x50, 0x4b, 1, 0, 0, 0);
+const KEY_START = Uint8Array.of(...utf8(SIGNING_KEY_FILE.magic), 1, 0, 0, 0);
 const KEY_HEADER_BYTES = 12;
 
 export function encodeSigningSecret(secret: Uint8Array): Uint8Array {

@@ -15,9 +15,7 @@ import { POINTS_PER_SHARD } from "../../core/token-table.ts";
 import { Feature, featureNames, unknownFeatures } from "../api/features.ts";
 import {
   decodeIdentity,
-  decodeSigningSecret,
   encodeIdentity,
-  encodeSigningSecret,
   type FormerAddress,
   IDENTITY_FILE,
   NO_FEATURES,
@@ -198,7 +196,7 @@ export class Identity {
   branchOff(label: string): void {
     // The new cluster must not be able to sign for the old one. Saving the identity makes the removal durable.
     for (const name of this.#disk.list(this.#directory))
-      if (name.startsWith(SIGNING_KEY_FILE)) this.#disk.remove(`${this.#directory}/${name}`);
+      if (name.startsWith(SIGNING_KEY_FILE.name)) this.#disk.remove(`${this.#directory}/${name}`);
     this.#save({ ...this.#current, branch: hashHex(`${this.sharedId}\n${label}`) });
   }
 
@@ -221,16 +219,6 @@ export class Identity {
 
   saveFeatures(features: SavedFeatures): void {
     this.#save({ ...this.#current, features });
-  }
-
-  /** The private key for signed heads; null if there is none yet. Throws CORRUPTION. */
-  readSigningSecret(): Uint8Array | null {
-    const path = `${this.#directory}/${SIGNING_KEY_FILE}`;
-    return this.#disk.exists(path) ? decodeSigningSecret(this.#disk.readWhole(path), path) : null;
-  }
-
-  saveSigningSecret(secret: Uint8Array): void {
-    this.#replace(SIGNING_KEY_FILE, encodeSigningSecret(secret));
   }
 
   /** See identity-format.ts. */

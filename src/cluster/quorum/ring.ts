@@ -6,6 +6,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import { DEFAULT_REPLICAS, type Level, PARTITION_COUNT } from "../../core/levels.ts";
 import { TokenTable } from "../../core/token-table.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { decodeBucketEntry } from "../../record/system/catalog-format.ts";
 import type { Host, Layout, RingRecord } from "../../record/system/ring-format.ts";
 import { placement } from "../members/placement.ts";
@@ -119,7 +120,7 @@ class Owners {
       const local = level === "local_quorum" ? owners.filter((id) => near.has(id)) : [];
       const places = (local.length > 0 ? local : owners).map((id) => nodes.indexOf(id)).sort((a, b) => a - b);
       // An owner that is gone does not lower the majority, or a read could miss a write that this owner acknowledged.
-      const majority = Math.floor((local.length > 0 ? local.length : fullCount) / 2) + 1;
+      const majority = majorityOf(local.length > 0 ? local.length : fullCount);
       return {
         places,
         neededCount: Math.min(places.length, level === "one" ? 1 : level === "all" ? Infinity : majority),
