@@ -1,7 +1,7 @@
 /**
  * Keeps the writes that an owner has missed, and delivers them when it is back. Hints only make a repair quicker: they
- * count for no level, and a sweep does their work if they are lost, dropped or too old. They lie in the local shard, so
- * they take no memory. Main thread only.
+ * count for no level, and a sweep does their work if they are lost, dropped or too old. They are stored as keys of the
+ * local shard. Main thread only.
  *
  *   key     u16 the owner, u32 the bucket, the user's key
  *   value   u64 the time at which the write was made, the version
