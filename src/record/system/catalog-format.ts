@@ -31,6 +31,8 @@ export interface Profile extends Partial<BucketSettings> {
   readonly isHidden?: boolean;
   /** Only in a change, and not stored: the result is CONFLICT unless the bucket has this id. */
   readonly ifId?: number;
+  /** Like `ifId`, for the revision of the entry. Builds without indexes would store it instead. */
+  readonly ifRevision?: number;
   /** The origins that a restored ledger had before, the latest first. */
   readonly earlierOrigins?: readonly string[];
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */

@@ -36,6 +36,7 @@ const WRITES_MAX = 3;
 /** An entry of a bucket that is altered again and again stays small. */
 const PROFILE_BYTES_MAX = 4 * 1024;
 const OTHER_ID = errorResult("CONFLICT", "the bucket has been emptied or created anew; nothing was done");
+const OTHER_REVISION = errorResult("CONFLICT", "the bucket has been changed meanwhile; nothing was done");
 const NEEDS_FORCE = errorResult("APPEND_ONLY", "a ledger keeps its records: it is dropped only with FORCE");
 
 export function applyFence(context: CommandContext): Result | null {
@@ -126,8 +127,9 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   const changes = decodeProfile(context.command.value());
   if (changes === null || !isMap(changes.value)) return errorResult("INVALID_ARGUMENT", "the changes are no map");
   const { id, seed, revision } = known;
-  const { ifId = id, ...changed } = changes.value;
+  const { ifId = id, ifRevision = revision, ...changed } = changes.value;
   if (ifId !== id) return OTHER_ID;
+  if (ifRevision !== revision) return OTHER_REVISION;
   const profile = { ...(isMap(known.profile) ? known.profile : {}), ...changed };
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   if (entry.length > PROFILE_BYTES_MAX) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
