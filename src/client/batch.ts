@@ -10,7 +10,7 @@ import type { Batch, CallOptions, CommitOptions, Condition, Expiry, Key, StepRes
 import { InvalidArgumentError, ProtocolError } from "./errors.ts";
 import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
-import { integer, keyBytes, sumLike, wireCondition, wireExpiry } from "./keys.ts";
+import { integer, keyBytes, pieceBytes, sumLike, wireCondition, wireExpiry } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import { errorFrom } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
@@ -63,7 +63,7 @@ export class WriteBatch<T> implements Batch<T> {
   }
 
   append(key: Key, piece: string | Uint8Array): this {
-    const value = keyBytes(piece);
+    const value = pieceBytes(piece);
     const operation = { type: "append", key: keyBytes(key), value } as const;
     return this.#add(async () => operation);
   }

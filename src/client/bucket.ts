@@ -10,6 +10,7 @@ import type {
   CallArgument,
   CallOptions,
   CallResult,
+  CountOptions,
   DeleteOptions,
   Difference,
   DifferenceOptions,
@@ -22,6 +23,8 @@ import type {
   KeyVersion,
   Ledger,
   Metadata,
+  Page,
+  PageOptions,
   PastBucket,
   PastTime,
   PutOptions,
@@ -51,7 +54,7 @@ import {
   dateOf,
   integer,
   keyBytes,
-  keyText,
+  pieceBytes,
   sumLike,
   wireCondition,
   wireEnd,
@@ -61,7 +64,8 @@ import { checkOptions } from "./known-options.ts";
 import { differences, keyVersions } from "./past/history.ts";
 import { pastBucket } from "./past/past-bucket.ts";
 import { PastCalls, pointOf } from "./past/past-calls.ts";
-import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
+import { countKeys, scanEntries, scanPage, versionedPages } from "./ranges.ts";
+import { readMany } from "./read-many.ts";
 import { scanPages } from "./scan.ts";
 import { update } from "./update.ts";
 import type { Values } from "./values.ts";
@@ -92,24 +96,24 @@ export class TypedBucket<T> implements Bucket<T> {
     checkOptions("get", options);
     if (wantsVerification(options)) {
       const { value } = await fetchVerified(this.calls, copiedKey(key), options);
-      return value === null ? undefined : this.values.decode(value, true);
+      return value === null ? undefined : this.values.decode(value, key, true);
     }
     const operation = { type: "get", key: keyBytes(key), versioned: false } as const;
     const reply = await this.calls.read(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
   }
 
   async getVersioned(key: Key, options: KeyOptions = {}): Promise<Versioned<T> | undefined> {
     checkOptions("key", options);
     const operation = { type: "get", key: keyBytes(key), versioned: true } as const;
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#versioned(reply);
+    return reply.type === "absent" ? undefined : this.#versioned(reply, key);
   }
 
   async getMany(keys: readonly Key[], options: GetOptions = {}): Promise<(T | undefined)[]> {
     checkOptions("get", options);
     if (!wantsVerification(options))
-      return this.#getMany(keys, "get", options, ({ value }) => this.values.decode(value));
+      return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
     const values: (T | undefined)[] = [];
     await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
       values[i] = await this.get(key, options);
@@ -118,14 +122,14 @@ export class TypedBucket<T> implements Bucket<T> {
   }
 
   getManyVersioned(keys: readonly Key[], options: KeyOptions = {}): Promise<(Versioned<T> | undefined)[]> {
-    return this.#getMany(keys, "key", options, (reply) => this.#versioned(reply));
+    return this.#getMany(keys, "key", options, (reply, key) => this.#versioned(reply, key));
   }
 
   async #getMany<Item>(
     keys: readonly Key[],
     of: "get" | "key",
     options: ReadOptions,
-    decode: (reply: ValueReply) => Item | Promise<Item>,
+    decode: (reply: ValueReply, key: Uint8Array) => Item | Promise<Item>,
   ): Promise<(Item | undefined)[]> {
     checkOptions(of, options);
     const isVersioned = of === "key";
@@ -166,23 +170,20 @@ export class TypedBucket<T> implements Bucket<T> {
   scan(options: ScanOptions & { readonly keysOnly: true }): AsyncGenerator<KeyEntry, void, undefined>;
   scan(options: ScanOptions & { readonly versions: true }): AsyncGenerator<VersionedEntry<T>, void, undefined>;
   scan(options?: ScanOptions & { readonly keysOnly?: false }): AsyncGenerator<Entry<T>, void, undefined>;
-  async *scan(options: ScanOptions = {}): AsyncGenerator<KeyEntry, void, undefined> {
-    checkOptions("scan", options);
-    const { keysOnly, versions } = options;
-    if (versions === true && keysOnly === true) throw new InvalidArgumentError("keysOnly or versions, not both");
-    if (versions === true) {
-      yield* this.#scanVersioned(options);
-      return;
-    }
-    for await (const page of this.pages(options)) {
-      for (const entry of page) {
-        if (keysOnly === true) yield keyEntry(entry);
-        else {
-          const value = this.values.decode(entry.value, entry.isOwned);
-          yield valueEntry(entry, value instanceof Promise ? await value : value);
-        }
-      }
-    }
+  scan(options: ScanOptions = {}): AsyncGenerator<KeyEntry, void, undefined> {
+    const plain = (range: ScanOptions) => this.pages(range);
+    const versioned = (range: ScanOptions) => versionedPages(this.calls, plain, range);
+    return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
+  }
+
+  scanPage(options: PageOptions & { readonly keysOnly: true }): Promise<Page<KeyEntry>>;
+  scanPage(options?: PageOptions & { readonly keysOnly?: false }): Promise<Page<Entry<T>>>;
+  scanPage(options: PageOptions = {}): Promise<Page<KeyEntry>> {
+    return scanPage((range) => this.pages(range), this.values, options);
+  }
+
+  count(options: CountOptions = {}): Promise<number> {
+    return countKeys(this.calls, (range) => this.pages(range), options);
   }
 
   at(time: PastTime): PastBucket<T> {
@@ -250,7 +251,7 @@ export class TypedBucket<T> implements Bucket<T> {
 
   async swap(key: Key, value: T, options: PutOptions<T> = {}): Promise<T | undefined> {
     const reply = await this.#put(key, value, options, true, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
   }
 
   async putMany(entries: Iterable<readonly [Key, T]>, options: KeyOptions & Expiry = {}): Promise<void> {
@@ -264,7 +265,7 @@ export class TypedBucket<T> implements Bucket<T> {
 
   async take(key: Key, options: DeleteOptions<T> = {}): Promise<T | undefined> {
     const reply = await this.calls.write(this.#delete(key, options, true), options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
   }
 
   async deleteMany(keys: readonly Key[], options: KeyOptions = {}): Promise<number> {
@@ -278,7 +279,7 @@ export class TypedBucket<T> implements Bucket<T> {
 
   async append(key: Key, piece: string | Uint8Array, options: KeyOptions = {}): Promise<number> {
     checkOptions("key", options);
-    const value = keyBytes(piece);
+    const value = pieceBytes(piece);
     return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
   }
 
@@ -349,40 +350,9 @@ export class TypedBucket<T> implements Bucket<T> {
     return { type: "delete", key: keyBytes(key), condition, returnOld } as const;
   }
 
-  async #versioned({ value, version, expiryMs }: ValueReply): Promise<Versioned<T>> {
-    return { value: await this.values.decode(value), version, expiresAt: dateOf(expiryMs) };
+  async #versioned({ value, version, expiryMs }: ValueReply, key: Key): Promise<Versioned<T>> {
+    return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
   }
-
-  /** A scan does not return versions, so this scans the keys and reads each value with its version. */
-  async *#scanVersioned(options: ScanOptions): AsyncGenerator<VersionedEntry<T>, void, undefined> {
-    const { timeoutMs, signal, traceparent, level } = options;
-    const calling: ReadOptions = {
-      read: "linearizable",
-      ...(timeoutMs === undefined ? {} : { timeoutMs }),
-      ...(signal === undefined ? {} : { signal }),
-      traceparent,
-      level,
-    };
-    for await (const page of this.pages({ ...options, keysOnly: true })) {
-      for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {
-        const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
-        const keys = entries.map(({ key }) => key);
-        const found = await readMany(this.calls, keys, true, calling, (reply) => this.#versioned(reply));
-        for (const [i, versioned] of found.entries()) {
-          // The key may have been deleted since the scan saw it.
-          if (versioned !== undefined) yield { ...keyEntry(entries[i]!), ...versioned };
-        }
-      }
-    }
-  }
-}
-
-export function keyEntry({ key, expiryMs }: ScanReplyEntry): KeyEntry {
-  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
-}
-
-export function valueEntry<T>({ key, expiryMs }: ScanReplyEntry, value: T): Entry<T> {
-  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
 }
 
 function argumentBytes(argument: CallArgument): Uint8Array {

@@ -59,9 +59,9 @@ export class ChannelDatabase implements Database {
     this.heads = caller.settings.trust.heads;
   }
 
-  bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
+  bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): Bucket<T, K> {
     const values = new Values(options);
-    return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
+    return new TypedBucket(new KeyCalls(this.#caller, name, options), values) as Bucket<T> as Bucket<T, K>;
   }
 
   snapshot(options: CallOptions = {}): Promise<Snapshot> {

@@ -7,11 +7,10 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { Condition, KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import type { CallOptions, ReadOptions } from "./database.ts";
 import { ConflictError } from "./errors.ts";
-import { keyText } from "./keys.ts";
+import { keyText, shownKey } from "./keys.ts";
 
 /** Number of conditions that are checked again, in one request. */
 const LOOKED_AT_MAX = 64;
-const SHOWN_LENGTH_MAX = 100;
 
 /** Executes operations on several keys in one request. */
 interface BatchCalls {
@@ -31,11 +30,9 @@ interface Guarded {
 /** Adds key and step to a conflict; returns other errors unchanged. */
 export function locatedConflict(cause: unknown, key: Uint8Array, step: number | null): unknown {
   if (!(cause instanceof ConflictError)) return cause;
-  const text = keyText(key);
-  const shown = JSON.stringify(text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text);
   const of = step === null ? "" : `of step ${step} `;
-  const message = `the condition ${of}on the key ${shown} does not hold; nothing was done`;
-  return new ConflictError(message, cause.retry, cause.cause, text, step);
+  const message = `the condition ${of}on the key ${shownKey(key)} does not hold; nothing was done`;
+  return new ConflictError(message, cause.retry, cause.cause, keyText(key), step);
 }
 
 /** Like `locatedConflict`, for an atomic batch. The key in the error is null if all conditions hold by now. */

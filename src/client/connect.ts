@@ -2,6 +2,7 @@
 import { isAddress } from "../core/address.ts";
 import { RetryingCaller } from "./transport/retrying-caller.ts";
 import { ChannelDatabase } from "./channel-database.ts";
+import { optionsOfUrl } from "./transport/connect-url.ts";
 import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { checkedList } from "./keys.ts";
@@ -13,10 +14,21 @@ import { type ConnectOptions, settingsOf } from "./settings.ts";
  * Connects to a cluster through any of its nodes. Rejects with UNAVAILABLE if none of the given nodes can be reached,
  * and with BAD_CREDENTIALS if they refuse the user.
  */
-export async function connect(options: ConnectOptions): Promise<Database> {
+export function connect(options: ConnectOptions): Promise<Database>;
+/** Connects to `envelopedb://user:password@host:9001,host2:9001`, or with TLS to `envelopedbs://…`. */
+export function connect(url: string | URL, options?: Partial<ConnectOptions>): Promise<Database>;
+export async function connect(
+  target: ConnectOptions | string | URL,
+  more: Partial<ConnectOptions> = {},
+): Promise<Database> {
+  const isUrl = typeof target === "string" || target instanceof URL;
+  if (isUrl) checkOptions("connect", more);
+  const options = isUrl ? optionsOfUrl(String(target), more) : target;
   checkOptions("connect", options);
   if (options.tls !== undefined) checkOptions("tls", options.tls);
   for (const node of checkedList(options.nodes, "nodes")) {
+    // Such a text may have a password, so the error does not quote it.
+    if (/@|:\/\//.test(node)) throw new InvalidArgumentError("nodes are host:port; pass a URL as connect(url)");
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);

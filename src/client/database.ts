@@ -3,18 +3,22 @@
  * channel-database.ts implement it.
  *
  * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call
- * may be repeated. A key is text, which is sent as UTF-8, or bytes. A missing value is `undefined`, never `null`, which
- * is a JSON value. Runs on Bun, Node and Deno.
+ * may be repeated. A key is text, which is sent as UTF-8, bytes or a tuple. A missing value is `undefined`, never
+ * `null`, which is a JSON value. `K` is the type of the keys in results. Runs on Bun, Node and Deno.
  *
  * Length: it is the whole public interface, whose types refer to each other.
  */
 import type { SettingOptions, ShownSettings } from "../core/bucket-settings.ts";
 import type { Level } from "../core/levels.ts";
 import type { Head, Proof, Trust, VerifiedHead } from "../proofs/proof.ts";
+import type { Tuple, TuplePart } from "../wire/tuple-format.ts";
 import type { Codec } from "./codec.ts";
 import type { StandardSchema } from "./standard-schema.ts";
 
-export type Key = string | Uint8Array;
+export type { Tuple, TuplePart };
+
+/** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
+export type Key = string | Uint8Array | Tuple;
 
 /** The version of a key. Every write of the key creates a greater one, even with the same value. */
 export type Version = bigint;
@@ -89,8 +93,8 @@ export interface PutOptions<T> extends KeyOptions, Condition<T>, Expiry {}
 
 export interface DeleteOptions<T> extends KeyOptions, Condition<T> {}
 
-export interface Entry<T> {
-  readonly key: string;
+export interface Entry<T, K = string> {
+  readonly key: K;
   /** The exact key, which matters if it is not UTF-8. */
   readonly keyBytes: Uint8Array;
   readonly value: T;
@@ -98,9 +102,9 @@ export interface Entry<T> {
   readonly expiresAt: Date | null;
 }
 
-export type KeyEntry = Omit<Entry<never>, "value">;
+export type KeyEntry<K = string> = Omit<Entry<never, K>, "value">;
 
-export interface VersionedEntry<T> extends Entry<T> {
+export interface VersionedEntry<T, K = string> extends Entry<T, K> {
   readonly version: Version;
 }
 
@@ -119,7 +123,7 @@ export interface Metadata {
 export interface ScanOptions extends KeyOptions {
   /** Returns only the keys of this partition of a quorum bucket, from 0 to 63, so that workers can share a scan. */
   readonly partition?: number | undefined;
-  /** Returns only keys that begin with this prefix. */
+  /** Returns only keys that begin with this prefix. A tuple matches whole parts. */
   readonly prefix?: Key;
   /** The lower bound of the keys, inclusive. */
   readonly start?: Key;
@@ -134,6 +138,19 @@ export interface ScanOptions extends KeyOptions {
    * cannot be combined with `keysOnly`.
    */
   readonly versions?: boolean;
+}
+
+export interface PageOptions extends Omit<ScanOptions, "versions"> {
+  /** The most entries of the page (default: 100). */
+  readonly limit?: number;
+  /** The `cursor` of the previous page. Null and the empty text mean the first page. */
+  readonly after?: string | null | undefined;
+}
+
+export interface Page<Item> {
+  readonly entries: Item[];
+  /** Pass this as `after` for the next page; null on the last one. It is safe in a URL, and does not expire. */
+  readonly cursor: string | null;
 }
 
 /**
@@ -200,7 +217,12 @@ export interface Batch<T> {
   commit(options?: CommitOptions): Promise<readonly StepResult[]>;
 }
 
-export interface BucketOptions<T> {
+export interface BucketOptions<T, K = string> {
+  /**
+   * Gives the `key` of entries and events as a tuple; a key that is not one is then an error. Name the type of the keys
+   * with it: `db.bucket<Order, Tuple>("orders", { keys: "tuple" })`.
+   */
+  readonly keys?: K extends Tuple ? "tuple" : never;
   /** Converts values to bytes and back: `json()` (the default), `text`, `bytes`, or a codec of your own. */
   readonly codec?: Codec<T>;
   /** Checks values before they are written and after they are read: zod, valibot, arktype, or any Standard Schema. */
@@ -211,7 +233,7 @@ export interface BucketOptions<T> {
   readonly level?: Level | undefined;
 }
 
-export interface Bucket<T> extends BucketIntegrity<T> {
+export interface Bucket<T, K = string> extends BucketIntegrity<T, K> {
   readonly name: string;
 
   get(key: Key, options?: GetOptions): Promise<T | undefined>;
@@ -273,17 +295,17 @@ export interface Bucket<T> extends BucketIntegrity<T> {
    * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
    * failovers and lost connections. The bucket needs the setting `changes`.
    */
-  watch(target: WatchTarget, options?: WatchOptions): Watcher<T>;
+  watch(target: WatchTarget, options?: WatchOptions): Watcher<T, K>;
 
   /** Returns the bucket as it was at a past time, without sending a request. Needs the bucket setting `history`. */
-  at(time: PastTime): PastBucket<T>;
+  at(time: PastTime): PastBucket<T, K>;
   /** Lists the retained versions of a key, newest first. Needs the bucket setting `history`. */
   versions(key: Key, options?: VersionsOptions): AsyncIterableIterator<KeyVersion<T>>;
   /**
    * Lists the keys whose value or expiry differs between two moments, in key order. `to` defaults to now. Needs the
    * bucket setting `history`.
    */
-  changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T>>;
+  changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T, K>>;
 
   /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
   expire(key: Key, when: number | Date, options?: KeyOptions): Promise<boolean>;
@@ -299,9 +321,14 @@ export interface Bucket<T> extends BucketIntegrity<T> {
    * On a single node the scan shows one moment. In a cluster it returns every key that exists throughout, and may or
    * may not see concurrent writes. Use `snapshot` to scan one moment there.
    */
-  scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;
-  scan(options: ScanOptions & { readonly versions: true }): AsyncIterableIterator<VersionedEntry<T>>;
-  scan(options?: ScanOptions & { readonly keysOnly?: false }): AsyncIterableIterator<Entry<T>>;
+  scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry<K>>;
+  scan(options: ScanOptions & { readonly versions: true }): AsyncIterableIterator<VersionedEntry<T, K>>;
+  scan(options?: ScanOptions & { readonly keysOnly?: false }): AsyncIterableIterator<Entry<T, K>>;
+  /** Returns one page of a scan, and a cursor with which any client can fetch the next one later. */
+  scanPage(options: PageOptions & { readonly keysOnly: true }): Promise<Page<KeyEntry<K>>>;
+  scanPage(options?: PageOptions & { readonly keysOnly?: false }): Promise<Page<Entry<T, K>>>;
+  /** Counts the keys of the bucket, or those of a prefix or range. The node walks over them, and sends the number. */
+  count(options?: CountOptions): Promise<number>;
 }
 
 export type WatchTarget = Key | { readonly prefix: Key };
@@ -314,14 +341,14 @@ export interface WatchOptions extends CallOptions {
   readonly previous?: boolean;
 }
 
-export type WatchEvent<T> = KeyEntry & {
+export type WatchEvent<T, K = string> = KeyEntry<K> & {
   readonly previous: T | undefined;
   readonly version: bigint;
   /** Pass this as `since` to resume after this event. */
   readonly token: string;
 } & ({ readonly type: "put"; readonly value: T } | { readonly type: "delete" | "expire"; readonly value: undefined });
 
-export interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
+export interface Watcher<T, K = string> extends AsyncIterableIterator<WatchEvent<T, K>> {
   /** Resolves to the first token once the watch has begun. The watch misses no write that is sent after that. */
   readonly ready: Promise<string>;
   /** Pass this as `since` to resume after the last returned event. It also advances while the loop waits. */
@@ -331,15 +358,18 @@ export interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
 }
 
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-export interface TransactionBucket<T>
-  extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">,
-    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
+export interface TransactionBucket<T, K = string>
+  extends Pick<
+      Bucket<T, K>,
+      "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist" | "count" | "scanPage"
+    >,
+    Pick<Bucket<T, K>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
   /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
   add(key: Key, value: T): Promise<unknown>;
   put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
   /** Each page includes the writes that the transaction had made when the page was fetched. */
-  scan(options: TransactionScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;
-  scan(options?: TransactionScanOptions & { readonly keysOnly?: false }): AsyncIterableIterator<Entry<T>>;
+  scan(options: TransactionScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry<K>>;
+  scan(options?: TransactionScanOptions & { readonly keysOnly?: false }): AsyncIterableIterator<Entry<T, K>>;
 }
 
 export type TransactionScanOptions = Pick<ScanOptions, "prefix" | "start" | "end" | "reverse" | "limit">;
@@ -355,10 +385,10 @@ export interface Transaction {
   /** 1 in the first run of the function, 2 in its first repetition, and so on. */
   readonly attempt: number;
   /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
-  bucket<T = unknown>(
-    bucket: string | Bucket<T>,
-    options?: Omit<BucketOptions<T>, "read" | "level">,
-  ): TransactionBucket<T>;
+  bucket<T = unknown, K = string>(
+    bucket: string | Bucket<T, K>,
+    options?: Omit<BucketOptions<T, K>, "read" | "level">,
+  ): TransactionBucket<T, K>;
   /**
    * Waits for locks on the keys, and holds them until the transaction ends. Lock contended keys before you read them,
    * so that the function need not run again.
@@ -371,13 +401,13 @@ export interface Transaction {
  */
 export type PastTime = Date | number | Version;
 
-export type CountOptions = CallOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
+export type CountOptions = KeyOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
 
 /** A bucket at one moment. Expiry is judged as of that moment. Every call may reject with HISTORY_GONE. */
-export interface PastBucket<T>
+export interface PastBucket<T, K = string>
   extends Pick<
-    Bucket<T>,
-    "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan"
+    Bucket<T, K>,
+    "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan" | "scanPage"
   > {
   count(options?: CountOptions): Promise<number>;
 }
@@ -390,7 +420,7 @@ export interface Snapshot extends AsyncDisposable {
   /** The snapshot shows exactly the writes up to and including this version. */
   readonly version: Version;
   readonly time: Date;
-  bucket<T = unknown>(name: string, options?: BucketOptions<T>): PastBucket<T>;
+  bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): PastBucket<T, K>;
   /** Releases the snapshot. It never rejects: if no node answers, the snapshot ends when its lease expires. */
   close(): Promise<void>;
 }
@@ -412,9 +442,9 @@ export interface KeyVersion<T> {
 }
 
 /** A key that differs between two moments. */
-export interface Difference<T> {
+export interface Difference<T, K = string> {
   readonly type: "added" | "changed" | "deleted";
-  readonly key: string;
+  readonly key: K;
   readonly keyBytes: Uint8Array;
   /** The values at the two moments; undefined where the key did not exist. */
   readonly before: T | undefined;
@@ -463,7 +493,7 @@ export interface Buckets {
 
 export interface Database extends AsyncDisposable, DatabaseIntegrity {
   /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
-  bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
+  bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): Bucket<T, K>;
   readonly buckets: Buckets;
   /** Takes a snapshot that includes every write acknowledged so far. Close it, or declare it with `await using`. */
   snapshot(options?: CallOptions): Promise<Snapshot>;
@@ -517,13 +547,13 @@ export interface VerifyOptions extends CallOptions {
 export interface GetOptions extends ReadOptions, VerifyOptions {}
 
 /** The calls of a bucket that was created with `integrity`. */
-export interface BucketIntegrity<T> {
+export interface BucketIntegrity<T, K = string> {
   /**
    * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
    * exists. The record is added once, even if the request has to be sent again.
    */
   add(key: Key, value: T, options?: CallOptions): Promise<number>;
-  readonly ledger: Ledger<T>;
+  readonly ledger: Ledger<T, K>;
   /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
   root(options?: VerifyOptions): Promise<Head>;
   /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
@@ -543,11 +573,11 @@ export interface DatabaseIntegrity {
 }
 
 /** The contents of a ledger, as a node reports them without proofs. Hashes are SHA-256 in base64. */
-export interface Ledger<T> {
+export interface Ledger<T, K = string> {
   info(options?: CallOptions): Promise<LedgerInfo>;
   /** Returns undefined until the block is complete. */
   block(number: number, options?: CallOptions): Promise<LedgerBlock | undefined>;
-  records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T>>;
+  records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T, K>>;
   /** Lists complete blocks. */
   blocks(options?: LedgerOptions): AsyncIterableIterator<LedgerBlock>;
 }
@@ -573,11 +603,11 @@ export interface LedgerInfo {
   readonly origins: readonly string[];
 }
 
-export interface LedgerRecord<T> {
+export interface LedgerRecord<T, K = string> {
   readonly number: number;
   /** The leader's clock at the write. It need not rise from one record to the next. */
   readonly time: Date;
-  readonly key: string;
+  readonly key: K;
   readonly keyBytes: Uint8Array;
   readonly value: T;
   readonly valueHash: string;

@@ -48,13 +48,21 @@ export class OverloadedError extends withCode("OVERLOADED") {}
 export class UnknownOutcomeError extends withCode("UNKNOWN_OUTCOME") {}
 export class ShuttingDownError extends withCode("SHUTTING_DOWN") {}
 export class FencedError extends withCode("FENCED") {}
-export class InvalidArgumentError extends withCode("INVALID_ARGUMENT") {}
+export class InvalidArgumentError extends withCode("INVALID_ARGUMENT") {
+  /** The key, if the bucket's codec or schema cannot read a stored value. */
+  declare readonly key?: string;
+  declare readonly keyBytes?: Uint8Array;
+}
 export class TooLargeError extends withCode("TOO_LARGE") {}
 export class NoBucketError extends withCode("NO_BUCKET") {}
 export class BucketExistsError extends withCode("BUCKET_EXISTS") {}
 export class NotAnIntegerError extends withCode("NOT_AN_INTEGER") {}
 export class OverflowError extends withCode("OVERFLOW") {}
-export class NotJsonError extends withCode("NOT_JSON") {}
+export class NotJsonError extends withCode("NOT_JSON") {
+  /** The key, if the bucket's codec cannot read a stored value. */
+  declare readonly key?: string;
+  declare readonly keyBytes?: Uint8Array;
+}
 export class ProtocolError extends withCode("PROTOCOL") {}
 export class ConfigError extends withCode("CONFIG") {}
 export class DirectoryInUseError extends withCode("DIRECTORY_IN_USE") {}

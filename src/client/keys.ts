@@ -1,24 +1,65 @@
 /** Converts keys, names, times and conditions of a caller to their form on the wire. */
 import { text } from "../core/bytes/bytes.ts";
 import type { BinaryReadMode, Condition as WireCondition, Expiry as WireExpiry } from "../wire/binary-messages.ts";
+import { packTuple, type Tuple, type TuplePart, unpackTuple } from "../wire/tuple-format.ts";
 import { checkedBytes, encodeText } from "./codec.ts";
 import type { Condition, Expiry, Key, ReadMode, Version } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { warnIfUndefined } from "./known-options.ts";
-import type { Values } from "./values.ts";
 
 export function keyBytes(key: Key): Uint8Array {
-  return typeof key === "string" ? encodeText(key) : checkedBytes(key);
+  if (typeof key === "string") return encodeText(key);
+  if (key instanceof Uint8Array) return key;
+  if (!Array.isArray(key)) throw new InvalidArgumentError(`a key is a string, bytes or a tuple, not ${typeof key}`);
+  if (key.length === 0) throw new InvalidArgumentError("a tuple that is a key has at least one part");
+  return encodeTuple(key);
 }
 
 /** Returns a copy that the program cannot change. It is never a Buffer, whose `slice` does not copy. */
 export function copiedKey(key: Key): Uint8Array {
-  return typeof key === "string" ? encodeText(key) : new Uint8Array(checkedBytes(key));
+  return key instanceof Uint8Array ? new Uint8Array(key) : keyBytes(key);
+}
+
+/** Like `copiedKey`, for a prefix or a bound, which may be the empty tuple. */
+export function rangeKey(key: Key): Uint8Array {
+  return Array.isArray(key) ? encodeTuple(key) : copiedKey(key);
+}
+
+/** Returns the bytes under which a tuple is stored, for other protocols. */
+export function encodeTuple(tuple: Tuple): Uint8Array {
+  const packed = packTuple(checkedList(tuple, "the parts of a tuple"));
+  if (typeof packed === "string") throw new InvalidArgumentError(packed);
+  return packed;
+}
+
+/** Returns the tuple of a stored key. Throws INVALID_ARGUMENT if the key is not a tuple. */
+export function decodeTuple(key: Uint8Array): Tuple {
+  const tuple = unpackTuple(checkedBytes(key));
+  if (tuple === null) throw new InvalidArgumentError(`the key ${shownKey(key)} is not a tuple`);
+  return tuple;
+}
+
+export function pieceBytes(piece: string | Uint8Array): Uint8Array {
+  return typeof piece === "string" ? encodeText(piece) : checkedBytes(piece);
 }
 
 /** For display only: invalid UTF-8 is replaced. */
 export function keyText(key: Uint8Array): string {
   return text(key);
+}
+
+const SHOWN_LENGTH_MAX = 100;
+
+/** A key for a message. Some plain texts, such as "&", are valid tuples too, and are shown as text. */
+export function shownKey(key: Uint8Array): string {
+  const cut = (whole: string) => (whole.length > SHOWN_LENGTH_MAX ? `${whole.slice(0, SHOWN_LENGTH_MAX)}…` : whole);
+  const tuple = /[\p{Cc}\ufffd]/u.test(text(key)) ? unpackTuple(key) : null;
+  return tuple === null ? JSON.stringify(cut(text(key))) : cut(`[${tuple.map(shownPart).join(", ")}]`);
+}
+
+function shownPart(part: TuplePart): string {
+  if (part instanceof Uint8Array) return `bytes(${part.join(" ")})`;
+  return typeof part === "string" ? JSON.stringify(part) : `${part}${typeof part === "bigint" ? "n" : ""}`;
 }
 
 const MODES: ReadonlySet<unknown> = new Set<ReadMode>(["linearizable", "lease", "follower"]);
@@ -46,7 +87,10 @@ export function wireEnd(when: number | Date): WireExpiry {
     : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
 }
 
-export function wireCondition<T>(condition: Condition<T>, values: Values<T>): WireCondition {
+export function wireCondition<T>(
+  condition: Condition<T>,
+  values: { encodeUnchecked(value: T): Uint8Array },
+): WireCondition {
   const { ifAbsent, ifPresent, ifVersion } = condition;
   // An undefined `ifValue` counts as not given, because JSON has no undefined.
   const isValue = condition.ifValue !== undefined;

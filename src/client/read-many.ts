@@ -22,7 +22,7 @@ export async function readMany<Item>(
   keys: readonly Uint8Array[],
   versioned: boolean,
   options: ReadOptions,
-  decode: (reply: ValueReply) => Item | Promise<Item>,
+  decode: (reply: ValueReply, key: Uint8Array) => Item | Promise<Item>,
 ): Promise<(Item | undefined)[]> {
   const items: (Item | undefined)[] = keys.map(() => undefined);
   await inParallel(byLeader(calls, keys), async (group) => {
@@ -38,7 +38,7 @@ export async function readMany<Item>(
         reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
       }
       if (reply?.type === "error") throw errorFrom(reply);
-      if (reply?.type === "value") items[place] = await decode(reply);
+      if (reply?.type === "value") items[place] = await decode(reply, key);
       else if (reply?.type !== "absent") throw new ProtocolError("the node answers a read with something else");
     }
   });

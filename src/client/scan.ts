@@ -2,18 +2,19 @@
  * Scans a bucket: the node sends pages as long as it has credits, and gets one more for each consumed page. If the
  * connection is lost, another node continues after the last returned entry.
  */
-import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { compareBytes, concatBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { NO_PARTITIONS } from "../core/levels.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
 import type { ScanReplyEntry } from "../wire/binary-messages.ts";
 import type { BinaryReply } from "../wire/binary-reply-format.ts";
 import type { ScanAtRequest, ScanBound, ScanRequest } from "../wire/binary-request-format.ts";
+import { TUPLE_ESCAPE } from "../wire/tuple-format.ts";
 import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Channel } from "./transport/channel.ts";
 import type { ScanOptions } from "./database.ts";
 import { InvalidArgumentError, OverloadedError, ProtocolError } from "./errors.ts";
-import { copiedKey } from "./keys.ts";
+import { rangeKey } from "./keys.ts";
 import type { Patience } from "./transport/patience.ts";
 import { impatienceError, judge, type Outcome } from "./transport/retry-policy.ts";
 
@@ -261,13 +262,17 @@ export function wireScan(bucket: string, options: ScanOptions): ScanRequest {
   if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 1)) {
     throw new InvalidArgumentError("limit is a whole number from 1");
   }
+  const first = prefix === undefined ? EMPTY_BYTES : rangeKey(prefix);
+  // The bytes of ["a"] also begin those of ["a\0"], where they are followed by the escape.
+  const ends = Array.isArray(prefix) ? [concatBytes([first, Uint8Array.of(TUPLE_ESCAPE)])] : [];
+  const [upper] = end === undefined ? ends : [rangeKey(end), ...ends].sort(compareBytes);
   return {
     type: "scan",
     deadlineMs: 0,
     bucket,
-    prefix: prefix === undefined ? EMPTY_BYTES : copiedKey(prefix),
-    lower: start === undefined ? null : { key: copiedKey(start), isInclusive: true },
-    upper: end === undefined ? null : { key: copiedKey(end), isInclusive: false },
+    prefix: first,
+    lower: start === undefined ? null : { key: rangeKey(start), isInclusive: true },
+    upper: upper === undefined ? null : { key: upper, isInclusive: false },
     isReverse: Boolean(reverse),
     keysOnly: Boolean(keysOnly),
     limit: limit ?? 0,

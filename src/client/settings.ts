@@ -55,7 +55,7 @@ export interface ConnectOptions extends TrustOptions {
 export type Settings = Required<Omit<ConnectOptions, "user" | "password" | "token" | "tls" | keyof TrustOptions>> &
   Pick<ConnectOptions, "user" | "password" | "token" | "tls"> & { readonly trust: TrustState };
 
-const DEFAULTS = {
+export const DEFAULTS = {
   clientName: "envelopedb-client",
   timeoutMs: 10_000,
   connectTimeoutMs: 5_000,

@@ -3,8 +3,9 @@
  * schema validates asynchronously.
  */
 import { bytes, type Codec, checkedBytes, json } from "./codec.ts";
-import type { BucketOptions } from "./database.ts";
+import type { BucketOptions, Key } from "./database.ts";
 import { InvalidArgumentError, SchemaError } from "./errors.ts";
+import { copiedKey, decodeTuple, keyText, shownKey } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import type { SchemaIssue, StandardSchema } from "./standard-schema.ts";
 
@@ -13,9 +14,10 @@ const ISSUES_SHOWN_MAX = 3;
 export class Values<T> {
   readonly #codec: Codec<T>;
   readonly #schema: StandardSchema<T> | null;
+  readonly #hasTuples: boolean;
 
   /** Throws INVALID_ARGUMENT for invalid options. */
-  constructor(options: BucketOptions<T>) {
+  constructor(options: Omit<BucketOptions<T>, "keys"> & { readonly keys?: unknown }) {
     checkOptions("bucket", options);
     const codec: Codec<T> = options.codec ?? json<T>();
     if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
@@ -24,6 +26,9 @@ export class Values<T> {
     if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
       throw new InvalidArgumentError("the schema does not follow Standard Schema");
     }
+    if (options.keys !== undefined && options.keys !== "tuple")
+      throw new InvalidArgumentError('keys is "tuple" or absent');
+    this.#hasTuples = options.keys === "tuple";
     this.#codec = codec;
     this.#schema = options.schema ?? null;
   }
@@ -42,19 +47,46 @@ export class Values<T> {
     return checkedBytes(this.#codec.encode(value));
   }
 
-  /** `isOwned`: `stored` is a copy made for this call, so the codec `bytes` need not make another. */
-  decode(stored: Uint8Array, isOwned = false): T | Promise<T> {
-    const value = isOwned && this.#codec === (bytes as Codec<unknown>) ? (stored as T) : this.#codec.decode(stored);
-    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
+  /** The key of an entry. It is a tuple if the program has asked for that, and then `Database.bucket` types it so. */
+  keyOf(key: Uint8Array): string {
+    return this.#hasTuples ? (decodeTuple(key) as unknown as string) : keyText(key);
   }
 
-  decodeSync(owned: Uint8Array): T {
-    const value = this.decode(owned, true);
+  /** `key` is for errors. `isOwned`: `stored` is a copy made for this call, so the codec `bytes` need not copy it. */
+  decode(stored: Uint8Array, key: Key, isOwned = false): T | Promise<T> {
+    try {
+      const value = isOwned && this.#codec === (bytes as Codec<unknown>) ? (stored as T) : this.#codec.decode(stored);
+      if (this.#schema === null) return value;
+      const valid = validated(this.#schema, value, "the stored value");
+      return valid instanceof Promise ? valid.catch((cause: unknown) => Promise.reject(withKey(cause, key))) : valid;
+    } catch (cause) {
+      throw withKey(cause, key);
+    }
+  }
+
+  decodeSync(owned: Uint8Array, key: Key): T {
+    const value = this.decode(owned, key, true);
     if (!(value instanceof Promise)) return value;
     // The error below replaces the schema's verdict, which must not become an unhandled rejection.
     value.catch(() => undefined);
     throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
   }
+}
+
+/** A codec may throw one error object again and again. */
+const FIRST_MESSAGES = new WeakMap<Error, string>();
+
+/** Adds the key to the error of a codec or schema. The error keeps its class, because programs catch it by that. */
+function withKey(cause: unknown, key: Key): Error {
+  const isUsable = cause instanceof Error && Object.isExtensible(cause);
+  const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
+  const keyBytes = copiedKey(key);
+  FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
+  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(keyBytes)})`;
+  const stack = error.stack?.replace(error.message, () => message);
+  for (const [name, value] of Object.entries({ message, stack, key: keyText(keyBytes), keyBytes }))
+    Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
+  return error;
 }
 
 function validated<T>(schema: StandardSchema<T>, value: unknown, what: string): T | Promise<T> {

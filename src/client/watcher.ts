@@ -1,10 +1,11 @@
 /** Implements `Watcher` (database.ts): the changes of a watch one by one, with decoded values. */
 import type { WatchReplyChange } from "../wire/binary-reply-format.ts";
+import { TUPLE_ESCAPE } from "../wire/tuple-format.ts";
 import { onAbort } from "./transport/patience.ts";
 import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";
-import { copiedKey, dateOf, keyText } from "./keys.ts";
+import { copiedKey, dateOf, rangeKey } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import type { Values } from "./values.ts";
 import { WatchPages } from "./watch-pages.ts";
@@ -16,6 +17,8 @@ export class BucketWatcher<T> implements Watcher<T> {
   readonly #pages: WatchPages;
   readonly #events = this.#read();
   readonly #signal: AbortSignal | null;
+  /** The length of a prefix that is a tuple. */
+  readonly #tupleEnd: number | null;
   readonly #unlisten: () => void;
 
   constructor({ caller, bucket }: KeyCalls, values: Values<T>, target: WatchTarget, options: WatchOptions) {
@@ -25,7 +28,8 @@ export class BucketWatcher<T> implements Watcher<T> {
     // Checks the timeout and the signal.
     caller.patience(options).release();
     const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
-    const key = copiedKey(isPrefix ? target.prefix : target);
+    const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
+    this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
     const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
     this.token = since ?? undefined;
     this.#values = values;
@@ -68,6 +72,8 @@ export class BucketWatcher<T> implements Watcher<T> {
           if (pages.isEnded) break;
           // Set before decoding, so that a program can resume after a value that its schema refuses.
           this.token = change.token;
+          // The node compares bytes, so it also sends ["a\0"] for the prefix ["a"].
+          if (this.#tupleEnd !== null && change.key[this.#tupleEnd] === TUPLE_ESCAPE) continue;
           yield await this.#eventOf(change);
         }
         if (page.changes.length === 0) this.token = page.token;
@@ -82,9 +88,16 @@ export class BucketWatcher<T> implements Watcher<T> {
 
   async #eventOf(change: WatchReplyChange): Promise<WatchEvent<T>> {
     const { type, key, value, expiryMs, version, token } = change;
-    const previous = change.previous === null ? undefined : await this.#values.decode(change.previous);
-    const common = { key: keyText(key), keyBytes: key.slice(), expiresAt: dateOf(expiryMs), previous, version, token };
-    if (value !== null) return { type: "put", ...common, value: await this.#values.decode(value) };
+    const previous = change.previous === null ? undefined : await this.#values.decode(change.previous, key);
+    const common = {
+      key: this.#values.keyOf(key),
+      keyBytes: key.slice(),
+      expiresAt: dateOf(expiryMs),
+      previous,
+      version,
+      token,
+    };
+    if (value !== null) return { type: "put", ...common, value: await this.#values.decode(value, key) };
     return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
   }
 }

@@ -9,11 +9,11 @@ export type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "sign
  * reject. They throw INVALID_ARGUMENT if the database has `workers`, if the bucket's schema validates
  * asynchronously, or if it is a quorum bucket.
  */
-export interface EmbeddedBucket<T> extends Bucket<T> {
+export interface EmbeddedBucket<T, K = string> extends Bucket<T, K> {
   getSync(key: Key): T | undefined;
   /** Reads a page at a time, like `scan`. An unfinished iterator holds no resources in the database. */
-  scanSync(options: SyncScanOptions & { readonly keysOnly: true }): IterableIterator<KeyEntry>;
-  scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): IterableIterator<Entry<T>>;
+  scanSync(options: SyncScanOptions & { readonly keysOnly: true }): IterableIterator<KeyEntry<K>>;
+  scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): IterableIterator<Entry<T, K>>;
 }
 
 /** The addresses of a served database; `http` is null if there is no such port. */
@@ -23,7 +23,7 @@ export interface ServedAddresses {
 }
 
 export interface EmbeddedDatabase extends Database {
-  bucket<T = unknown>(name: string, options?: BucketOptions<T>): EmbeddedBucket<T>;
+  bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): EmbeddedBucket<T, K>;
   /**
    * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. It can be called
    * once. Rejects with CONFIG if an address is in use, or if other machines can reach it while there are no users.

@@ -2,11 +2,12 @@
  * A bucket of a database inside the process. Gets and scans bypass requests where they can (direct-reader.ts), and
  * `putMany` sends its entries together. Single writes have a fast path too (direct-writes.ts). Main thread.
  */
-import { keyEntry, TypedBucket, valueEntry } from "../client/bucket.ts";
+import { TypedBucket } from "../client/bucket.ts";
 import { writeAscii } from "../client/codec.ts";
 import type { CallOptions, Entry, Expiry, GetOptions, Key, KeyEntry, ScanOptions } from "../client/database.ts";
 import { keyBytes, wireMode } from "../client/keys.ts";
 import { checkOptions, refuseVerify } from "../client/known-options.ts";
+import { keyEntry, valueEntry } from "../client/ranges.ts";
 import { restOfScan, ScanQueue, scanPages, wireScan } from "../client/scan.ts";
 import type { Values } from "../client/values.ts";
 import { type BucketRef, DirectMoment, type DirectPage, NOT_NOW } from "../node/local-reads.ts";
@@ -40,7 +41,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     if (stored === NOT_NOW) return super.get(key, options);
     const pause = this.#reader.pauseIfDue();
     if (pause !== null) await pause;
-    return stored === null ? undefined : this.values.decode(stored, true);
+    return stored === null ? undefined : this.values.decode(stored, key, true);
   }
 
   getSync(key: Key, options?: object): T | undefined {
@@ -48,18 +49,21 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     const bytes = borrowedBytes(key);
     let stored = this.#reader.get(this.#ref, bytes, bytes === ASCII_KEY ? key.length : bytes.length);
     if (stored === NOT_NOW) stored = this.#getBlocking(keyBytes(key));
-    return stored === null ? undefined : this.values.decodeSync(stored);
+    return stored === null ? undefined : this.values.decodeSync(stored, key);
   }
 
   scanSync(options: SyncScanOptions & { readonly keysOnly: true }): Generator<KeyEntry, void, undefined>;
   scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): Generator<Entry<T>, void, undefined>;
   *scanSync(options: SyncScanOptions = {}): Generator<KeyEntry, void, undefined> {
     checkOptions("scanSync", options);
+    const { values } = this;
     for (let scan: ScanRequest | null = wireScan(this.name, options); scan !== null; ) {
       const { entries, lastKey } = this.#pageBlocking(scan);
       for (let i = 0; i < entries.length; i++) {
         const entry = entries[i]!;
-        yield scan.keysOnly ? keyEntry(entry) : valueEntry(entry, this.values.decodeSync(entry.value));
+        yield scan.keysOnly
+          ? keyEntry(values, entry)
+          : valueEntry(values, entry, values.decodeSync(entry.value, entry.key));
       }
       scan = restOfScan(scan, lastKey, entries.length);
     }

@@ -136,11 +136,12 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
     this.#closedListener = run;
   }
 
-  override bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): EmbeddedBucket<T> {
+  override bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): EmbeddedBucket<T, K> {
     const chosen = options?.codec === bytes ? { ...options, codec: OWN_BYTES as Codec<T> } : options;
     const values = new Values(chosen);
     const calls = new DirectCalls(this.#writer, name, options);
-    return new DirectBucket(calls, values, this.#reader, this.#writer.host.writes);
+    const bucket: EmbeddedBucket<T> = new DirectBucket(calls, values, this.#reader, this.#writer.host.writes);
+    return bucket as EmbeddedBucket<T, K>;
   }
 
   async serve(options: ServeOptions): Promise<ServedAddresses> {

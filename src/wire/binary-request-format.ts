@@ -303,6 +303,8 @@ const REQUESTS = {
   batch: [4, BATCH],
   /** `page`, as long as there are credits: the keys of all shards, in key order or reversed. */
   scan: [5, { deadlineMs, bucket, ...SCAN, ...PAGES, level, partition: optional(count) }],
+  /** `integer`: the number of keys that a scan would return. */
+  count: [56, { deadlineMs, bucket, ...RANGE, level }],
   /** No reply. Allows this many more pages of a scan or watch. */
   credit: [6, { target, credits }],
   /** No reply. The target is answered CANCELLED unless its reply has been sent. */

@@ -22,6 +22,7 @@ import {
 } from "../../src/client.ts";
 import { BAD_ARGUMENTS } from "./bad-arguments.ts";
 import { histories, snapshots } from "./past-contract.ts";
+import { ranges } from "./ranges-contract.ts";
 import { writtenVersions } from "./written-versions.ts";
 
 const HUNDRED = Array.from({ length: 100 }, (_, i) => `k${i}`);
@@ -56,6 +57,7 @@ export function databaseContract(name: string, open: () => Promise<Database>): v
     histories(newBucket, () => db);
     crowds(newBucket, () => db);
     scans(newBucket, () => db);
+    ranges(newBucket, () => db);
     buckets(newBucket, () => db);
     mistakes(newBucket, () => db);
   });

@@ -25,6 +25,7 @@ export const PAST_REQUESTS: readonly BinaryRequest[] = [
   { type: "scanAt", ...IN_BUCKET, at: TIME, ...RANGE, ...PAGES, since: null },
   { type: "scanAt", ...IN_BUCKET, at: TIME, ...RANGE, ...PAGES, since: { kind: "version", value: VERSION } },
   { type: "countAt", ...IN_BUCKET, at: TIME, ...RANGE },
+  { type: "count", ...IN_BUCKET, ...RANGE, level: "quorum" },
   { type: "versions", ...IN_BUCKET, key: KEY, before: VERSION, limit: 0 },
 ];
 

@@ -7,7 +7,6 @@ import { LEDGER_WAIT_MS, type LedgerPage, ledgerPages } from "../../wire/ledger-
 import type { CallOptions, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord } from "../database.ts";
 import { CancelledError, errorOf, InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
-import { keyText } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { onAbort } from "../transport/patience.ts";
 import type { Values } from "../values.ts";
@@ -46,8 +45,8 @@ export class BucketLedger<T> implements Ledger<T> {
     for await (const { records } of this.#pages("records", options)) {
       for (const { number, timeMs, key, value: stored, valueHash } of records) {
         refuseAborted(options);
-        const value = await this.#values.decode(stored);
-        const named = { key: keyText(key), keyBytes: key.slice() };
+        const value = await this.#values.decode(stored, key);
+        const named = { key: this.#values.keyOf(key), keyBytes: key.slice() };
         yield { number, time: new Date(timeMs), ...named, value, valueHash: toBase64(valueHash) };
       }
     }

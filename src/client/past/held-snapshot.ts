@@ -42,10 +42,10 @@ export class HeldSnapshot implements Snapshot {
     return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
   }
 
-  bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): PastBucket<T> {
+  bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): PastBucket<T, K> {
     const values = new Values(options);
     const calls = new PastCalls(this.#caller, name, () => this.#point());
-    return pastBucket(new TypedBucket(calls, values), calls, values);
+    return pastBucket(new TypedBucket(calls, values), calls, values) as PastBucket<T, K>;
   }
 
   close(): Promise<void> {

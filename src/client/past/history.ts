@@ -5,7 +5,7 @@ import type { Call } from "../transport/retrying-caller.ts";
 import type { Difference, DifferenceOptions, Key, KeyVersion, PastTime, VersionsOptions } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
-import { copiedKey, dateOf, keyText } from "../keys.ts";
+import { copiedKey, dateOf } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "../read-many.ts";
 import type { Values } from "../values.ts";
@@ -32,7 +32,7 @@ export async function* keyVersions<T>(
     const { entries, isLast } = await calls.caller.perform(call, options, ["versions"]);
     for (const { version = 0n, change, value: stored, expiryMs } of entries) {
       const deleted = change === "deleted";
-      const value = deleted ? undefined : await values.decode(stored);
+      const value = deleted ? undefined : await values.decode(stored, key);
       yield { version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) };
       before = version;
     }
@@ -57,11 +57,11 @@ export async function* differences<T>(
     for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {
       const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
       const keys = entries.filter(({ change }) => change !== "added").map(({ key }) => key);
-      const oldValues = await readMany(earlier, keys, false, options, ({ value }) => values.decode(value));
+      const oldValues = await readMany(earlier, keys, false, options, ({ value }, key) => values.decode(value, key));
       for (const { key, change, value } of entries) {
         const before = change === "added" ? undefined : oldValues.shift();
-        const after = change === "deleted" ? undefined : await values.decode(value);
-        yield { type: change ?? "changed", key: keyText(key), keyBytes: key, before, after };
+        const after = change === "deleted" ? undefined : await values.decode(value, key);
+        yield { type: change ?? "changed", key: values.keyOf(key), keyBytes: key, before, after };
       }
     }
   }

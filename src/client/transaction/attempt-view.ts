@@ -10,6 +10,7 @@ import type {
   Bucket,
   BucketOptions,
   CallOptions,
+  CountOptions,
   Key,
   LockOptions,
   ScanOptions,
@@ -21,6 +22,7 @@ import { KeyCalls } from "../key-calls.ts";
 import { checkedList, copiedKey } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
+import { countByScan } from "../ranges.ts";
 import { restOfScan, wireScan } from "../scan.ts";
 import { Values } from "../values.ts";
 import type { TransactionAttempt } from "./attempt.ts";
@@ -37,14 +39,17 @@ export class AttemptView implements Transaction {
     this.attempt = attempt;
   }
 
-  bucket<T = unknown>(
-    bucket: string | Bucket<T>,
-    options: Omit<BucketOptions<T>, "read" | "level"> = {},
-  ): TransactionBucket<T> {
+  bucket<T = unknown, K = string>(
+    bucket: string | Bucket<T, K>,
+    options: Omit<BucketOptions<T, K>, "read" | "level"> = {},
+  ): TransactionBucket<T, K> {
     const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf<T>(bucket) : new Values(options);
     const name = nameOf(bucket);
     this.#buckets.add(name);
-    return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
+    return new AttemptBucket(
+      new AttemptCalls(this.#caller, name, this.#run),
+      values,
+    ) as TransactionBucket<T> as TransactionBucket<T, K>;
   }
 
   async lock(keys: readonly Key[], options: LockOptions = {}): Promise<void> {
@@ -67,6 +72,12 @@ function nameOf(bucket: string | { readonly name: string }): string {
 
 class AttemptBucket<T> extends TypedBucket<T> {
   declare protected readonly calls: AttemptCalls;
+
+  /** The scan makes the range a part of the transaction, and includes its own writes. */
+  override async count(options: CountOptions = {}): Promise<number> {
+    checkOptions("count", options);
+    return countByScan((range) => this.pages(range), options);
+  }
 
   protected override async *pages(options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[]> {
     const { attempt } = this.calls;

@@ -203,6 +203,8 @@ export class BinarySession {
       case "scanAt":
       case "scan":
         return this.scans.start(id, request, deadlineMs);
+      case "count":
+        return this.scans.count(id, request, deadlineMs);
       case "watch":
         return this.watches.start(id, request, deadlineMs);
       case "ping":

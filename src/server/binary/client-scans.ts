@@ -4,7 +4,7 @@
  */
 import { parseLevel, termsProblem } from "../../core/levels.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
-import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
+import type { RequestOf, ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 import { onlyInRing } from "../scan/key-walk.ts";
 import { viewAt, whenOf } from "../scan/past-points.ts";
 import { OneMomentScan } from "./one-moment-scan.ts";
@@ -13,6 +13,8 @@ import { bucketNameProblem } from "./bucket-requests.ts";
 import { failure, readRetry } from "./replies.ts";
 import { type ScanSource, ScanStream } from "./scan-stream.ts";
 
+/** A count takes one such page in each turn, so that other clients are served in between. */
+const COUNTED_PAGE_ENTRIES = 2048;
 const TOO_MANY = failure("OVERLOADED", `a connection has at most ${SCANS_OF_CONNECTION_MAX} scans at a time`);
 const ENDING = failure("SHUTTING_DOWN", "this connection is closing; continue the scan on another one", "safe");
 
@@ -33,7 +35,13 @@ export class ClientScans {
     return total;
   }
 
-  start(id: number, request: ScanRequest | ScanAtRequest, deadlineMs: number): void {
+  /** A count is a scan of keys whose pages stay on this node. */
+  count(id: number, request: RequestOf<"count">, deadlineMs: number): void {
+    const pages = { isReverse: false, keysOnly: true, limit: 0, pageEntries: COUNTED_PAGE_ENTRIES, credits: 1 };
+    this.start(id, { ...request, ...pages, type: "scan" }, deadlineMs, true);
+  }
+
+  start(id: number, request: ScanRequest | ScanAtRequest, deadlineMs: number, isCount = false): void {
     const problem = bucketNameProblem(request.bucket);
     if (problem !== null) return this.#session.sink.reply(id, problem);
     const invalid = request.type === "scan" ? termsProblem(request) : null;
@@ -43,18 +51,23 @@ export class ClientScans {
     const bucket = this.#session.coordinator.buckets.ref(request.bucket);
     const source = this.#sourceOf(request);
     const scan = detachedRange(request);
-    const stream = new ScanStream(source, bucket, scan, {
+    let total = 0;
+    const stream: ScanStream = new ScanStream(source, bucket, scan, {
       mayLeave: () => !this.#session.sink.isFull,
       page: (entries, isLast) => {
         // The user may have lost the right since the scan began.
         const objection = this.#session.guard.objection(scan);
         if (objection !== null) return this.#end(id, objection);
-        if (isLast) this.#session.pending.answerEarly(pending, { type: "page", entries, isLast });
+        total += entries.length;
+        if (isLast) {
+          const count = { type: "integer", value: BigInt(total) } as const;
+          this.#session.pending.answerEarly(pending, isCount ? count : { type: "page", entries, isLast });
+        } else if (isCount) this.#session.clock.soon(() => stream.grant(1));
         else this.#session.sink.reply(id, { type: "page", entries, isLast });
       },
       failed: ({ code, message }) =>
         this.#session.pending.answerEarly(pending, failure(code, message, readRetry(code))),
-      starved: () => this.#end(id),
+      starved: () => (isCount ? undefined : this.#end(id)),
       ended: () => {
         if (source instanceof OneMomentScan) source.end();
         this.#session.pending.end(pending.tag);

@@ -18,6 +18,7 @@ const KINDS: Partial<Record<BinaryRequest["type"], OperationKind>> = {
   scan: "read",
   readAt: "read",
   scanAt: "read",
+  count: "read",
   countAt: "read",
   versions: "read",
   root: "read",

@@ -40,6 +40,7 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "range":
     case "scanAt":
     case "countAt":
+    case "count":
     case "scan":
       return ask(bucketRights("scan"), request.bucket, request.prefix);
     case "root":

@@ -60,6 +60,7 @@ test("a scan needs a right to its prefix, and a session or a snapshot any right"
     lock: ["write users user:1"],
     readAt: ["read b k"],
     scanAt: ["read b k"],
+    count: ["read b k"],
     countAt: ["read b k"],
     versions: ["read b k"],
     root: ["read audit *"],

@@ -1,0 +1,135 @@
+/**
+ * Turns the pages of a range of keys into what a program gets: entries, one page with a cursor, or a count. The
+ * present, the past and transactions differ only in where the pages come from.
+ *
+ *   cursor   base64url of: direction u8 (1 ascending, 2 descending) · last key · MurmurHash3 of both, u32
+ */
+import { compareBytes, concatBytes, viewOf } from "../core/bytes/bytes.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
+import { fromBase64, toBase64 } from "../proofs/note-format.ts";
+import type { ScanReplyEntry } from "../wire/binary-messages.ts";
+import type { CountOptions, Entry, KeyEntry, Page, PageOptions, ScanOptions } from "./database.ts";
+import { InvalidArgumentError, ProofError, ProtocolError } from "./errors.ts";
+import type { KeyCalls } from "./key-calls.ts";
+import { dateOf } from "./keys.ts";
+import { checkOptions } from "./known-options.ts";
+import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
+import { wireScan } from "./scan.ts";
+import { plainCall } from "./transport/retrying-caller.ts";
+import type { Values } from "./values.ts";
+
+const PAGE_ENTRIES = 100;
+const CHECKSUM_BYTES = 4;
+
+type Pages = (options: ScanOptions) => AsyncIterable<readonly ScanReplyEntry[]>;
+
+export function keyEntry<T>(values: Values<T>, { key, expiryMs }: ScanReplyEntry): KeyEntry {
+  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
+}
+
+export function valueEntry<T>(values: Values<T>, { key, expiryMs }: ScanReplyEntry, value: T): Entry<T> {
+  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+}
+
+/** With the option `versions`, the pages must have them. */
+export async function* scanEntries<T>(
+  pages: Pages,
+  values: Values<T>,
+  options: ScanOptions,
+): AsyncGenerator<KeyEntry, void, undefined> {
+  checkOptions("scan", options);
+  const { keysOnly, versions } = options;
+  if (versions === true && keysOnly === true) throw new InvalidArgumentError("keysOnly or versions, not both");
+  for await (const page of pages(options)) {
+    for (const stored of page) {
+      if (keysOnly === true) yield keyEntry(values, stored);
+      else {
+        const value = values.decode(stored.value, stored.key, stored.isOwned);
+        const entry = valueEntry(values, stored, value instanceof Promise ? await value : value);
+        yield versions === true ? Object.assign(entry, { version: stored.version }) : entry;
+      }
+    }
+  }
+}
+
+/** A scan of the present has no versions, so this scans the keys and reads each value with its version. */
+export async function* versionedPages(
+  calls: KeyCalls,
+  pages: Pages,
+  options: ScanOptions,
+): AsyncGenerator<readonly ScanReplyEntry[]> {
+  const reading = { ...options, read: "linearizable" } as const;
+  for await (const page of pages({ ...options, keysOnly: true })) {
+    for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {
+      const keys = page.slice(start, start + KEYS_OF_REQUEST_MAX).map(({ key }) => key);
+      const found = await readMany(calls, keys, true, reading, (reply, key) => ({ ...reply, key }));
+      // A key may have been deleted since the scan saw it.
+      yield found.filter((entry) => entry !== undefined);
+    }
+  }
+}
+
+export async function scanPage<T>(pages: Pages, values: Values<T>, given: PageOptions): Promise<Page<KeyEntry>> {
+  checkOptions("scanPage", given);
+  const { after, limit = PAGE_ENTRIES, ...options } = given;
+  const { lower, upper, isReverse } = wireScan("", { ...options, limit });
+  const range: { start?: Uint8Array; end?: Uint8Array } = {};
+  // A cursor may come from a browser, so it can only narrow the range.
+  if (after !== undefined && after !== null && after !== "") {
+    const last = keyOfCursor(after, isReverse);
+    if (isReverse && (upper === null || compareBytes(last, upper.key) < 0)) range.end = last;
+    if (!isReverse && (lower === null || compareBytes(last, lower.key) >= 0))
+      range.start = concatBytes([last, Uint8Array.of(0)]);
+  }
+  const entries: KeyEntry[] = [];
+  // One more entry tells whether there is another page.
+  for await (const page of pages({ ...options, ...range, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) })) {
+    for (const entry of page) {
+      if (entries.length === limit) return { entries, cursor: cursorOf(entries.at(-1)!.keyBytes, isReverse) };
+      if (options.keysOnly === true) entries.push(keyEntry(values, entry));
+      else entries.push(valueEntry(values, entry, await values.decode(entry.value, entry.key, entry.isOwned)));
+    }
+  }
+  return { entries, cursor: null };
+}
+
+function cursorOf(key: Uint8Array, isReverse: boolean): string {
+  const bytes = concatBytes([Uint8Array.of(isReverse ? 2 : 1), key, new Uint8Array(CHECKSUM_BYTES)]);
+  viewOf(bytes).setUint32(1 + key.length, murmur3(bytes, 0, 1 + key.length, 0), true);
+  return toBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+
+function keyOfCursor(cursor: string, isReverse: boolean): Uint8Array {
+  try {
+    const base64 = String(cursor).replaceAll("-", "+").replaceAll("_", "/");
+    const key = fromBase64(base64.padEnd(Math.ceil(base64.length / 4) * 4, "="), "").slice(1, -CHECKSUM_BYTES);
+    if (cursorOf(key, isReverse) === cursor) return key;
+  } catch (cause) {
+    if (!(cause instanceof ProofError)) throw cause;
+  }
+  throw new InvalidArgumentError("after is not the cursor of a page in this direction");
+}
+
+/** Lets the node count. A node of an earlier release can count only a whole bucket, and otherwise sends the keys. */
+export async function countKeys(calls: KeyCalls, pages: Pages, options: CountOptions): Promise<number> {
+  checkOptions("count", options);
+  const { bucket, prefix, lower, upper, level } = calls.scanRequest(options);
+  const { caller } = calls;
+  if (prefix.length === 0 && lower === null && upper === null && level === undefined) {
+    const call = plainCall("read", { type: "describeBucket", bucket, countKeys: true });
+    return (await caller.perform(call, options, ["buckets"])).buckets[0]?.keyCount ?? 0;
+  }
+  try {
+    const call = plainCall("read", { type: "count", bucket, prefix, lower, upper, level });
+    return Number((await caller.perform({ ...call, isQuorum: calls.isQuorum }, options, ["integer"])).value);
+  } catch (cause) {
+    if (cause instanceof ProtocolError) return countByScan(pages, options);
+    throw cause;
+  }
+}
+
+export async function countByScan(pages: Pages, options: CountOptions): Promise<number> {
+  let count = 0;
+  for await (const page of pages({ ...options, keysOnly: true })) count += page.length;
+  return count;
+}
