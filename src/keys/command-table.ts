@@ -8,6 +8,7 @@ import type { KeyContext } from "./key-context.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../core/ids.ts";
 import { CommandType, isRowNumber, SessionCommand, SystemCommand } from "../record/command-format.ts";
 import { type Call, invalid, type ReadRow, type WriteRow } from "./command.ts";
+import { JSON_READS, JSON_WRITES } from "./json/documents.ts";
 import { TRANSFER_WRITES } from "./strings/transfers.ts";
 import { BIT_FIELD_READS, BIT_FIELD_WRITES } from "./strings/bit-fields.ts";
 import { BIT_READS, BIT_WRITES } from "./strings/bits.ts";
@@ -28,8 +29,9 @@ const WRITES = [
   ...TRANSFER_WRITES,
   ...LEDGER_WRITES,
   ...MERGE_WRITES,
+  ...JSON_WRITES,
 ];
-const READS = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS];
+const READS = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS];
 
 const WRITES_BY_NUMBER = byNumber(WRITES);
 const READS_BY_NUMBER = byNumber(READS);

@@ -62,6 +62,8 @@ interface WriteFacts extends Row {
    *   a function      the length to which the value may grow; negative if the command writes nothing
    */
   readonly growth: "none" | "sets" | "maySet" | "appends" | "moves" | "copies" | ((value: ByteRange) => number);
+  /** With `appends`: the bytes by which the key's value may grow beyond the command's value. */
+  readonly extraGrowth?: (value: ByteRange) => number;
   /**
    * The bytes that applying the command copies, for admission and for the room in a memtable:
    *

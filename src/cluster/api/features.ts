@@ -11,6 +11,7 @@ import { BUCKET_SETTINGS, HISTORY_FEATURE, INTEGRITY_FEATURE, PLACEMENT_FEATURE 
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
+import { JSON_FEATURE } from "../../keys/json/documents.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 
 /** Persisted and sent to peers; a number is never reused. */
@@ -61,6 +62,8 @@ export const Feature = {
   compare: 25,
   /** Quorum buckets: the ring in the catalog, and the frames between replicas. */
   quorum: QUORUM_FEATURE,
+  /** Commands that change a part of a JSON value. */
+  jsonPaths: JSON_FEATURE,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -38,7 +38,8 @@ export class WriteGrowth implements Growth {
 
   #addCommand(command: Command): void {
     const { type, key, value } = command;
-    const growth = writeRow(type)?.growth ?? "none";
+    const row = writeRow(type);
+    const growth = row?.growth ?? "none";
     if (growth === "moves" || growth === "copies") {
       const { start, end } = rolesOf(command).target;
       // A moved value is in the bucket already, so only its new name counts.
@@ -49,7 +50,7 @@ export class WriteGrowth implements Growth {
       }
     } else if (growth !== "none") {
       const valueBytes = typeof growth === "function" ? growth(value) : value.end - value.start;
-      if (valueBytes >= 0) this.#add(key.end - key.start, valueBytes);
+      if (valueBytes >= 0) this.#add(key.end - key.start, valueBytes + (row?.extraGrowth?.(value) ?? 0));
     }
   }
 

@@ -28,11 +28,13 @@ const WORDS = [
   "#1",
 ];
 const FIELDS = ["get u8 3", "set i5 #2 -3", "incrby u63 9 7", "overflow sat", "get i64 32760", "get u64 0"];
+const JSON_WORDS = ["$ [1]", "$ 7 xx", "$", "$..a", "$.a[0] {}", ".a 1 nx", "$[?(@.a)]", "indent x", "$['a',1:]"];
 const LONG = { valueBytes: new Uint8Array(70_000).fill(0x35), valueStart: 0, valueEnd: 70_000 };
 
 export function randomCall(random: Random): CallOperation {
   const name = NAMES[random.below(NAMES.length)]!;
-  const known = name.startsWith("bitfield") && random.chance(0.8) ? FIELDS : WORDS;
+  const own = name.startsWith("bitfield") ? FIELDS : name.startsWith("json.") ? JSON_WORDS : WORDS;
+  const known = random.chance(0.8) ? own : WORDS;
   const words = Array.from({ length: random.below(5) }, () => known[random.below(known.length)]!.split(" ")).flat();
   return { type: "call", key: utf8("k"), name, arguments: words.map((word) => utf8(word)) };
 }

@@ -1,4 +1,4 @@
-/** Commands on strings: SET and GET in all their forms, parts of values, JGET and counters. */
+/** Commands on strings: SET and GET in all their forms, parts of values, and counters. */
 import { encodeAmount } from "../../../keys/strings/counters.ts";
 import { I64_MIN } from "../../../core/text/integer.ts";
 import { invalid } from "../../../keys/command.ts";
@@ -60,11 +60,6 @@ export const STRING_COMMANDS: readonly KeyCommand[] = [
   rowCommand("getrange", "A part of a value", { flags: "readonly @string", docs: "string 2.4.0 O(N)" }),
   rowCommand("getrange", "A part of a value",
     { alias: "substr", flags: "readonly @string", docs: "string 1.0.0 O(N)" }),
-];
-
-// biome-ignore format: a table
-export const JSON_COMMANDS: readonly KeyCommand[] = [
-  rowCommand("jget", "A field of a JSON value, by path: name, address.city, tags[0]", { flags: "readonly fast" }),
 ];
 
 type Modifiers = ReadonlyMap<string, number>;
