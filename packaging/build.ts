@@ -4,6 +4,7 @@
  *   lib       lib/            committed, because an installation from a git URL runs no scripts: the client and the verifier
  *                             as JavaScript, the declarations, the web console, and libraries that only some commands need
  *   console   lib/console.*   the web console alone
+ *   kernel    src/vectors/kernel.json, committed too: the WebAssembly that measures the distances of vectors
  *   threads   dist/threads/   worker threads as one file each, for applications that are bundled; made when the package is packed
  *   program   dist/envelopedb the program with everything inside
  *   client    dist/client/    the package @envelopedb/client: the client without the server
@@ -160,6 +161,16 @@ function noticesOf(name: string): string {
   return [...notices, read("@grpc/grpc-js/LICENSE").trim()].join("\n");
 }
 
+async function buildKernel(out: string): Promise<void> {
+  // The compiler's declarations redefine globals, so the type checker must not follow this import.
+  const { compileString } = await import(import.meta.resolve("assemblyscript/asc"));
+  const source = readFileSync(join(ROOT, "packaging/vector-kernel.as"), "utf8");
+  const options = { optimizeLevel: 3, runtime: "stub", enable: ["simd"], noAssert: true };
+  const { binary, stderr } = await compileString(source, options);
+  if (!binary) throw new Error(stderr.toString());
+  writeFileSync(out, `${JSON.stringify({ base64: Buffer.from(binary).toString("base64") }, null, 2)}\n`);
+}
+
 async function buildThreads(): Promise<void> {
   for (const name of THREADS) {
     await bundle(`workers/${name}.worker.ts`, "bun", join(ROOT, `dist/threads/${name}.thread.js`), false);
@@ -198,6 +209,7 @@ async function buildClient(): Promise<void> {
 const BUILDS: Readonly<Record<string, () => Promise<void>>> = {
   lib: () => buildLib(process.argv[3] ?? join(ROOT, "lib")),
   console: () => buildConsole(join(ROOT, "lib")),
+  kernel: () => buildKernel(process.argv[3] ?? join(ROOT, "src/vectors/kernel.json")),
   threads: buildThreads,
   program: buildProgram,
   client: buildClient,

@@ -40,6 +40,7 @@ const ARROWS: Record<string, readonly string[]> = {
   storage: ["record", "log", "bridge", "core", "env-interfaces"],
   raft: ["core"],
   lua: ["core"],
+  vectors: ["core"],
   proofs: [],
   bridge: ["record", "core"],
   shard: ["keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
