@@ -71,10 +71,11 @@ const ARROWS: Record<string, readonly string[]> = {
   tools: ["core", "record", "log", "storage", "cluster", "env-interfaces"],
   overview: ["core"],
   console: ["proofs", "overview", "core"],
-  cli: ["proofs", "overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
+  backup: ["record", "core", "env"],
+  cli: ["backup", "proofs", "overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
   // The composition of a node, and its settings.
   node: ["core", "env", "record", "log", "storage", "raft", "bridge", "shard", "wire", "cluster", "server"],
-  embedded: ["core", "env", "wire", "server", "client", "node"],
+  embedded: ["core", "env", "record", "wire", "cluster", "server", "client", "node", "backup"],
   "embedded.ts": ["embedded", "client.ts", "env"],
   "main.ts": ["cli"],
   workers: ["core", "env", "bridge", "shard", "storage", "sim"],
@@ -87,11 +88,14 @@ const BUILT = /^(lib\/vendor|dist\/threads)\//;
 const WORLD: readonly { readonly words: RegExp; readonly except: readonly string[] }[] = [
   {
     words: /\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b|\bprocess\.hrtime\b/,
-    except: ["src/cli/", "src/client/", "src/proofs/verifier.ts"],
+    except: ["src/backup/", "src/cli/", "src/client/", "src/proofs/verifier.ts"],
   },
   { words: /\bMath\.random\b/, except: [] },
-  { words: /\b(setTimeout|setInterval|setImmediate)\b/, except: ["src/console/", "src/cli/", "src/client/"] },
-  { words: /["'](node:)?fs(\/promises)?["']/, except: ["src/cli/"] },
+  {
+    words: /\b(setTimeout|setInterval|setImmediate)\b/,
+    except: ["src/backup/", "src/console/", "src/cli/", "src/client/"],
+  },
+  { words: /["'](node:)?fs(\/promises)?["']/, except: ["src/backup/", "src/cli/"] },
   { words: /["'](node:)?(net|tls)["']/, except: ["src/cli/", "src/client/"] },
   { words: /\bBun\.(listen|connect|udpSocket)\b/, except: ["src/cli/"] },
   { words: /\bBun\.serve\b/, except: [] },

@@ -22,6 +22,30 @@ export interface ServedAddresses {
   readonly http: string | null;
 }
 
+export interface BackupOptions {
+  /** Saves only these buckets (default: all, with the users and roles). */
+  readonly buckets?: readonly string[];
+  /** Writes every file again, even if the location has it. */
+  readonly full?: boolean;
+  readonly signal?: AbortSignal;
+  /** Gets the number of keys that have been read so far. */
+  readonly onProgress?: (keys: number) => void;
+  readonly s3Endpoint?: string;
+  readonly s3Region?: string;
+}
+
+export interface BackupInfo {
+  /** Selects this backup in `envelopedb restore --backup`. */
+  readonly id: string;
+  /** The moment that the backup shows. */
+  readonly time: Date;
+  readonly keys: number;
+  /** The size of the keys and values. */
+  readonly bytes: number;
+  /** The size of the files that the location did not have yet. */
+  readonly storedBytes: number;
+}
+
 export interface EmbeddedDatabase extends Database {
   bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): EmbeddedBucket<T, K>;
   /**
@@ -29,4 +53,9 @@ export interface EmbeddedDatabase extends Database {
    * once. Rejects with CONFIG if an address is in use, or if other machines can reach it while there are no users.
    */
   serve(options: ServeOptions): Promise<ServedAddresses>;
+  /**
+   * Saves one moment of the database in a directory or at `s3://bucket/prefix`, as `envelopedb backup` does. Other
+   * calls continue meanwhile, and `close` waits for it.
+   */
+  backup(location: string, options?: BackupOptions): Promise<BackupInfo>;
 }

@@ -13,12 +13,13 @@ import { ChannelDatabase } from "../client/channel-database.ts";
 import { bytes, type Codec } from "../client/codec.ts";
 import type { BucketOptions } from "../client/database.ts";
 import type { Settings } from "../client/settings.ts";
-import { InvalidArgumentError } from "../client/errors.ts";
+import { InvalidArgumentError, ShuttingDownError } from "../client/errors.ts";
+import { checkOptions } from "../client/known-options.ts";
 import { Values } from "../client/values.ts";
 import type { NodeSettings } from "../node/config.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { EmbeddedBucket, EmbeddedDatabase, ServedAddresses } from "./database.ts";
+import type { BackupInfo, BackupOptions, EmbeddedBucket, EmbeddedDatabase, ServedAddresses } from "./database.ts";
 import { DirectBucket } from "./direct-bucket.ts";
 import { DirectReader } from "./direct-reader.ts";
 import { DirectCalls, type DirectHost, DirectWriter } from "./direct-writes.ts";
@@ -119,6 +120,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   readonly #core: NodeCore;
   readonly #reader: DirectReader;
   readonly #writer: DirectWriter;
+  readonly #backups = new Set<Promise<BackupInfo>>();
   #ports: Promise<OpenPorts> | null = null;
   #closed: Promise<void> | null = null;
   #closedListener: () => void = () => undefined;
@@ -160,6 +162,23 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
     }
   }
 
+  async backup(location: string, options: BackupOptions = {}): Promise<BackupInfo> {
+    if (this.#closed !== null) throw new ShuttingDownError("the database was closed");
+    checkOptions("backup", options);
+    const release = holdProcess();
+    const { caller } = this.#writer.host;
+    const running = import("./backup.ts").then(({ backUp }) => backUp(this.#core, caller, location, options));
+    this.#backups.add(running);
+    try {
+      return await running;
+    } catch (cause) {
+      throw classified(cause);
+    } finally {
+      this.#backups.delete(running);
+      release();
+    }
+  }
+
   override close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -168,6 +187,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   async #close(): Promise<void> {
     const release = holdProcess();
     try {
+      if (this.#backups.size > 0) await Promise.allSettled(this.#backups);
       const ports = await this.#ports?.catch(() => null);
       await ports?.close();
       await super.close();

@@ -5,30 +5,25 @@ import { ProgressLine } from "../progress.ts";
 import { homePath } from "../surroundings.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
 import { textTable } from "../text-table.ts";
+import { locationOf } from "../../backup/location-of.ts";
 import { Archive } from "./archive.ts";
-import { DirectoryLocation } from "./locations/directory-location.ts";
-import type { Location } from "./locations/location.ts";
 import {
   type Backup,
-  filesOf,
   Folder,
   newBackupId,
-  partsOf,
   sha256Of,
   type Span,
   stampTime,
-} from "./manifest-format.ts";
+  summaryOf,
+} from "../../backup/manifest-format.ts";
 import { Pin } from "./pin.ts";
 import { prune, type Pruned, type Retention } from "./prune.ts";
-import { chainFrom, orDamage, Repository } from "./repository.ts";
+import { chainFrom, orDamage, Repository } from "../../backup/repository.ts";
 import { RestorePoint } from "./restore-point.ts";
 import { restore, type RestoreRequest } from "./restore.ts";
-import type { RetryOptions } from "../resp/retries.ts";
 import { Run, type Task } from "./run.ts";
-import { S3Location } from "./locations/s3-location.ts";
-import { exportedVariables, s3Settings } from "./locations/s3-settings.ts";
 import { repeat, type Schedule } from "./schedule.ts";
-import { takeBackup } from "./take-backup.ts";
+import { takeBackup } from "../../backup/take-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
 export interface CommonFlags {
@@ -180,35 +175,14 @@ function taskOf(label: string, flags: CommonFlags): Task & Disposable {
     signal: flags.signal,
     onRetry: (reason: string) => progress.noteRetry(reason),
   };
-  const repository = new Repository(locationOf(flags, retries));
+  const repository = new Repository(
+    locationOf({ ...flags, location: homePath(flags.location, Folder.backups) }, retries),
+  );
   return { ...retries, progress, repository, [Symbol.dispose]: () => progress.endLine() };
-}
-
-function locationOf(flags: CommonFlags, retries: RetryOptions): Location {
-  const { location } = flags;
-  if (location.startsWith("s3:")) {
-    return new S3Location(location, () => s3Settings(flags, process.env, exportedVariables()), retries);
-  }
-  if (location !== "" && !location.includes("://")) return new DirectoryLocation(homePath(location, Folder.backups));
-  throw new EnvelopeError("INVALID_ARGUMENT", "a location is a directory or s3://bucket/prefix");
 }
 
 function scheduleOf({ every, schedule }: ScheduledFlags): Schedule | null {
   return every === undefined ? (schedule ?? null) : (afterMs) => afterMs + every;
-}
-
-function summaryOf(backup: Backup) {
-  const { id, database, stamp, shards, isWhole, buckets, scanned } = backup;
-  return {
-    ...{ id, database, moment: stampTime(stamp), shards },
-    buckets: isWhole ? null : buckets.map(({ name }) => name),
-    ...(scanned !== undefined && { scanned }),
-    keys: buckets.reduce((sum, { keys }) => sum + keys, 0),
-    bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
-    fileBytes: partsOf(backup)
-      .flatMap(filesOf)
-      .reduce((sum, { bytes }) => sum + bytes, 0),
-  };
 }
 
 function printBackup(flags: CommonFlags, backup: Backup, { storedBytes }: Run): void {

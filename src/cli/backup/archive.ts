@@ -9,7 +9,7 @@
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { LocationLock } from "./locations/location-lock.ts";
+import { LocationLock } from "../../backup/locations/location-lock.ts";
 import {
   type Backup,
   encodeManifest,
@@ -20,15 +20,15 @@ import {
   type Span,
   stampMs,
   stampTime,
-} from "./manifest-format.ts";
-import { overlapped } from "./overlapped.ts";
-import { joinRows, packRows, splitIntoParts } from "./parts.ts";
+} from "../../backup/manifest-format.ts";
+import { overlapped } from "../../backup/overlapped.ts";
+import { joinRows, packRows, splitIntoParts } from "../../backup/parts.ts";
 import { Pin } from "./pin.ts";
-import { orDamage } from "./repository.ts";
-import { outcomeOf } from "../resp/retries.ts";
+import { orDamage } from "../../backup/repository.ts";
+import { outcomeOf } from "../../env/retries.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, clustersFor, isQuorum } from "./saved-catalog.ts";
-import { readCatalog, takeBackup } from "./take-backup.ts";
+import { bucketOfRow, bucketsIn, clustersFor, isQuorum } from "../../backup/saved-buckets.ts";
+import { takeBackup } from "../../backup/take-backup.ts";
 
 type Content = Pick<Segment, "files" | "unlogged" | "clusters">;
 
@@ -138,10 +138,14 @@ async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
   return {
     files: await Array.fromAsync(files),
     ...(unlogged.length > 0 && { unlogged }),
-    ...(await clustersFor(run.link, buckets)),
+    ...(await clustersFor(run, buckets)),
   };
 }
 
 function spanBetween({ database }: Run, since: Pin, pin: Pin): Span {
   return { database, from: since.stamp, to: pin.stamp };
+}
+
+async function readCatalog(pin: Pin, since: Pin | null): Promise<Row[]> {
+  return (await Array.fromAsync(pin.rows(0, SYSTEM_BUCKET, since))).flat();
 }

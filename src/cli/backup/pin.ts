@@ -4,7 +4,7 @@ import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/repo
 import { plainBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { ClusterLink } from "../resp/cluster-link.ts";
-import { outcomeOf } from "../resp/retries.ts";
+import { outcomeOf } from "../../env/retries.ts";
 
 /** The pin of a killed process ends after this time. */
 const LEASE_MS = 300_000;

@@ -3,17 +3,21 @@
  * the level QUORUM. They include every write that was confirmed at QUORUM or ALL before the scan began.
  */
 import { restOfScan, scanPages, wireScan } from "../../client/scan.ts";
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { scannedRows } from "../../backup/parts.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { decodeRows, encodeRow, type Row } from "../../core/reports/backup-row-format.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
 import type { ScanRequest } from "../../wire/binary-request-format.ts";
 import { toolCaller } from "../load/session-writer.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
-import { withRetries } from "../resp/retries.ts";
-import type { Run } from "./run.ts";
+import { type RetryOptions, withRetries } from "../../env/retries.ts";
+import type { Target } from "../../client/target.ts";
 
-export async function* quorumRows({ task, link }: Run, bucket: string): AsyncGenerator<readonly Row[]> {
-  const caller = await toolCaller({ ...task, ...DEFAULT_TIMES, targets: link.targets, bucket });
+export async function* quorumRows(
+  task: RetryOptions,
+  targets: readonly Target[],
+  bucket: string,
+): AsyncGenerator<readonly Row[]> {
+  const caller = await toolCaller({ ...task, ...DEFAULT_TIMES, targets, bucket });
   let scan: ScanRequest = { ...wireScan(bucket, {}), level: "quorum" };
   const open = () => scanPages(caller, scan, { signal: task.signal });
   let pages = open();
@@ -28,10 +32,8 @@ export async function* quorumRows({ task, link }: Run, bucket: string): AsyncGen
     });
   try {
     for (let page = await withRetries(task, nextPage); !page.done; page = await withRetries(task, nextPage)) {
-      const rows = new ByteWriter();
-      for (const entry of page.value) encodeRow({ ...entry, timeMs: 0 }, rows);
       scan = restOfScan(scan, page.value.at(-1)?.key ?? null, 0) ?? scan;
-      yield decodeRows(rows.written(), "a page of a scan");
+      yield scannedRows(page.value);
     }
   } finally {
     await pages.return();

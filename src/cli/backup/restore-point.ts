@@ -4,9 +4,16 @@ import { equalBytes, text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { shownKey } from "../export/key-entry.ts";
-import { type Backup, type Part, type Segment, stampMs, stampTime, type StoredFile } from "./manifest-format.ts";
-import { overlapped } from "./overlapped.ts";
-import { chainFrom, type Repository } from "./repository.ts";
+import {
+  type Backup,
+  type Part,
+  type Segment,
+  stampMs,
+  stampTime,
+  type StoredFile,
+} from "../../backup/manifest-format.ts";
+import { overlapped } from "../../backup/overlapped.ts";
+import { chainFrom, type Repository } from "../../backup/repository.ts";
 
 export interface RestoreMoment {
   /** The id of a backup; default: the newest that fits. */

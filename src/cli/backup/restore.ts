@@ -13,21 +13,13 @@ import { KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
-import { joinRows } from "./parts.ts";
+import { joinRows } from "../../backup/parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
-import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
+import { checkInterrupt, outcomeOf } from "../../env/retries.ts";
 import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
-import {
-  applySettings,
-  bucketOfRow,
-  bucketsIn,
-  hasKeys,
-  isLedger,
-  isQuorum,
-  makeEmpty,
-  type SavedBucket,
-} from "./saved-catalog.ts";
+import { bucketOfRow, bucketsIn, isQuorum, type SavedBucket } from "../../backup/saved-buckets.ts";
+import { applySettings, hasKeys, isLedger, makeEmpty } from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
-import { outcomeOf } from "../resp/retries.ts";
+import { outcomeOf } from "../../env/retries.ts";
 import { InvalidArgumentError } from "commander";
 import { parseDuration } from "../../core/text/units.ts";
 

@@ -8,7 +8,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { flagName, type NodeSettings } from "../../node/config.ts";
 import type { RunningNode } from "../../node/start-node.ts";
 import { replyText } from "../resp/reply.ts";
-import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
+import { checkInterrupt, outcomeOf } from "../../env/retries.ts";
 import { answer, memberNames, connectForAdmin } from "./cluster-admin.ts";
 import { type NodePlace, prepareDirectory } from "./cluster-layout.ts";
 import { shardLeaders } from "./cluster-status.ts";

@@ -12,7 +12,7 @@ import { LedgerChain } from "../../record/ledger/ledger-tree.ts";
 import { ProgressLine } from "../progress.ts";
 import { type Reply, replyText, textsOf } from "../resp/reply.ts";
 import { mayPass, RespClient } from "../resp/resp-client.ts";
-import { checkInterrupt, withRetries } from "../resp/retries.ts";
+import { checkInterrupt, withRetries } from "../../env/retries.ts";
 import { type Checkpoint, type CheckpointFlags, checkpointOf } from "./checkpoint-file.ts";
 
 const PAGE_COUNT = "1000";

@@ -8,7 +8,7 @@ import { type Reply, replyText, textsOf } from "../resp/reply.ts";
 import type { Argument } from "../resp/request.ts";
 import { CLOSED, mayPass, RespClient } from "../resp/resp-client.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { withRetries } from "../resp/retries.ts";
+import { withRetries } from "../../env/retries.ts";
 import type { KeyWrite } from "../export/key-entry.ts";
 import { type LinkOptions, SessionWriter } from "./session-writer.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";

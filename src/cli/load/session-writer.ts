@@ -16,7 +16,7 @@ import { type Settings, settingsOf } from "../../client/settings.ts";
 import type { Target } from "../../client/target.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
-import { outcomeOf, type RetryOptions, withRetries } from "../resp/retries.ts";
+import { outcomeOf, type RetryOptions, withRetries } from "../../env/retries.ts";
 import type { KeyWrite } from "../export/key-entry.ts";
 import { bytesOf } from "./rounds.ts";
 import { connectOptions } from "../login.ts";

@@ -8,7 +8,7 @@ import type { Argument } from "./request.ts";
 import { CLOSED, mayPass, RespClient } from "./resp-client.ts";
 import { parseTarget, type Target } from "../../client/target.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
-import { outcomeOf, type RetryOptions, withRetries } from "./retries.ts";
+import { outcomeOf, type RetryOptions, withRetries } from "../../env/retries.ts";
 import type { Request, ServerConnection } from "./connection.ts";
 
 /** How long a change with an unknown outcome is given to show its effect. */

@@ -1,5 +1,5 @@
 /** Where backups are kept: a directory, or a prefix in S3. Names are relative, with slashes. */
-import { EnvelopeError } from "../../../core/errors.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 
 /** The listings of some stores lag behind their writes. */
 const LISTING_PAUSES_MS = [0, 250, 1_000, 2_000];

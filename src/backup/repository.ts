@@ -1,8 +1,8 @@
 /** Reads the backups and segments of a location. Every read checks its checksum, and every error names its file. */
 import { zstdDecompressSync } from "node:zlib";
-import { decodeRows, type Row } from "../../core/reports/backup-row-format.ts";
-import { plainBytes } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { decodeRows, type Row } from "../core/reports/backup-row-format.ts";
+import { plainBytes } from "../core/bytes/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import type { Location } from "./locations/location.ts";
 import {
   BACKUP,
@@ -26,7 +26,7 @@ import {
 } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { joinRows, patched } from "./parts.ts";
-import { outcomeOf } from "../resp/retries.ts";
+import { outcomeOf } from "../env/retries.ts";
 
 /** More than a full part followed by the longest key and value. */
 const UNPACKED_BYTES_MAX = 128 * 1024 * 1024;

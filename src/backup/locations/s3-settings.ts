@@ -1,8 +1,8 @@
 /** The endpoint, region and credentials of S3, from flags and from the variables that Bun and Amazon's tools read. */
 import { readFileSync } from "node:fs";
 import { parseEnv } from "node:util";
-import { EnvelopeError } from "../../../core/errors.ts";
-import { nullOn } from "../../../env/system-error.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { nullOn } from "../../env/system-error.ts";
 
 export interface S3Settings {
   readonly endpoint: URL;

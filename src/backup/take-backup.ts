@@ -2,25 +2,36 @@
  * Writes one backup: the catalog and the buckets as of a pinned moment, and then the manifest. Quorum buckets have no
  * moments, and are scanned.
  */
-import type { Row } from "../../core/reports/backup-row-format.ts";
-import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { Row } from "../core/reports/backup-row-format.ts";
+import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { LocationLock } from "./locations/location-lock.ts";
 import { writeListed } from "./locations/location.ts";
 import { type Backup, backupName, encodeManifest, stampMs } from "./manifest-format.ts";
 import { PartWriter } from "./part-writer.ts";
+import type { ReportedRun } from "./reported-run.ts";
 import { splitIntoParts } from "./parts.ts";
-import type { Pin } from "./pin.ts";
-import { quorumRows } from "./quorum-rows.ts";
-import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
-import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, clustersFor, isQuorum, type SavedBucket } from "./saved-catalog.ts";
-import type { Schedule } from "./schedule.ts";
-import { textsOf } from "../resp/reply.ts";
-import { RespClient } from "../resp/resp-client.ts";
+import { checkInterrupt } from "../env/retries.ts";
+import { bucketOfRow, bucketsIn, clustersFor, isQuorum, type SavedBucket } from "./saved-buckets.ts";
 
 const LOCK_POLL_MS = 500;
-/** A shorter backup needs no estimate. */
-const COUNT_AFTER_MS = 500;
+
+/** A run, with its way to the database. */
+export interface BackupSource extends ReportedRun {
+  readonly shardCount: number;
+  /** The names of the cluster in the origins of ledgers. */
+  clusters(): Promise<string[]>;
+  quorumRows(bucket: string): AsyncIterable<readonly Row[]>;
+  /** Keeps `expectedKeys` up to date until it is disposed. */
+  estimateKeys?(buckets: readonly SavedBucket[], previous: Backup | null): Disposable;
+}
+
+/** A moment that is pinned in every shard. */
+export interface PinnedMoment {
+  readonly stamp: string;
+  /** For each bucket the shards in which `rows` may find any. */
+  shardsOf(buckets: readonly number[], since: null): Promise<ReadonlyMap<number, readonly number[]>>;
+  rows(shard: number, bucket: number, since: null): AsyncIterable<readonly Row[]>;
+}
 
 export interface BackupRequest {
   readonly id: string;
@@ -28,7 +39,7 @@ export interface BackupRequest {
   readonly names: readonly string[];
   readonly isFull: boolean;
   /** The schedule, if its start causes this backup. */
-  readonly starting?: Schedule | null;
+  readonly starting?: ((afterMs: number) => number) | null;
 }
 
 /** Backups of one series are successive states of the same thing. Schedules and retention work within a series. */
@@ -40,18 +51,14 @@ function seriesName(database: string, names: readonly string[]): string {
   return [database, ...names.toSorted()].join("/");
 }
 
-export async function readCatalog(pin: Pin, since: Pin | null): Promise<Row[]> {
-  return (await Array.fromAsync(pin.rows(0, SYSTEM_BUCKET, since))).flat();
-}
-
-export async function takeBackup(run: Run, pin: Pin, request: BackupRequest): Promise<Backup> {
-  const { repository, progress, signal } = run.task;
+export async function takeBackup(run: BackupSource, pin: PinnedMoment, request: BackupRequest): Promise<Backup> {
+  const { repository, progress, signal, onRetry } = run.task;
   const { location } = repository;
   run.momentMs = stampMs(pin.stamp);
   await using lock = await LocationLock.take(location, "backup");
   for (let rival = await lock.rival("prune"); rival !== null; rival = await lock.rival("prune")) {
     checkInterrupt(signal);
-    progress.noteRetry(`old backups are being removed (${rival})`);
+    onRetry(`old backups are being removed (${rival})`);
     await Bun.sleep(LOCK_POLL_MS);
   }
   const backup: Backup = {
@@ -69,25 +76,28 @@ export async function takeBackup(run: Run, pin: Pin, request: BackupRequest): Pr
 }
 
 /** Whether this is the first backup of a schedule, and none has been due since the last one that `--keep` counts. */
-async function isExtra({ task, database, momentMs }: Run, { names, starting = null }: BackupRequest): Promise<boolean> {
+async function isExtra(
+  { task, database, momentMs }: BackupSource,
+  { names, starting = null }: BackupRequest,
+): Promise<boolean> {
   if (starting === null) return false;
   const series = seriesName(database, names);
   const counted = await task.repository.newest((backup) => seriesOf(backup) === series && !backup.isExtra);
   return counted !== null && starting(stampMs(counted.stamp)) > momentMs;
 }
 
-async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupRequest): Promise<Backup> {
-  const { database, link, task } = run;
+async function writeFiles(run: BackupSource, pin: PinnedMoment, { id, names, isFull }: BackupRequest): Promise<Backup> {
+  const { database, task } = run;
   const isWhole = names.length === 0;
-  const entries = await readCatalog(pin, null);
+  const entries = (await Array.fromAsync(pin.rows(0, SYSTEM_BUCKET, null))).flat();
   const chosen = bucketsIn(entries, names, "the database");
   const previous = await task.repository.recent((backup) => seriesOf(backup) === seriesName(database, names));
   const writer = await PartWriter.open(task.repository, isFull);
-  using _estimate = estimateKeys(run, chosen, previous);
+  using _estimate = run.estimateKeys?.(chosen, previous);
   const ids = chosen.filter((bucket) => !isQuorum(bucket)).map((bucket) => bucket.id);
   const shards = await pin.shardsOf(ids, null);
   async function* partsOf(bucket: SavedBucket): AsyncGenerator<readonly Row[]> {
-    if (isQuorum(bucket)) yield* splitIntoParts(run.counted(quorumRows(run, bucket.name)));
+    if (isQuorum(bucket)) yield* splitIntoParts(run.counted(run.quorumRows(bucket.name)));
     for (const shard of shards.get(bucket.id) ?? [])
       yield* splitIntoParts(run.counted(pin.rows(shard, bucket.id, null)));
   }
@@ -102,33 +112,6 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupReque
     run.storedBytes = writer.storedBytes;
   }
   const scanned = chosen.filter(isQuorum).map(({ name }) => name);
-  const optional = { ...(scanned.length > 0 && { scanned }), ...(await clustersFor(link, chosen)) };
-  return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets, ...optional };
-}
-
-/**
- * The previous backup is the estimate. Without one, or if the database has outgrown it, a second connection counts the
- * keys.
- */
-function estimateKeys(run: Run, buckets: readonly SavedBucket[], previous: Backup | null): Disposable {
-  const previousKeys = previous?.buckets.reduce((sum, { keys }) => sum + keys, 0) ?? 0;
-  run.expectedKeys = previousKeys || run.link.roughKeyCount;
-  const cleanUp = new DisposableStack();
-  const count = async (): Promise<void> => {
-    const client = cleanUp.use(new RespClient({ targets: run.link.targets, replyTimeoutMs: 0 }));
-    let sum = 0;
-    for (const { name } of buckets) {
-      const info = textsOf(await client.command("BUCKET", "INFO", name));
-      sum += Number(info[info.lastIndexOf("keys") + 1] ?? 0);
-    }
-    run.expectedKeys = sum;
-  };
-  const timer = setInterval(() => {
-    if (run.keys <= previousKeys) return;
-    clearInterval(timer);
-    run.expectedKeys = run.link.roughKeyCount;
-    void outcomeOf(count());
-  }, COUNT_AFTER_MS);
-  cleanUp.defer(() => clearInterval(timer));
-  return cleanUp;
+  const optional = { ...(scanned.length > 0 && { scanned }), ...(await clustersFor(run, chosen)) };
+  return { id, database, stamp: pin.stamp, shards: run.shardCount, isWhole, catalog, buckets, ...optional };
 }

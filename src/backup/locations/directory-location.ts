@@ -1,7 +1,7 @@
 /** Backups in a directory. A file is written under a temporary name, synced and renamed. Only the owner can read it. */
 import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { EnvelopeError } from "../../../core/errors.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import type { ListedFile, Location } from "./location.ts";
 
 const NO_ACCESS = "choose a directory that this user may read and write";

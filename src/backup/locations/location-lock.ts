@@ -9,11 +9,11 @@
  * on it.
  */
 import { hostname } from "node:os";
-import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../../core/errors.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import { type Location, writeListed } from "./location.ts";
 import { Folder, sha256Of } from "../manifest-format.ts";
-import { outcomeOf } from "../../resp/retries.ts";
+import { outcomeOf } from "../../env/retries.ts";
 
 const RENEW_MS = 30_000;
 const STALE_MS = 300_000;

@@ -1,5 +1,5 @@
 /** Repeats calls to the cluster and to S3 while they fail for a reason that may pass. */
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError } from "../core/errors.ts";
 
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 1_000;

@@ -3,7 +3,7 @@
  * the progress of a transfer nor the status of an answer.
  */
 import { createHash, createHmac } from "node:crypto";
-import { concatBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { concatBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { sha256Of } from "../manifest-format.ts";
 import type { S3Settings } from "./s3-settings.ts";
 

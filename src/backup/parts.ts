@@ -3,10 +3,10 @@
  * ends (content-defined chunking, as in LBFS: Muthitacharoen et al., 2001), so a change affects only the part in which
  * it lies.
  */
-import { encodeRow, type Row } from "../../core/reports/backup-row-format.ts";
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { compareBytes, concatBytes } from "../../core/bytes/bytes.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { decodeRows, encodeRow, type Row } from "../core/reports/backup-row-format.ts";
+import { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { compareBytes, concatBytes } from "../core/bytes/bytes.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
 import { sha256Of, type StoredFile } from "./manifest-format.ts";
 
 const PART_BYTES_MEAN = 1024 * 1024;
@@ -71,4 +71,11 @@ function merge(left: readonly Row[], right: readonly Row[], visit: (left?: Row, 
     const order = l === left.length ? 1 : r === right.length ? -1 : compareBytes(left[l]!.key, right[r]!.key);
     visit(order <= 0 ? left[l++] : undefined, order >= 0 ? right[r++] : undefined);
   }
+}
+
+/** The entries of a scan as rows, for a quorum bucket. */
+export function scannedRows(entries: readonly Pick<Row, "key" | "value" | "expiryMs">[]): readonly Row[] {
+  const rows = new ByteWriter();
+  for (const entry of entries) encodeRow({ ...entry, timeMs: 0 }, rows);
+  return decodeRows(rows.written(), "a page of a scan");
 }

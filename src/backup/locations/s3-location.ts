@@ -1,9 +1,9 @@
 /** Backups in S3 or a compatible store. Each file is one PUT, which is atomic. */
 import { z } from "zod";
-import { text } from "../../../core/bytes/bytes.ts";
-import { EnvelopeError, type ErrorCode } from "../../../core/errors.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import type { ListedFile, Location } from "./location.ts";
-import { type RetryOptions, withRetries } from "../../resp/retries.ts";
+import { type RetryOptions, withRetries } from "../../env/retries.ts";
 import { type S3Answer, type S3Request, sendToS3 } from "./s3-request.ts";
 import type { S3Settings } from "./s3-settings.ts";
 

@@ -11,8 +11,8 @@
  * 16 hexadecimal digits, so they compare as text.
  */
 import { z } from "zod";
-import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { equalBytes, text, utf8 } from "../core/bytes/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
 
 /** Only a manifest with a ledger has format 2, because an older build would take its records for keys. */
 const FORMAT = 2;
@@ -152,4 +152,18 @@ export function decodeManifest<Content>(bytes: Uint8Array, schema: z.ZodType<Con
 
 export function damaged(path: string, why: string): EnvelopeError {
   return new EnvelopeError("CORRUPTION", `${path} is damaged: ${why}`);
+}
+
+export function summaryOf(backup: Backup) {
+  const { id, database, stamp, shards, isWhole, buckets, scanned } = backup;
+  return {
+    ...{ id, database, moment: stampTime(stamp), shards },
+    buckets: isWhole ? null : buckets.map(({ name }) => name),
+    ...(scanned !== undefined && { scanned }),
+    keys: buckets.reduce((sum, { keys }) => sum + keys, 0),
+    bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
+    fileBytes: partsOf(backup)
+      .flatMap(filesOf)
+      .reduce((sum, { bytes }) => sum + bytes, 0),
+  };
 }
