@@ -16,11 +16,13 @@
  *            30 feed    the fields of FEED (Feature.changes)
  *            40 backup  backup-read-format.ts (Feature.backups)
  *            50 hashes  u32 bucket, a query of integrity-read-format.ts (Feature.integrity)
+ *            60 index   u32 bucket, a query of index-read-format.ts (Feature.indexes)
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { decodeBackupRead, encodeBackupRead } from "./backup-read-format.ts";
+import { INDEX_QUERY } from "./index-read-format.ts";
 import { INTEGRITY_QUERY } from "./integrity-read-format.ts";
 import { PAST_QUERY } from "./past-read-format.ts";
 import { blob, flag, nullable, record, u32, u64 } from "../core/bytes/message-fields.ts";
@@ -36,6 +38,7 @@ const READ = {
   feed: 30,
   backup: 40,
   integrity: 50,
+  index: 60,
 } as const satisfies Record<ReadRequest["type"], number>;
 const READ_WATCHED = 6;
 const READ_QUERY = 7;
@@ -72,6 +75,10 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
     case "integrity":
       into.u32(read.bucket);
       INTEGRITY_QUERY.write(read.query, into);
+      break;
+    case "index":
+      into.u32(read.bucket);
+      INDEX_QUERY.write(read.query, into);
       break;
     case "feed":
       FEED.write(read, into);
@@ -124,6 +131,8 @@ export function decodeRead(from: ByteReader): ReadRequest {
       return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
     case READ.integrity:
       return { type: "integrity", bucket: from.u32(), query: INTEGRITY_QUERY.read(from) };
+    case READ.index:
+      return { type: "index", bucket: from.u32(), query: INDEX_QUERY.read(from) };
     case READ.feed:
       return { type: "feed", ...FEED.read(from) };
     case READ.sample:

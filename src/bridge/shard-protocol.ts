@@ -7,6 +7,7 @@ import type { ValueOf } from "../core/bytes/message-fields.ts";
 import type { Stamp } from "../core/stamp.ts";
 import type { Result } from "../record/result.ts";
 import type { BackupRead } from "./backup-read-format.ts";
+import type { IndexRead } from "./index-read-format.ts";
 import type { IntegrityRead } from "./integrity-read-format.ts";
 import type { PastQuery } from "./past-read-format.ts";
 import type {
@@ -63,6 +64,7 @@ export type ReadRequest =
   | FeedRequest
   | BackupRead
   | IntegrityRead
+  | IndexRead
   | ScanRequest;
 
 /**

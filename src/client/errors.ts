@@ -96,6 +96,8 @@ export class ConflictError extends withCode("CONFLICT") {
 }
 
 /** The write would change, delete or expire a record of a ledger. Nothing was done. */
+export class DuplicateError extends withCode("DUPLICATE") {}
+export class NoIndexError extends withCode("NO_INDEX") {}
 export class AppendOnlyError extends withCode("APPEND_ONLY") {}
 export class DeadlockError extends withCode("DEADLOCK") {}
 export class AbortedError extends withCode("ABORTED") {}
@@ -150,6 +152,8 @@ const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {
   QUOTA_EXCEEDED: QuotaExceededError,
   CROSS_SHARD: CrossShardError,
   CONFLICT: ConflictError,
+  DUPLICATE: DuplicateError,
+  NO_INDEX: NoIndexError,
   APPEND_ONLY: AppendOnlyError,
   DEADLOCK: DeadlockError,
   ABORTED: AbortedError,

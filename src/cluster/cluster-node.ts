@@ -130,7 +130,7 @@ export class ClusterNode implements NodeParts {
     this.health.onLoginFrom = (version) => this.accessCatalog.expect(version);
     this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
-    this.#ticks = new Ticks(this, system, this.coordinator.integrity.keyLists);
+    this.#ticks = new Ticks(this, system, this.coordinator.integrity.keyLists, this.coordinator.indexes);
     this.turns.start(this.lanes);
     this.quorum.open();
   }

@@ -23,6 +23,7 @@ import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts"
 import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
 import type { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
+import type { NodeIndexes } from "./indexes/node-indexes.ts";
 import type { Integrity } from "./integrity/integrity.ts";
 import type { LedgerWaits } from "./integrity/ledger-waits.ts";
 import type { Interactive } from "./interactive/interactive.ts";
@@ -48,6 +49,7 @@ export interface Coordinator {
   readonly backups: BackupAdmin;
   /** Signed heads, proofs and the records of ledgers. */
   readonly integrity: Integrity;
+  readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry">;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   readonly ledgerWaits: Pick<LedgerWaits, "until">;
   wallMs(): number;

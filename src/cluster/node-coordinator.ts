@@ -16,6 +16,7 @@ import { collectLocks } from "./commit/lock-calls.ts";
 import { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
+import { NodeIndexes } from "./indexes/node-indexes.ts";
 import { LedgerWaits } from "./integrity/ledger-waits.ts";
 import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
@@ -43,6 +44,7 @@ export class NodeCoordinator implements Coordinator {
   readonly ledgerWaits: LedgerWaits;
   readonly backups: BackupAdmin;
   readonly integrity: NodeIntegrity;
+  readonly indexes: NodeIndexes;
   readonly comparisons: NodeComparisons;
   readonly quorum: NodeQuorum;
   readonly #node: NodeParts;
@@ -60,7 +62,8 @@ export class NodeCoordinator implements Coordinator {
       withTerms(operation.ordering, operation.terms, () => this.quorum.keys.takeOver(operation, bucket));
     this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
     this.members = membersOf(node);
-    this.status = statusOf(node, this.#router);
+    this.indexes = new NodeIndexes(node, dispatcher);
+    this.status = statusOf(node, this.#router, this.indexes);
     this.clients = new NodeClients(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher);
     this.integrity = new NodeIntegrity(node, dispatcher);
@@ -174,7 +177,7 @@ function membersOf(node: NodeParts): Members {
   };
 }
 
-function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Status {
+function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router, indexes: NodeIndexes): Status {
   const { lanes, features, health } = node;
   const askGroups = <Value>(
     ask: (group: ShardGroup, answer: (value: Value) => void) => void,
@@ -204,6 +207,7 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Sta
     figures: () => ({
       ...health.figures(node.turns.count),
       ...commits.figures(),
+      ...indexes.figures(),
       ...node.comparisons.figures(),
       ...flatQuorumFigures(node.quorum),
     }),

@@ -8,6 +8,7 @@ import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import { recoverCommits } from "./commit/recovery.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { GOSSIP_MS } from "./health/gossip.ts";
+import type { NodeIndexes } from "./indexes/node-indexes.ts";
 import type { KeyLists } from "./integrity/key-lists.ts";
 import { GroupAims } from "./members/placement.ts";
 import type { Neighbours } from "./group/group-members.ts";
@@ -24,15 +25,17 @@ export class Ticks {
   readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
   readonly #keyLists: KeyLists;
+  readonly #indexes: NodeIndexes;
   readonly #aims: GroupAims;
   readonly #neighbours: Neighbours;
   readonly #isWell = (node: NodeId): boolean => this.#node.health.isWell(node);
   #ticks = 0;
 
-  constructor(node: NodeParts, dispatcher: Dispatcher, keyLists: KeyLists) {
+  constructor(node: NodeParts, dispatcher: Dispatcher, keyLists: KeyLists, indexes: NodeIndexes) {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#keyLists = keyLists;
+    this.#indexes = indexes;
     this.#aims = new GroupAims(node.members, node.settings.replicationFactor, node.lanes.length);
     this.#neighbours = {
       get members() {
@@ -60,6 +63,7 @@ export class Ticks {
     servers.expire(nowMs, nowMs - settings.requestTimeoutMs);
     health.lookAtRoom();
     this.#node.changes.tick(nowMs);
+    this.#indexes.tend();
     this.#node.quorum.tick(times.tickMs);
     if (this.#isDue(GOSSIP_MS)) health.round();
     this.#node.comparisons.tick(this.#isDue(GOSSIP_MS));

@@ -30,6 +30,8 @@ export const ERRORS = {
   NO_BUCKET: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
   NO_KEY: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
   NO_MEMBER: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  NO_INDEX: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  DUPLICATE: { retry: "decide", word: "DUPLICATE", http: 409, grpc: "AlreadyExists" },
   BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },

@@ -106,6 +106,13 @@ export const SystemCommand = {
   pinMoment: 44,
   /** In the system bucket of every shard: renews or releases pins (pin-format.ts). Result: ok, or HISTORY_GONE. */
   renewPins: 45,
+  /** In the system bucket of any shard: a step of the build of an index (indexing/upkeep-format.ts). Result: ok. */
+  indexStep: 46,
+  /**
+   * In the system bucket: judges the staged writes of a two-phase commit against unique indexes, and changes nothing.
+   * Key and value are those of its `resolveCommit`. Result: ok, or DUPLICATE.
+   */
+  checkUnique: 47,
   /**
    * Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or
    * TOO_LARGE.

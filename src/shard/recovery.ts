@@ -125,6 +125,7 @@ export function continueWith(
   for (const change of system) {
     noteFence(fences, change.key);
     noteLimits(context, change);
+    applier.indexes.learn(change);
   }
   loadPast(store, system);
   checkArenas(context.valueBytesMax, memory);

@@ -4,6 +4,7 @@ import type { BucketSettings } from "../../core/bucket-settings.ts";
 import type { Level } from "../../core/levels.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
+import type { IndexDefinition } from "../../indexing/definition.ts";
 import type { Done, Result } from "../../record/result.ts";
 
 /** The limits of a bucket; 0 means no limit. */
@@ -25,6 +26,8 @@ export interface BucketRef extends BucketPlace {
   readonly revision: number;
   /** Whether a setting that is copied to the shards was ever set. */
   readonly hasShardSettings: boolean;
+  /** As far as this node knows. A shard may not have built them yet. */
+  readonly indexes: readonly IndexDefinition[];
   /** The origins that a restored ledger had before, the latest first. */
   readonly earlierOrigins: readonly string[];
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */

@@ -4,7 +4,7 @@
  * between, the leader of shard 0 completes the work, because fences are idempotent. Main thread only.
  */
 import { encode } from "@msgpack/msgpack";
-import { BUCKET_SETTINGS, type BucketSettings } from "../../core/bucket-settings.ts";
+import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import { BUCKET_PREFIX, bucketKey, PENDING_PREFIX, type Profile } from "../../record/system/catalog-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
@@ -13,7 +13,7 @@ import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../../record/result.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
-import type { Catalog } from "./catalog.ts";
+import { type Catalog, isCopiedToShards } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";
 
@@ -128,7 +128,7 @@ export class BucketAdmin {
   }
 
   alter(name: string, changes: Profile, done: Done): void {
-    const concernsShards = BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in changes);
+    const concernsShards = isCopiedToShards(changes);
     this.#access.command(CATALOG_SHARD, CommandType.alterBucket, utf8(name), encode(changes), (result) => {
       if (result.kind !== "integer") return done(result);
       // Shard 0 has decided; the next caller here must see the result.

@@ -16,6 +16,7 @@ import {
   decodeBucketEntry,
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
+  type Profile,
 } from "../../record/system/catalog-format.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
 import type { BucketQuota, BucketRef } from "../api/request.ts";
@@ -23,7 +24,12 @@ import type { BucketQuota, BucketRef } from "../api/request.ts";
 type MutableRef = { -readonly [Field in keyof BucketRef]: BucketRef[Field] };
 
 /** What the shards are told of a bucket. */
-export type BucketTerms = Pick<BucketRef, "id" | "revision" | "settings" | "name" | "shard">;
+export type BucketTerms = Pick<BucketRef, "id" | "revision" | "settings" | "name" | "shard" | "indexes">;
+
+/** Whether these settings, or changes of them, have to reach the shards. */
+export function isCopiedToShards(profile: Profile): boolean {
+  return "indexes" in profile || BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in profile);
+}
 
 export class Catalog {
   /** The refs of live buckets. */
@@ -136,6 +142,7 @@ export class Catalog {
       name,
       shard: this.placeOf(name, entry).shard,
       settings: { ...UNSET, ...entry.profile },
+      indexes: [],
     });
   }
 
@@ -175,6 +182,7 @@ export class Catalog {
     this.states.delete(ref.id);
     ref.id = 0;
     ref.shard = null;
+    ref.indexes = [];
     ref.settings = { ...this.#defaults, durability: ref.settings.durability };
   }
 
@@ -187,7 +195,7 @@ export class Catalog {
 
   #set(name: string, entry: BucketEntry): void {
     const { id, profile, revision } = entry;
-    const { selects, earlierOrigins = [] } = profile;
+    const { selects, earlierOrigins = [], indexes = [] } = profile;
     const { seed, shard } = this.placeOf(name, entry);
     const ref = this.#ref(name);
     this.#live.set(name, ref);
@@ -198,8 +206,8 @@ export class Catalog {
     const settings = { ...this.#defaults, ...settingsWhere(profile, () => true), placement };
     // A node signs the records that it has applied, so it must never lose one.
     if (settings.integrity === "ledger") settings.durability = SYNC;
-    const hasShardSettings = BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in profile);
-    Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects, earlierOrigins });
+    const hasShardSettings = isCopiedToShards(profile);
+    Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects, earlierOrigins, indexes });
     const { quotaBytes: bytes, quotaKeys: keys } = settings;
     if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys, isInOneShard: shard !== null });
     if (settings.integrity === "state") this.states.add(id);
@@ -219,6 +227,7 @@ export class Catalog {
       hasShardSettings: false,
       selects: undefined,
       earlierOrigins: [],
+      indexes: [],
     };
     this.#refs.set(name, new WeakRef(ref));
     this.#unheld.register(ref, name);

@@ -5,6 +5,7 @@
  *   lock       each part logs its lock, and answers with the versions of its keys
  *   evaluate   the coordinator computes results and plain writes (keys/workspace.ts)
  *   stage      only for large transactions: each part logs its writes
+ *   check      only in a shard where it writes to a unique index: the parts are staged, and the shard judges them
  *   decide     the home shard logs the decision with the writes of all parts, if its lock still stands. This is the
  *              commit, and the client is answered
  *   finish     the other parts log their writes and drop their locks
@@ -25,6 +26,7 @@ import {
   type Decision,
   encodeDecision,
   encodeLock,
+  encodeReference,
   lockAnswerIn,
   WaitPolicy,
   Wanted,
@@ -103,6 +105,7 @@ export class Attempt {
   readonly #parts: Part[] = [];
   /** Parts that may have a lock. */
   #locked: Part[] = [];
+  readonly #uniqueShards = new Set<number>();
   #finishes: readonly ShardWork[] | null = null;
   readonly #newest = new HybridClock();
   #home = 0;
@@ -184,6 +187,10 @@ export class Attempt {
 
   *decide(result: Result): Steps<Ending> {
     const { stream, sequence } = this.#terms.id;
+    for (const shard of this.#uniqueShards) {
+      const refusal = yield* this.#checkUnique(shard);
+      if (refusal !== null) return refusal;
+    }
     const decision = { stream, sequence, stamp: this.#newest, parts: this.#parts };
     const modifiers = commitModifiers(this.node.features);
     // Without the modifier, the stamp of the session's record is that of the transaction.
@@ -229,6 +236,17 @@ export class Attempt {
     });
   }
 
+  *#checkUnique(shard: number): Steps<Ending | null> {
+    const { stream, sequence } = this.#terms.id;
+    const parts = this.#parts.filter((part) => part.shard === shard);
+    const refusal = yield* this.stage(parts);
+    if (refusal !== null) return refusal;
+    const [answer = NIL] = yield [
+      { shard, work: stepCommand(CommandType.checkUnique, stream, 0, encodeReference(sequence)) },
+    ];
+    return answer.kind === "ok" ? null : this.#refused(parts[0]!, answer);
+  }
+
   #setHome({ shard, keys: [first] }: Part): void {
     this.#home = shard;
     this.#epoch = this.#terms.epochs[shard] ?? 0;
@@ -260,6 +278,7 @@ export class Attempt {
     // The session has executed the transaction before.
     if (answer === null) return done(result);
     part.found = [...answer.found];
+    if (answer.found.at(-1)?.kind === "ok") this.#uniqueShards.add(part.shard);
     for (const one of answer.found)
       if (one.kind === "stamped" || one.kind === "version") this.#readBytes += one.value.length;
     this.#newest.observe(answer.stamp.high, answer.stamp.low);

@@ -114,6 +114,7 @@ export class Admission implements UsageGroup {
     const fenced = write.type === CommandType.fence ? fencedBucket(write) : null;
     if (fenced !== null) this.#group.fences.expect(fenced);
     if (fenced !== null) this.#watched.emptied(fenced);
+    this.#group.indexes.admit(write);
     const index = proposer.write(write, waiter, tag);
     if (write.type === CommandType.transaction) this.#transactionIndex = index;
     if (this.#isWeighed) this.#load.added(index);

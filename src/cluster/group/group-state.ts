@@ -12,6 +12,7 @@ import { type DiskCondition, DiskLatency } from "../link/disk-latency.ts";
 import { NO_LATENCIES } from "../../core/reports/histogram.ts";
 import type { Latencies } from "../../core/reports/node-figures.ts";
 import { FenceSet } from "../catalog/fence-set.ts";
+import { IndexGate } from "../writes/index-gate.ts";
 import { LedgerGate } from "../writes/ledger-gate.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext } from "./group-events.ts";
@@ -28,7 +29,8 @@ export abstract class GroupState {
   abstract readonly port: ShardPort;
   readonly fences = new FenceSet();
   readonly ledgers: LedgerGate;
-  readonly locks = new LockGate(this);
+  readonly indexes = new IndexGate();
+  readonly locks = new LockGate(this, this.indexes.unique);
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
   /** False if so many voters have full disks that no majority can append. node-health.ts updates it. */

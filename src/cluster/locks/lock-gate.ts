@@ -8,6 +8,7 @@
  *   write, lock, hold   conflicting locks, until their end is proposed; conflicting operations that were parked earlier
  *   write               before that, and for a bounded time, the locks of interactive transactions
  *
+ * In a bucket with a unique index, all writes and exclusive locks conflict with each other, whatever their keys.
  * An operation also waits for parked ones of its connection, unless it takes a lock.
  *
  * There is no deadlock. A parked operation waits only for earlier ones and for holders. A transaction that may wait
@@ -72,6 +73,7 @@ export class LockGate {
   wake: () => void = () => undefined;
   readonly #table = new CommitLocks();
   readonly #group: { readonly term: number };
+  readonly #unique: ReadonlySet<number>;
   readonly #parked = new ClaimTable<Parked>();
   readonly #bySource = new Map<number, Parked[]>();
   #delay: Delay | null = null;
@@ -81,8 +83,10 @@ export class LockGate {
   /** The term of the proposed locks and the holds. */
   #term = 0;
 
-  constructor(group: { readonly term: number }) {
+  /** `unique` are the buckets with a unique index. */
+  constructor(group: { readonly term: number }, unique: ReadonlySet<number> = new Set()) {
     this.#group = group;
+    this.#unique = unique;
   }
 
   get waitingCount(): number {
@@ -154,7 +158,7 @@ export class LockGate {
     const { held } = this.current();
     if (work.kind === "read") return held.conflict(claim, ANY);
     const isOther = ({ isEnding, lock }: HeldLock): boolean => !isEnding && lock.stream !== claim.lock?.stream;
-    const found = held.conflict(claim, isOther);
+    const found = held.conflict(claim, isOther) ?? this.#writerOfUnique(claim, isOther);
     if (found !== undefined || claim.lock?.waitPolicy !== WaitPolicy.first) return found;
     return held.owners.values().find((other) => isOther(other) && other.lock.waitPolicy === WaitPolicy.first);
   }
@@ -209,6 +213,12 @@ export class LockGate {
       this.#unpark(parked).answer(STILL_LOCKED);
       this.changed();
     }
+  }
+
+  #writerOfUnique(claim: Claim, counts: (lock: HeldLock) => boolean): HeldLock | undefined {
+    if (this.#unique.size === 0) return undefined;
+    const buckets = new Set(claim.keys.filter(({ isExclusive }) => isExclusive).map(({ bucket }) => bucket));
+    return [...buckets.intersection(this.#unique)].flatMap((bucket) => this.writersOf(bucket)).find(counts);
   }
 
   #delayOf(work: Work, claim: Claim): (() => boolean) | null {

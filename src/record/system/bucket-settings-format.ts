@@ -7,7 +7,8 @@
  *                        changes, are complete
  *
  * `more` is a MessagePack map of the other settings that are copied to shards and set. It has no bytes if there are
- * none, so builds without those settings can read the rest. Any thread.
+ * none, so builds without those settings can read the rest. In the command it also has the definitions of indexes,
+ * which the shard stores apart (indexing/upkeep-format.ts). Any thread.
  */
 import { encode } from "@msgpack/msgpack";
 import { type BucketSettings, isSet, settingsWhere } from "../../core/bucket-settings.ts";
@@ -24,6 +25,7 @@ import {
 } from "../../core/bytes/message-fields.ts";
 import { hasPrefix } from "../../core/prefix-index.ts";
 import { stampField } from "../../core/stamp.ts";
+import type { IndexDefinition } from "../../indexing/definition.ts";
 import { decodePack } from "../decode-pack.ts";
 
 /** Lets a check of one shard's files find and name its ledgers without the catalog. */
@@ -32,10 +34,12 @@ interface LedgerPlace {
   readonly shard: number | null;
 }
 
+type More = Partial<BucketSettings> & { readonly ledger?: LedgerPlace; readonly indexes?: readonly IndexDefinition[] };
+
 export const SETTINGS_PREFIX = "settings/";
 const PREFIX_BYTES = utf8(SETTINGS_PREFIX);
 const FIXED = { bucket: u32, revision: u32, historyMs: u64, changesMs: u64 };
-const more: Field<Partial<BucketSettings> & { readonly ledger?: LedgerPlace }> = {
+const more: Field<More> = {
   write: (settings, into) => (Object.keys(settings).length === 0 ? undefined : rest.write(encode(settings), into)),
   read: (from) => (from.remaining === 0 ? {} : { ...(decodePack(rest.read(from), "a bucket's settings") as object) }),
 };
@@ -50,6 +54,7 @@ export function encodeSetBucket(
   revision: number,
   settings: BucketSettings,
   place?: LedgerPlace,
+  indexes: readonly IndexDefinition[] = [],
 ): Uint8Array {
   const others = settingsWhere(
     settings,
@@ -60,7 +65,7 @@ export function encodeSetBucket(
     ...settings,
     bucket,
     revision,
-    more: isLedger ? { ...others, ledger: place } : others,
+    more: { ...others, ...(isLedger && { ledger: place }), ...(indexes.length > 0 && { indexes }) },
   });
 }
 

@@ -13,6 +13,7 @@
 import { decode } from "@msgpack/msgpack";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
+import type { IndexDefinition } from "../../indexing/definition.ts";
 
 export const BUCKET_PREFIX = "bucket/";
 export const NEXT_BUCKET_KEY = utf8("next-bucket");
@@ -33,6 +34,8 @@ export interface Profile extends Partial<BucketSettings> {
   readonly ifId?: number;
   /** Like `ifId`, for the revision of the entry. Builds without indexes would store it instead. */
   readonly ifRevision?: number;
+  /** In the order of their numbers. */
+  readonly indexes?: readonly IndexDefinition[];
   /** The origins that a restored ledger had before, the latest first. */
   readonly earlierOrigins?: readonly string[];
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */

@@ -135,7 +135,10 @@ export interface LockAnswer {
   readonly stamp: Stamp;
   /** The epoch of the home shard; 0 from other shards. */
   readonly epoch: number;
-  /** For each key stamped, version, nil or an error; then for each range the number of its keys. */
+  /**
+   * For each key stamped, version, nil or an error; then for each range the number of its keys; then ok if the part
+   * writes to a bucket with a unique index, and so needs `checkUnique` before the decision.
+   */
   readonly found: readonly Result[];
 }
 
@@ -161,6 +164,11 @@ export function commitKey(stream: number, part: number): Uint8Array {
   WRITER.u64(stream);
   WRITER.u32(part);
   return taken();
+}
+
+/** The keys of all parts of a stream begin with this part of one of them. */
+export function streamPrefix(key: Uint8Array): Uint8Array {
+  return key.slice(0, KEY_BYTES - 4);
 }
 
 export function isCommitKey(key: Uint8Array): boolean {

@@ -7,8 +7,9 @@
  * Everything else is denied. Rights of several grants add up. The rights of a token are limited by both its user and
  * its own limits.
  */
-import { utf8 } from "../../core/bytes/bytes.ts";
+import { byteString, utf8 } from "../../core/bytes/bytes.ts";
 import { globMatches } from "../../core/text/glob.ts";
+import { commonPrefixes, leastPrefixes } from "../../indexing/definition.ts";
 import { ALL_RIGHTS, type Grant, Right } from "../../record/system/access-format.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 
@@ -41,6 +42,13 @@ export class Principal {
     let granted = this.#everywhere;
     for (const grant of this.#of(bucket)) if (reaches(grant.prefix, key)) granted |= grant.rights;
     return (granted & rights) === rights;
+  }
+
+  /** The prefixes of the keys that the user may read in a bucket, as byte strings. */
+  readablePrefixes(bucket: string): readonly string[] {
+    const grants = this.#of(bucket).filter(({ rights }) => (rights & Right.read) !== 0);
+    const own = leastPrefixes(grants.map(({ prefix }) => byteString(prefix)));
+    return this.#limit === null ? own : commonPrefixes(own, this.#limit.readablePrefixes(bucket));
   }
 
   /** Whether all of `rights` are granted on every key of every bucket. */

@@ -35,7 +35,14 @@ const CHANCE_CONFLICTS_MAX = 2;
 /** After a conflict so many batches lock their keys at once. */
 const WARY_BATCHES = 8;
 /** Refusals that one job may have caused for its whole batch. */
-const OF_ONE_JOB: readonly ErrorCode[] = ["TOO_LARGE", "QUOTA_EXCEEDED", "NO_BUCKET", "CROSS_SHARD", "DISKFULL"];
+const OF_ONE_JOB: readonly ErrorCode[] = [
+  "TOO_LARGE",
+  "QUOTA_EXCEEDED",
+  "NO_BUCKET",
+  "CROSS_SHARD",
+  "DISKFULL",
+  "DUPLICATE",
+];
 const CONTENDED = errorResult(
   "UNAVAILABLE",
   `the keys of the script were changed during each of ${CONFLICTS_MAX} runs; nothing was done`,

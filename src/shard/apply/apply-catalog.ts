@@ -10,6 +10,8 @@ import { EMPTY_BYTES, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampOf } from "../../core/stamp.ts";
+import { DEFINITIONS_BYTES_MAX } from "../../indexing/definition.ts";
+import { indexesKey } from "../../indexing/upkeep-format.ts";
 import { APPEND_ONLY } from "../../keys/strings/ledger.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
@@ -45,6 +47,7 @@ export function applyFence(context: CommandContext): Result | null {
   if (context.fences.has(id)) return OK;
   if (!hasRoomFor(context)) return null;
   context.setSystem(utf8(`${FENCE_PREFIX}${id}`), EMPTY_BYTES);
+  if (context.systemValue(indexesKey(id)) !== null) context.setSystem(indexesKey(id), null);
   context.fences.add(id);
   context.store.pins.noteFence(id, stampOf(context.command));
   return OK;
@@ -132,7 +135,8 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   if (ifRevision !== revision) return OTHER_REVISION;
   const profile = { ...(isMap(known.profile) ? known.profile : {}), ...changed };
   const entry = encode({ id, seed, profile, revision: revision + 1 });
-  if (entry.length > PROFILE_BYTES_MAX) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
+  const bytesMax = PROFILE_BYTES_MAX + ("indexes" in profile ? DEFINITIONS_BYTES_MAX : 0);
+  if (entry.length > bytesMax) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
   if (!context.hasRoom(FIXED_BYTES + entry.length + 3 * name.length, WRITES_MAX)) return null;
   const stored = setBucket(context, name, profile, entry);
   return stored === OK ? integerResult(id) : stored;

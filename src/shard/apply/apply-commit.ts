@@ -12,7 +12,7 @@ import { viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import { type Stamp, stampOf } from "../../core/stamp.ts";
+import { MAX_STAMP, type Stamp, stampOf } from "../../core/stamp.ts";
 import { CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import {
   decodeDecision,
@@ -27,10 +27,13 @@ import {
   lockAnswerResult,
   type PartWrite,
   sequenceOf,
+  streamPrefix,
 } from "../../record/system/commit-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { keepOutcome, knownOutcome, OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
 import type { CommandContext } from "../command-context.ts";
+import { ShardIterator } from "../reads/shard-iterator.ts";
+import { keyRange } from "../store/key-range.ts";
 import { readLocked } from "./locked-reads.ts";
 
 const EPOCH_BYTES = 4;
@@ -69,7 +72,22 @@ function applyLockPart(context: CommandContext): Result | null {
   const known = (command.flags & FLAG_SESSION) === 0 ? null : knownOutcome(context);
   if (known !== null) return known;
   const stamp = stampOf(command);
-  return lockAnswerResult({ stamp, epoch: lock.part === 0 ? epochOf(context) : 0, found: readLocked(context, lock) });
+  const { withUnique } = context.store.settings;
+  const needsCheck = withUnique.size > 0 && lock.keys.some((key) => key.isExclusive && withUnique.has(key.bucket));
+  const found = needsCheck ? [...readLocked(context, lock), OK] : readLocked(context, lock);
+  return lockAnswerResult({ stamp, epoch: lock.part === 0 ? epochOf(context) : 0, found });
+}
+
+/** The locks in this shard of the attempt that the command names. Only a leader needs them. */
+export function locksOfAttempt({ command, store, wantsResults }: CommandContext): readonly Lock[] {
+  const locks: Lock[] = [];
+  const range = keyRange(SYSTEM_BUCKET, streamPrefix(command.key()), null, null);
+  using records = new ShardIterator(store, range, { stamp: MAX_STAMP, nowMs: 0 }, () => undefined);
+  for (records.first(); wantsResults && records.valid; records.next()) {
+    const record = slabCopy(records.value);
+    if (isLock(record) && sequenceOf(record) === sequenceOf(command.value())) locks.push(decodeLock(record));
+  }
+  return locks;
 }
 
 function applyStagePart(context: CommandContext): Result | null {

@@ -1,7 +1,8 @@
 /** Applies the commands that give a shard its limits and the settings of a bucket. Shard thread. */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { decodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
-import { decodeWhole } from "../../core/bytes/message-fields.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
+import { decodeIndexes, encodeUpkeep, indexesKey, withDefinitions } from "../../indexing/upkeep-format.ts";
 import { encodeSettings, SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -16,16 +17,23 @@ export function applySetBucket(context: CommandContext): Result | null {
   if (chosen === null) return errorResult("INVALID_ARGUMENT", "these are no settings of a bucket");
   const before = store.settings.of(chosen.bucket);
   if (context.fences.has(chosen.bucket) || chosen.revision < (before?.revision ?? 0)) return OK;
-  if (!context.hasRoom(ROOM_BYTES + command.valueEnd - command.valueStart, 1)) return null;
+  const { indexes: definitions = [], ...more } = chosen.more;
+  const known = decodeIndexes(context.systemValue(indexesKey(chosen.bucket)));
+  const indexes = withDefinitions(known, definitions);
+  const record = indexes === known ? null : encodeUpkeep(indexes);
+  const byteCount = 2 * ROOM_BYTES + encodeWhole(SET_BUCKET, { ...chosen, more }).length + (record?.length ?? 0);
+  if (!context.hasRoom(byteCount, 2)) return null;
   const now = { high: command.stampHigh, low: command.stampLow };
   const settings = {
     ...chosen,
+    more,
     // A longer history does not bring back what the shorter one has dropped.
     historySince: store.settings.historyStart(chosen.bucket, context.nowMs) ?? now,
     changesSince: before !== undefined && before.changesMs > 0 ? before.changesSince : now,
   };
   store.writeOpen();
   context.setSystem(settingsKey(chosen.bucket), encodeSettings(settings));
+  if (record !== null) context.setSystem(indexesKey(chosen.bucket), record);
   store.settings.set(settings);
   return OK;
 }

@@ -63,13 +63,14 @@ import {
   OUTCOME_BYTES_MAX,
   OUTCOME_VERSIONS_MAX,
 } from "./apply-session.ts";
-import { applyCommitStep } from "./apply-commit.ts";
+import { applyCommitStep, locksOfAttempt } from "./apply-commit.ts";
 import { applySetBucket, applySetLimits } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { FENCED } from "../store/fences.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
+import { ShardIndexes } from "../indexes/shard-indexes.ts";
 import { ShardIntegrity } from "../integrity/shard-integrity.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
 
@@ -80,6 +81,7 @@ export class Applier {
   readonly #companions: CompanionWrites;
   readonly changes: ShardChanges;
   readonly integrity: ShardIntegrity;
+  readonly indexes: ShardIndexes;
   /** Index and term of the entry begun last. */
   index = 0 as LogIndex;
   entryTerm = 0 as Term;
@@ -114,6 +116,7 @@ export class Applier {
     this.#companions = new CompanionWrites(context, this);
     this.changes = new ShardChanges(context, this.#companions, this);
     this.integrity = new ShardIntegrity(context, this.#companions, this);
+    this.indexes = new ShardIndexes(context, this.#companions);
   }
 
   /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
@@ -235,6 +238,8 @@ export class Applier {
     if (type === CommandType.prove) return this.integrity.states.prove();
     if (type === CommandType.hashPage) return this.integrity.pages.hash(this.index);
     if (type === CommandType.judgePage) return this.integrity.pages.judge();
+    if (type === CommandType.indexStep) return this.indexes.step();
+    if (type === CommandType.checkUnique) return this.indexes.judgeLocks(locksOfAttempt(context));
     return this.#withoutDamage(bucket, YES, () => applyCommand(context));
   }
 
@@ -242,8 +247,11 @@ export class Applier {
   #withoutDamage(bucket: number, mayForget: () => boolean, decide: () => Result | null): Result | null {
     const { ledgers } = this.integrity;
     const isLedger = ledgers.buckets.size > 0 && ledgers.buckets.has(bucket);
+    const { withUnique } = this.#context.store.settings;
+    const hasUnique = withUnique.size > 0 && withUnique.has(bucket);
     try {
-      const result = decide();
+      const decided = decide();
+      const result = hasUnique && decided !== null ? this.indexes.judge(decided) : decided;
       return isLedger && result !== null ? ledgers.judge(result) : result;
     } catch (cause) {
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
@@ -251,8 +259,8 @@ export class Applier {
       const { command } = this.#context;
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
-      // The damage may lie in the ledger's records, so no damaged file covers the key that other replicas have added.
-      if (isLedger && !this.onUndecided(bucket, [command.key()])) throw cause;
+      // The damage may lie in records or entries, so no damaged file covers the key that other replicas have written.
+      if ((isLedger || hasUnique) && !this.onUndecided(bucket, [command.key()])) throw cause;
       this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
     }
@@ -262,7 +270,7 @@ export class Applier {
 type Apply = (context: CommandContext) => Result | null;
 
 type Rowless =
-  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage">
+  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage" | "indexStep" | "checkUnique">
   | keyof typeof SessionCommand
   | "transaction";
 

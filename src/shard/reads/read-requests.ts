@@ -2,6 +2,7 @@
  * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry,
  * so that it sees no later write. Reads that need several steps take turns in the background. Shard thread.
  */
+import { encodeIndexAnswer } from "../../bridge/index-read-format.ts";
 import type { ReadRequest, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { stampMilliseconds, stampOf } from "../../core/stamp.ts";
@@ -74,6 +75,7 @@ export class ReadRequests {
   #read(read: ReadRequest, nowMs: number): Result | ScanWalk {
     const { store, context, applier } = this.#parts;
     if (read.type === "integrity") return applier.integrity.answer(read);
+    if (read.type === "index") return encodeIndexAnswer(applier.indexes.answer(read.bucket, read.query, nowMs));
     if (read.type !== "past") return answerRead(store, read, nowMs);
     return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }

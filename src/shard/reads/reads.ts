@@ -36,7 +36,7 @@ type PageRequest = Extract<ReadRequest, { type: "page" }>;
 
 export function answerRead(
   store: VersionStore,
-  read: Exclude<ReadRequest, { type: "past" | "integrity" }>,
+  read: Exclude<ReadRequest, { type: "past" | "integrity" | "index" }>,
   nowMs: number,
 ): Result | ScanWalk {
   switch (read.type) {

@@ -26,6 +26,8 @@ export class ShardIterator implements Disposable {
   /** Whether it is at a key. */
   valid = false;
   expiryMs = 0;
+  stampHigh = 0;
+  stampLow = 0;
   /**
    * A move has passed the permitted number of keys without a visible one, and stopped between two keys; `resume`
    * continues.
@@ -173,7 +175,7 @@ export class ShardIterator implements Disposable {
     while (cursor.valid && cursor.bucket === bucket && (high === null || compareBytes(cursor.key, high) < 0)) {
       this.#keepKey(cursor.key);
       if (this.#toMoment(stamp) && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
-        this.expiryMs = cursor.expiryMs;
+        this.#takeVersion();
         this.valid = true;
         return;
       }
@@ -229,7 +231,7 @@ export class ShardIterator implements Disposable {
         if (compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0) continue;
         isSeen = isVisible(cursor.kind, cursor.expiryMs, nowMs);
         if (!isSeen) continue;
-        this.expiryMs = cursor.expiryMs;
+        this.#takeVersion();
         this.#value = cursor.value;
       }
       if (isSeen) {
@@ -253,11 +255,18 @@ export class ShardIterator implements Disposable {
     cursor.seek(this.#range.bucket, this.#key);
     const isSeen = this.#toMoment(stamp) && isVisible(cursor.kind, cursor.expiryMs, nowMs);
     if (isSeen) {
-      this.expiryMs = cursor.expiryMs;
+      this.#takeVersion();
       this.#value = cursor.value.slice();
     }
     cursor.seekBefore(this.#range.bucket, this.#key);
     return isSeen;
+  }
+
+  #takeVersion(): void {
+    const cursor = this.#cursor;
+    this.expiryMs = cursor.expiryMs;
+    this.stampHigh = cursor.stampHigh;
+    this.stampLow = cursor.stampLow;
   }
 
   #isOnKey(): boolean {

@@ -9,6 +9,8 @@ type Listener = (bucket: number, settings: ShardSettings) => void;
 
 export class AppliedSettings {
   readonly withHistory = new Set<number>();
+  /** The buckets with a unique index; indexes/shard-indexes.ts keeps the set. */
+  readonly withUnique = new Set<number>();
   readonly #buckets = new Map<number, ShardSettings>();
   readonly #listeners: Listener[] = [];
 

@@ -35,6 +35,7 @@ export function judgeRead(
     case "past":
     case "backup":
     case "integrity":
+    case "index":
     case "feed":
     case "stamped":
       return `a ${read.type} was answered, and nobody here asks for one`;

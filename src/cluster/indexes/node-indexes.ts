@@ -1,0 +1,133 @@
+/**
+ * A node's part in indexes: it changes their definitions in the catalog, sends reads to the leaders of the shards, and
+ * logs the steps of builds in the shards that it leads (indexing/upkeep-format.ts). Main thread only.
+ */
+import { encode } from "@msgpack/msgpack";
+import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
+import type { IndexAnswer, IndexQuery } from "../../indexing/index-reads.ts";
+import { encodeUpkeep, indexesKey } from "../../indexing/upkeep-format.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { type Done, type ErrorResult, errorResult, isError, type Result } from "../../record/result.ts";
+import { Feature } from "../api/features.ts";
+import { type BucketRef, waiterOf } from "../api/request.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
+import { expiryBy } from "../routing/own-times.ts";
+
+/** A change is tried so often while others change the same bucket. */
+const CHANGE_TRIES = 64;
+const NOT_UPGRADED = errorResult("UNAVAILABLE", "indexes and queries need a newer build on every member");
+const CONTENDED = errorResult("UNAVAILABLE", "others keep changing the bucket; nothing was done");
+const TOO_MANY = errorResult(
+  "TOO_LARGE",
+  `a bucket has at most ${INDEXES_MAX} indexes, whose definitions take at most ${DEFINITIONS_BYTES_MAX} bytes`,
+);
+
+/**
+ * Returns the new definitions of a bucket, or its present ones to change nothing. A new index gets the given number.
+ * It may throw an EnvelopeError, and may be called again.
+ */
+export type IndexChange = (bucket: BucketRef, number: number) => readonly IndexDefinition[];
+
+export class NodeIndexes {
+  readonly #node: RoutingParts;
+  readonly #dispatcher: Dispatcher;
+  /** The shards in which a step is under way. */
+  readonly #tending = new Set<number>();
+  #stepCount = 0;
+  #readCount = 0;
+
+  constructor(node: RoutingParts, dispatcher: Dispatcher) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    for (const { group } of node.lanes) group.indexes.onUnfinished = () => node.later(() => this.tend());
+  }
+
+  figures(): Readonly<Record<string, number>> {
+    const unfinished = this.#node.lanes.reduce((sum, { group }) => sum + group.indexes.unfinished.size, 0);
+    return { index_builds_unfinished: unfinished, index_build_steps: this.#stepCount, index_reads: this.#readCount };
+  }
+
+  /** Result: ok once every shard has the definitions. */
+  change(bucket: BucketRef, change: IndexChange, done: Done): void {
+    if (!this.#node.features.isAgreed(Feature.indexes)) return done(NOT_UPGRADED);
+    run(this.#change(bucket, change, done));
+  }
+
+  /** A linearizable read. It waits for the locks of two-phase commits in the bucket, as a scan does. */
+  read<Query extends IndexQuery>(
+    bucket: BucketRef,
+    shard: number,
+    query: Query,
+    done: (answer: IndexAnswer<Query> | ErrorResult) => void,
+  ): void {
+    if (!this.#node.features.isAgreed(Feature.indexes)) return done(NOT_UPGRADED);
+    this.#readCount += 1;
+    const waiter = waiterOf((result) => done(decodeIndexAnswer<Query>(result)));
+    const read = { type: "index", bucket: bucket.id, query } as const;
+    this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter, tag: 0 });
+  }
+
+  /** Converts the expiry in an answer to this node's clock. */
+  ownExpiry(expiryMs: number): number {
+    return expiryBy(expiryMs, -this.#node.time.aheadMs);
+  }
+
+  /** Called regularly. A step that fails is tried again at the next call. */
+  tend(): void {
+    for (const { group } of this.#node.lanes) {
+      if (group.indexes.unfinished.size > 0 && group.accepting && !this.#tending.has(group.shard))
+        run(this.#tend(group));
+    }
+  }
+
+  *#change(bucket: BucketRef, change: IndexChange, done: Done): Waiting {
+    const { buckets } = this.#dispatcher;
+    for (let tries = 0; tries < CHANGE_TRIES; tries++) {
+      const found = yield* awaited<Result>((answer) => buckets.lookUp(bucket.name, answer));
+      if (isError(found)) return done(found);
+      const { id: ifId, revision: ifRevision } = bucket;
+      const indexes = caught(() => change(bucket, ifRevision + 1));
+      if (indexes instanceof EnvelopeError) return done(errorResult(indexes.code, indexes.message));
+      if (indexes === bucket.indexes) return buckets.settings.ensure(bucket, done);
+      if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) return done(TOO_MANY);
+      const result = yield* awaited<Result>((answer) =>
+        buckets.alter(bucket.name, { indexes, ifId, ifRevision }, answer),
+      );
+      if (!isError(result) || result.code !== "CONFLICT") return done(result);
+    }
+    done(CONTENDED);
+  }
+
+  /**
+   * The buckets take turns. The read of a step waits for the locks that its bucket has. So a transaction that began
+   * before a unique index, and is not checked against it, has ended before the search for duplicates.
+   */
+  *#tend({ shard, indexes: { unfinished } }: ShardGroup): Waiting {
+    const dispatcher = this.#dispatcher;
+    this.#tending.add(shard);
+    const query = { kind: "upkeep" } as const;
+    let hasAdvanced = false;
+    for (const bucket of [...unfinished]) {
+      const work = { kind: "read", read: { type: "index", bucket, query } } as const;
+      const step = decodeIndexAnswer<typeof query>(
+        yield* awaited((answer) => dispatcher.submitOwn(shard, work, answer)),
+      );
+      // A snapshot from another member may have removed the record without notice.
+      if (isError(step) && step.code === "FENCED" && this.#node.lanes[shard]!.group.fences.has(bucket))
+        unfinished.delete(bucket);
+      if (step === null || isError(step)) continue;
+      const value = encodeUpkeep(step);
+      const result = yield* awaited<Result>((answer) =>
+        dispatcher.command(shard, CommandType.indexStep, indexesKey(bucket), value, answer),
+      );
+      hasAdvanced ||= !isError(result);
+      this.#stepCount += 1;
+    }
+    this.#tending.delete(shard);
+    if (hasAdvanced) this.#node.later(() => this.tend());
+  }
+}

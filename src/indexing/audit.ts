@@ -1,0 +1,156 @@
+/** Compares the entries of an index with the values, and finds duplicates in a unique one. Any thread. */
+import { bytesOfString, byteString, equalBytes } from "../core/bytes/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
+import { type IndexDefinition, quoted } from "./definition.ts";
+import {
+  ENTRIES_MAX,
+  type Entry,
+  entriesOf,
+  HAS_WIDE,
+  HEAD_BYTES,
+  headOf,
+  isWide,
+  type KeyedDocument,
+  keyStartOf,
+  type Part,
+  partsOf,
+} from "./entry-format.ts";
+import { type Document, documentOf } from "./json-document.ts";
+import { Budget, type Rows, rangeOfPrefix, type Version, walkStep } from "./rows.ts";
+
+export interface AuditStep {
+  /** `count` reads the values. `values` also looks for their entries, and `entries` looks for the value of each. */
+  readonly pass: "count" | "values" | "entries";
+  readonly from: string | null;
+  readonly visitsMax: number;
+}
+
+export interface AuditCounts {
+  /** The keys that the index covers. */
+  keys: number;
+  /** Those whose value is JSON. */
+  documents: number;
+  /** Those that are no JSON, lack a field, or have it with another type. */
+  notIndexed: number;
+  entries: number;
+  /** Entries that a value should have, and entries that none should. Both are faults. */
+  missing: number;
+  stale: number;
+  /** Keys that share their values with another in a unique index. */
+  duplicates: number;
+}
+
+export interface AuditAnswer {
+  readonly counts: AuditCounts;
+  /** The first key with a fault. */
+  readonly faultyKey: string | null;
+  readonly reached: string | null;
+}
+
+export function noCounts(): AuditCounts {
+  return { keys: 0, documents: 0, notIndexed: 0, entries: 0, missing: 0, stale: 0, duplicates: 0 };
+}
+
+export function auditStep(rows: Rows, index: IndexDefinition, { pass, from, visitsMax }: AuditStep): AuditAnswer {
+  const parts = partsOf(index);
+  const budget = new Budget(visitsMax);
+  const counts = noCounts();
+  let faultyKey: string | null = null;
+  const fault = (kind: "missing" | "stale" | "duplicates", key: string): void => {
+    counts[kind] += 1;
+    faultyKey ??= key;
+  };
+  const visitValue = (key: string, version: Version): void => {
+    const keyed = { key, document: documentOf(version.value.slice()) };
+    budget.read(version);
+    counts.keys += 1;
+    if (keyed.document !== null) counts.documents += 1;
+    if (keyed.document === null || !hasAllFields(index, keyed.document)) counts.notIndexed += 1;
+    if (pass === "count") return;
+    for (const entry of parts.flatMap((part) => entriesOf(part, keyed))) {
+      budget.left -= 1;
+      if (!isStored(rows, entry, version.expiryMs)) fault("missing", key);
+    }
+    if (index.isUnique && violationIn(rows, index, [keyed]) !== null) fault("duplicates", key);
+  };
+  const visitEntry = (entryKey: string, { value }: Version): void => {
+    if (entryKey[HEAD_BYTES] === HAS_WIDE) return;
+    const key = entryKey.slice(keyStartOf(value));
+    counts.entries += 1;
+    if (!hasEntry(rows, parts[entryKey.charCodeAt(HEAD_BYTES - 1)]!, key, entryKey, budget)) fault("stale", key);
+  };
+  const ranges = (pass === "entries" ? [headOf(index.number)] : index.prefixes).map(rangeOfPrefix);
+  const walk = { space: pass === "entries" ? pass : "values", ranges, isReverse: false, from } as const;
+  const reached = walkStep(rows, walk, budget, pass === "entries" ? visitEntry : visitValue);
+  return { counts, faultyKey, reached };
+}
+
+/** A violation of a unique index. Its error names no key, because the writer may have no right to read the other. */
+export interface Violation {
+  readonly error: EnvelopeError;
+  readonly keys: readonly string[];
+}
+
+/**
+ * Judges writes that replace the values of their keys together; a removal has no document. Values that lack a field do
+ * not collide. Entries of the written keys are ignored, so the verdict is the same if some were written before a crash.
+ */
+export function violationIn(rows: Rows, index: IndexDefinition, writes: readonly KeyedDocument[]): Violation | null {
+  const part = partsOf(index)[0]!;
+  const written = new Set(writes.map(({ key }) => key));
+  const owners = new Map<string, string>();
+  for (const write of writes) {
+    const { key, document } = write;
+    if (document === null || !hasAllFields(index, document)) continue;
+    for (const entry of entriesOf(part, write)) {
+      if (isWide(entry)) return { error: tooWide(index), keys: [key] };
+      const start = entry.key.slice(0, keyStartOf(entry.value));
+      const other = owners.get(start) ?? storedOwner(rows, part, start, written);
+      if (other !== null) return { error: duplicate(index), keys: [other, key] };
+      owners.set(start, key);
+    }
+  }
+  return null;
+}
+
+/** A key, apart from the ignored ones, whose value has an entry that begins with `start`. */
+function storedOwner(rows: Rows, part: Part, start: string, ignored: ReadonlySet<string>): string | null {
+  let owner: string | null = null;
+  rows.walk("entries", rangeOfPrefix(start), false, (entryKey, version) => {
+    const key = byteString(entryKey, start.length);
+    if (version !== null && !ignored.has(key) && hasEntry(rows, part, key, start + key, null)) owner = key;
+    return owner === null;
+  });
+  return owner;
+}
+
+/** Whether the stored value of the key should have this entry. */
+function hasEntry(rows: Rows, part: Part, key: string, entryKey: string, budget: Budget | null): boolean {
+  const version = rows.get("values", bytesOfString(key), 0);
+  if (version === null) return false;
+  budget?.read(version);
+  return entriesOf(part, { key, document: documentOf(version.value) }).some((entry) => entry.key === entryKey);
+}
+
+function isStored(rows: Rows, entry: Entry, expiryMs: number): boolean {
+  const stored = rows.get("entries", bytesOfString(entry.key), 0);
+  return stored?.expiryMs === expiryMs && equalBytes(stored.value, entry.value);
+}
+
+function hasAllFields({ fields }: IndexDefinition, document: Document): boolean {
+  return fields.every((field) =>
+    field.type === "vector" ? document.vectorOf(field) !== null : document.valuesOf(field).length > 0,
+  );
+}
+
+function duplicate({ name, fields }: IndexDefinition): EnvelopeError {
+  const names = fields.map((field) => field.name).join(", ");
+  return new EnvelopeError("DUPLICATE", `another key has the same ${names} in the unique index ${quoted(name)}`);
+}
+
+function tooWide({ name }: IndexDefinition): EnvelopeError {
+  return new EnvelopeError(
+    "TOO_LARGE",
+    `a value has at most ${ENTRIES_MAX} entries in the unique index ${quoted(name)}`,
+  );
+}

@@ -1,0 +1,239 @@
+/**
+ * The definition of an index: as users give it, and as the catalog and the shards store it. Stored definitions are
+ * plain values. Prefixes of keys are byte strings, with one character for each byte. Any thread.
+ */
+import { bytesOfString, byteString, utf8 } from "../core/bytes/bytes.ts";
+import { invalidArgument } from "../core/errors.ts";
+import { type PathStep, parsePath } from "../core/text/json-path.ts";
+
+export const INDEXES_MAX = 32;
+/** All definitions of a bucket together. A shard stores them in one version, which must fit into any memtable. */
+export const DEFINITIONS_BYTES_MAX = 8 * 1024;
+const NAME_LENGTH_MAX = 128;
+const PATH_STEPS_MAX = 32;
+/** The fields whose values form one entry. */
+const COMBINED_FIELDS_MAX = 8;
+const FIELDS_MAX = 64;
+const PREFIXES_MAX = 16;
+const DIMENSIONS_MAX = 4096;
+
+const TYPES = ["string", "number", "boolean", "text", "vector"] as const;
+const METRICS = ["cosine", "l2", "ip"] as const;
+const ALGORITHMS = ["hnsw", "flat"] as const;
+
+/** Says how values are read from a document. */
+export interface Field {
+  readonly path: readonly PathStep[];
+  /** Values of other types are left out. `text` is searched by words and has no entries. */
+  readonly type: (typeof TYPES)[number] | "any";
+  /** Upper-case letters count as lower-case ones. */
+  readonly folds?: true | undefined;
+  /** A string is a list of trimmed values, with this character between them. */
+  readonly separator?: string | undefined;
+}
+
+export interface VectorTerms {
+  readonly dimensions: number;
+  readonly metric: (typeof METRICS)[number];
+  readonly algorithm: (typeof ALGORITHMS)[number];
+  /** The links of a node in the graph, and the candidates that an insert and a search consider. */
+  readonly m: number;
+  readonly efConstruction: number;
+  readonly efSearch: number;
+}
+
+export interface IndexField extends Field {
+  /** The name in queries. */
+  readonly name: string;
+  readonly vector?: VectorTerms;
+}
+
+export interface IndexDefinition {
+  readonly name: string;
+  /** Begins the keys of the entries. It is at least 1, and a bucket never reuses it. */
+  readonly number: number;
+  /** The kind of the values. */
+  readonly on: "json";
+  /** The index covers the keys with one of these. They are sorted, and none begins with another. */
+  readonly prefixes: readonly string[];
+  readonly fields: readonly IndexField[];
+  readonly isUnique: boolean;
+  /** Each field has entries of its own, as in FT.CREATE. Otherwise an entry has the values of all fields. */
+  readonly isSeparate: boolean;
+}
+
+/** A field as replies show it. `parseDefinition` accepts a list of them. */
+export interface ShownField extends Partial<VectorTerms> {
+  readonly name: string;
+  readonly path: string;
+  readonly type: string;
+  readonly caseSensitive?: false;
+  readonly separator?: string;
+}
+
+/** `parseDefinition` accepts it, and gives the same definition. */
+export interface ShownDefinition {
+  readonly fields: readonly ShownField[];
+  readonly prefix: readonly Uint8Array[];
+  readonly unique: boolean;
+  readonly separate: boolean;
+}
+
+type Given = Readonly<Record<string, unknown>>;
+
+/** Checks a definition from a user. Its number is still 0. Throws INVALID_ARGUMENT. */
+export function parseDefinition(name: string, given: unknown): IndexDefinition {
+  if (name.length === 0 || name.length > NAME_LENGTH_MAX || /\p{Cc}|\p{Cs}/u.test(name))
+    throw invalidArgument(`the name of an index has 1 to ${NAME_LENGTH_MAX} characters, and no control characters`);
+  const options = optionsOf(given, "an index", ["fields", "prefix", "unique", "separate"]);
+  const fields = listedFields(options["fields"]).map(parseField);
+  const [isUnique, isSeparate] = [flagOf(options, "unique"), flagOf(options, "separate")];
+  if (new Set(fields.map((field) => field.name)).size < fields.length)
+    throw invalidArgument("two fields of the index have the same name");
+  if (!isSeparate && fields.filter(isOrdered).length > COMBINED_FIELDS_MAX)
+    throw invalidArgument(`an index combines at most ${COMBINED_FIELDS_MAX} fields`);
+  if (isUnique && (isSeparate || !fields.every(isOrdered)))
+    throw invalidArgument("a unique index combines fields of the types string, number and boolean");
+  return { name, number: 0, on: "json", prefixes: parsePrefixes(options["prefix"]), fields, isUnique, isSeparate };
+}
+
+export function showDefinition({ fields, prefixes, isUnique, isSeparate }: IndexDefinition): ShownDefinition {
+  const show = ({ name, path, type, folds, separator, vector }: IndexField): ShownField => ({
+    name,
+    path: pathText(path),
+    type,
+    ...(folds && { caseSensitive: false }),
+    ...(separator !== undefined && { separator }),
+    ...vector,
+  });
+  return { fields: fields.map(show), prefix: prefixes.map(bytesOfString), unique: isUnique, separate: isSeparate };
+}
+
+/** Whether the index keeps the values of the field in order. */
+export function isOrdered({ type }: Field): boolean {
+  return type !== "text" && type !== "vector";
+}
+
+/** Arrays are entered without being named, so the steps `[*]` and `.*` change nothing. Throws INVALID_ARGUMENT. */
+export function fieldPath(text: string): readonly PathStep[] {
+  const steps = text.length > 1024 ? null : parsePath(text.replace(/\[\*\]|\.\*(?=$|[.[])/g, ""));
+  if (steps !== null && steps.length <= PATH_STEPS_MAX) return steps;
+  throw invalidArgument(`${quoted(text)} is no path; write it like name, address.city, tags[0] or ["any.name"]`);
+}
+
+export function pathText(path: readonly PathStep[]): string {
+  const isPlain = (step: PathStep): boolean => typeof step === "string" && /^[^.[\]*"]+$/.test(step);
+  return `$${path.map((step) => (isPlain(step) ? `.${step}` : `[${JSON.stringify(step)}]`)).join("")}`;
+}
+
+/** Text or bytes, or a list of them; undefined stands for all keys. Throws INVALID_ARGUMENT. */
+export function parsePrefixes(given: unknown): readonly string[] {
+  if (given === undefined) return [""];
+  const list: readonly unknown[] = Array.isArray(given) ? given : [given];
+  if (list.length === 0 || list.length > PREFIXES_MAX) throw invalidArgument(`give 1 to ${PREFIXES_MAX} prefixes`);
+  const prefixes = list.map((prefix) => {
+    if (typeof prefix !== "string" && !(prefix instanceof Uint8Array))
+      throw invalidArgument("a prefix is text or bytes");
+    return byteString(typeof prefix === "string" ? utf8(prefix) : prefix);
+  });
+  return leastPrefixes(prefixes);
+}
+
+/** Sorts prefixes, and leaves out those that begin with another. */
+export function leastPrefixes(prefixes: readonly string[]): readonly string[] {
+  const kept: string[] = [];
+  for (const prefix of prefixes.toSorted())
+    if (kept.length === 0 || !prefix.startsWith(kept.at(-1)!)) kept.push(prefix);
+  return kept;
+}
+
+/** The prefixes of the keys that both lists cover. */
+export function commonPrefixes(some: readonly string[], others: readonly string[]): readonly string[] {
+  if (some[0] === "" || others[0] === "") return some[0] === "" ? others : some;
+  return leastPrefixes([...some.filter((one) => covers(others, one)), ...others.filter((one) => covers(some, one))]);
+}
+
+export function covers(prefixes: readonly string[], key: string): boolean {
+  for (const prefix of prefixes) if (key.startsWith(prefix)) return true;
+  return false;
+}
+
+/** The value as an object that has only known options. Throws INVALID_ARGUMENT. */
+export function optionsOf(given: unknown, what: string, known: readonly string[]): Given {
+  if (!isRecord(given)) throw invalidArgument(`${what} is described by an object`);
+  for (const name in given) {
+    if (known.includes(name) || given[name] === undefined) continue;
+    throw invalidArgument(`${what} has no option ${quoted(name)}; it has ${known.join(", ")}`);
+  }
+  return given;
+}
+
+export function flagOf(options: Given, name: string, unset = false): boolean {
+  const value = options[name] ?? unset;
+  if (typeof value !== "boolean") throw invalidArgument(`${name} is true or false`);
+  return value;
+}
+
+export function countOf(options: Given, name: string, [min, max]: readonly [number, number], unset?: number): number {
+  const value = options[name] ?? unset;
+  if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
+  throw invalidArgument(`${name} is a whole number from ${min} to ${max}`);
+}
+
+export function isRecord(value: unknown): value is Given {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value);
+}
+
+/** A user's text for a message. */
+export function quoted(text: string): string {
+  return JSON.stringify(text.length > 64 ? `${text.slice(0, 64)}…` : text);
+}
+
+function listedFields(given: unknown): readonly unknown[] {
+  const named = ([name, field]: [string, unknown]): Given => ({ name, ...(isRecord(field) ? field : { type: field }) });
+  const fields = isRecord(given) ? Object.entries(given).map(named) : given;
+  if (Array.isArray(fields) && fields.length > 0 && fields.length <= FIELDS_MAX) return fields;
+  throw invalidArgument(`an index has 1 to ${FIELDS_MAX} fields, such as { fields: { country: "string" } }`);
+}
+
+function parseField(given: unknown): IndexField {
+  const { name, type: word } = isRecord(given) ? given : {};
+  if (typeof name !== "string" || name.length === 0 || name.length > NAME_LENGTH_MAX)
+    throw invalidArgument(`the name of a field has 1 to ${NAME_LENGTH_MAX} characters`);
+  const what = `the field ${quoted(name)}`;
+  const type = wordOf(typeof word === "string" ? word.replace(/\[\]$/, "") : word, `the type of ${what}`, TYPES);
+  const own = type === "vector" ? VECTOR_OPTIONS : type === "string" ? ["caseSensitive", "separator"] : [];
+  const options = optionsOf(given, what, ["name", "type", "path", ...own]);
+  const { path = name, separator } = options;
+  if (typeof path !== "string") throw invalidArgument(`the path of ${what} is a text`);
+  if (separator !== undefined && (typeof separator !== "string" || separator.length !== 1))
+    throw invalidArgument(`the separator of ${what} is one character`);
+  return {
+    name,
+    path: fieldPath(path),
+    type,
+    ...(!flagOf(options, "caseSensitive", true) && { folds: true }),
+    ...(separator !== undefined && { separator }),
+    ...(type === "vector" && { vector: vectorTerms(options) }),
+  };
+}
+
+const VECTOR_OPTIONS = ["dimensions", "metric", "algorithm", "m", "efConstruction", "efSearch"];
+
+function vectorTerms(options: Given): VectorTerms {
+  const { metric = "cosine", algorithm = "hnsw" } = options;
+  return {
+    dimensions: countOf(options, "dimensions", [1, DIMENSIONS_MAX]),
+    metric: wordOf(/^(inner[ _-]?product|dot)$/i.test(String(metric)) ? "ip" : metric, "the metric", METRICS),
+    algorithm: wordOf(algorithm, "the algorithm", ALGORITHMS),
+    m: countOf(options, "m", [2, 128], 16),
+    efConstruction: countOf(options, "efConstruction", [1, 4096], 100),
+    efSearch: countOf(options, "efSearch", [1, 4096], 64),
+  };
+}
+
+function wordOf<Word extends string>(given: unknown, what: string, words: readonly Word[]): Word {
+  const word = words.find((one) => typeof given === "string" && one === given.toLowerCase());
+  if (word === undefined) throw invalidArgument(`${what} is ${words.slice(0, -1).join(", ")} or ${words.at(-1)}`);
+  return word;
+}

@@ -1,0 +1,29 @@
+/** The questions that a node asks a shard about the indexes of a bucket, and their answers. Any thread. */
+import type { AuditAnswer, AuditStep } from "./audit.ts";
+import type { QueryAnswer, QueryStep } from "./query-step.ts";
+import type { IndexState, ShardIndex, UpkeepStep } from "./upkeep-format.ts";
+
+export type IndexQuery =
+  | { readonly kind: "query"; readonly step: QueryStep }
+  | { readonly kind: "audit"; readonly number: number; readonly step: AuditStep }
+  | { readonly kind: "progress" }
+  /** The next step that the leader should log; null if there is nothing to do. */
+  | { readonly kind: "upkeep" };
+
+/** The shard cannot use the index. `absent`: it has not got the definition yet, or the index was dropped. */
+export interface Unready {
+  readonly unready: Exclude<IndexState, "ready"> | "absent";
+}
+
+export interface IndexAnswers {
+  readonly query: QueryAnswer | Unready;
+  readonly audit: AuditAnswer | Unready;
+  readonly progress: readonly ShardIndex[];
+  readonly upkeep: UpkeepStep | null;
+}
+
+export type IndexAnswer<Query extends IndexQuery> = IndexAnswers[Query["kind"]];
+
+export function isUnready(answer: object): answer is Unready {
+  return "unready" in answer;
+}

@@ -1,0 +1,218 @@
+/**
+ * Checks the options of a query, and lists the plans that can answer it, the best first. A part of an index can be used
+ * if the query restricts its first field. Equalities on the leading fields and a range on the next one give the ranges
+ * of the walk. All plans find the same documents. Any thread.
+ */
+import { bytesOfString, byteString } from "../core/bytes/bytes.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
+import { EnvelopeError, invalidArgument } from "../core/errors.ts";
+import {
+  commonPrefixes,
+  countOf,
+  covers,
+  type Field,
+  fieldPath,
+  flagOf,
+  type IndexDefinition,
+  type IndexField,
+  isOrdered,
+  optionsOf,
+  parsePrefixes,
+  pathText,
+  quoted,
+} from "./definition.ts";
+import { type Part, partsOf } from "./entry-format.ts";
+import type { Filter, OrderField, Within } from "./filter.ts";
+import type { PageTerms } from "./query-run.ts";
+import type { Plan } from "./query-step.ts";
+import { type Range, rangeOfPrefix } from "./rows.ts";
+import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, TAGS, unionOf } from "./value-format.ts";
+import { conjunctsOf, isSameField, parseWhere } from "./where.ts";
+
+const LIMIT_MAX = 10_000;
+const DEFAULT_LIMIT = 100;
+/** No condition lists more values than this, so the first field of a part can always be used. */
+const RANGES_MAX = 10_000;
+const SIGNATURE_LENGTH = 8;
+// biome-ignore format: a list
+const OPTIONS = ["where", "orderBy", "reverse", "includeMissing", "limit", "after", "keysOnly", "prefix", "index", "scan"];
+
+export interface IndexPlan {
+  readonly plan: Plan;
+  /** Null in a plan that walks the keys. */
+  readonly index: IndexDefinition | null;
+}
+
+export interface Query extends PageTerms {
+  /** There is at least one. */
+  readonly plans: readonly IndexPlan[];
+}
+
+interface Restrictions {
+  readonly walked: OrderField[];
+  /** The leading fields that have a condition, and those whose condition lists single values. */
+  usedCount: number;
+  pointCount: number;
+  /** Whether the walk gives the order of the query. */
+  isInOrder: boolean;
+}
+
+/** The parts of a query that all its plans share. */
+interface Terms {
+  readonly filter: Filter;
+  readonly order: OrderField | null;
+  readonly isReverse: boolean;
+  readonly prefixes: readonly string[];
+}
+
+/** `readable` are the prefixes that the user may read. Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
+export function planQuery(all: readonly IndexDefinition[], given: unknown, readable: readonly string[]): Query {
+  const options = optionsOf(given, "a query", OPTIONS);
+  const { index: name, after } = options;
+  const indexes = name === undefined ? all : [indexNamed(all, name)];
+  const asked = commonPrefixes(parsePrefixes(options["prefix"]), readable);
+  const prefixes = name === undefined ? asked : commonPrefixes(asked, indexes[0]!.prefixes);
+  const filter = parseWhere(options["where"], (field) => ({ ...fieldNamed(indexes, field), type: "any" }));
+  const isReverse = flagOf(options, "reverse");
+  const terms = { filter, order: orderOf(indexes, options, filter, isReverse), isReverse, prefixes };
+  const mayScan = flagOf(options, "scan");
+  const covering = indexes.filter((index) => prefixes.every((prefix) => covers(index.prefixes, prefix)));
+  const scored = covering.flatMap(partsOf).flatMap((part) => planOn(part, terms, mayScan) ?? []);
+  const plans: IndexPlan[] = scored.sort((a, b) => b.score - a.score);
+  if (mayScan) plans.push({ plan: scanPlan(terms), index: null });
+  if (plans.length === 0) throw noPlan(indexes, terms);
+  const page = {
+    limit: countOf(options, "limit", [1, LIMIT_MAX], DEFAULT_LIMIT),
+    keysOnly: flagOf(options, "keysOnly"),
+  };
+  if (after === undefined || after === null) return { plans, after: null, ...page };
+  const cursor = typeof after === "string" ? byteString(Buffer.from(after, "base64url")) : "";
+  const fitting = plans.filter(({ plan }) => cursor.startsWith(signatureOf(plan)));
+  if (fitting.length === 0) throw invalidArgument("after is not a cursor of this query, or its index has been dropped");
+  return { plans: fitting, after: cursor.slice(SIGNATURE_LENGTH), ...page };
+}
+
+/** The text that continues a query after a position. It only fits plans with the same order. */
+export function cursorAt(plan: Plan, position: string): string {
+  return Buffer.from(signatureOf(plan) + position, "latin1").toString("base64url");
+}
+
+/** Throws NO_INDEX. */
+export function indexNamed(indexes: readonly IndexDefinition[], name: unknown): IndexDefinition {
+  const index = indexes.find((one) => one.name === name);
+  if (index === undefined) throw new EnvelopeError("NO_INDEX", `the bucket has no index ${quoted(String(name))}`);
+  return index;
+}
+
+/** A name means the field of an index if there is one, and otherwise a path. */
+function fieldNamed(indexes: readonly IndexDefinition[], name: string): Field {
+  let found: IndexField | null = null;
+  for (const { fields } of indexes)
+    for (const field of fields) if (field.name === name && (found === null || found.folds)) found = field;
+  if (found === null) return { path: fieldPath(name), type: "any" };
+  const { path, type, folds, separator } = found;
+  return { path, type: isOrdered(found) ? type : "any", folds, separator };
+}
+
+function orderOf(
+  indexes: readonly IndexDefinition[],
+  options: Readonly<Record<string, unknown>>,
+  filter: Filter,
+  isReverse: boolean,
+): OrderField | null {
+  const { orderBy } = options;
+  if (orderBy === undefined) return null;
+  if (typeof orderBy !== "string") throw invalidArgument("orderBy is the name of a field");
+  const field = fieldNamed(indexes, orderBy);
+  const intervals = conditionOn(field, filter)?.intervals ?? null;
+  const last = isReverse ? MISSING : ABOVE_ALL;
+  return { field, intervals, absent: intervals === null && flagOf(options, "includeMissing") ? last : null };
+}
+
+/** The first condition that every match meets with a value that the field has. */
+function conditionOn(field: Field, filter: Filter): Within | undefined {
+  const tag = tagOf(field);
+  const hasType = ({ low, high }: Interval): boolean =>
+    low !== "" && (tag === null || low[0] === tag) && high !== ABOVE_ALL;
+  return conjunctsOf(filter).find(
+    (one): one is Within => one.kind === "within" && isSameField(one.field, field) && one.intervals.every(hasType),
+  );
+}
+
+function tagOf({ type }: Field): string | null {
+  return type === "string" || type === "number" || type === "boolean" ? TAGS[type] : null;
+}
+
+/** Null if the part is of no use. A higher score means fewer entries to visit. */
+function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): (IndexPlan & { score: number }) | null {
+  const { filter, order, isReverse, prefixes } = terms;
+  const walk = restrictions(fields, terms);
+  const conditionCount = conjunctsOf(filter).length;
+  if (walk.walked[0]!.intervals === null) return null;
+  // An index that only gives the order would be walked as a whole to test the conditions.
+  if (walk.usedCount === 0 && conditionCount > 0 && !mayScan) return null;
+  const { walked, isInOrder, usedCount, pointCount } = walk;
+  let ranges: readonly Range[] = [rangeOfPrefix(head)];
+  let isExact = usedCount === conditionCount;
+  for (const { intervals } of walked) {
+    if (intervals === null) break;
+    const cut = unionOf(intervals.map(cutInterval));
+    isExact &&= cut.every((one, at) => one === intervals[at]);
+    ranges = ranges.flatMap((range) => cut.map(({ low, high }) => ({ low: range.low + low, high: range.low + high })));
+  }
+  const sorted = isInOrder ? null : [order!];
+  const isSingle = index.isUnique && pointCount === fields.length;
+  const score = (isSingle ? 100 : 0) + 4 * (usedCount + pointCount) + (isInOrder ? 2 : 0) - fields.length / 100;
+  const plan = { number: index.number, head, ranges, walked, sorted, isReverse, filter, isExact, prefixes };
+  return { plan, index, score };
+}
+
+/** Restricts the leading fields to points, and at most one more to ranges. */
+function restrictions(fields: readonly Field[], { filter, order }: Terms): Restrictions {
+  const walk: Restrictions = { walked: [], usedCount: 0, pointCount: 0, isInOrder: order === null };
+  let rangeCount = 1;
+  for (const [at, field] of fields.entries()) {
+    const isOpen = at === walk.pointCount && isOrdered(field);
+    const found = isOpen ? conditionOn(field, filter)?.intervals : undefined;
+    const used = found !== undefined && rangeCount * found.length <= RANGES_MAX ? found : null;
+    const isOrder = order?.absent === null && order.field.type === field.type && isSameField(order.field, field);
+    // The walk is in the order of this field if all fields before it have one value.
+    const givesOrder = isOpen && isOrder && rangeCount <= 1;
+    const intervals = used ?? (givesOrder ? [intervalOf(tagOf(field)!)] : null);
+    walk.walked.push({ field, intervals, absent: intervals === null ? MISSING : null });
+    walk.isInOrder ||= givesOrder;
+    if (used === null) continue;
+    walk.usedCount += 1;
+    if (used.every(({ isPoint }) => isPoint)) walk.pointCount += 1;
+    rangeCount *= used.length;
+  }
+  return walk;
+}
+
+function scanPlan({ filter, order, isReverse, prefixes }: Terms): Plan {
+  const walk = { number: 0, head: "", ranges: prefixes.map(rangeOfPrefix), walked: [], isExact: false };
+  return { ...walk, sorted: order === null ? null : [order], isReverse, filter, prefixes };
+}
+
+function signatureOf({ walked, sorted, isReverse }: Plan): string {
+  let hash = Number(isReverse);
+  for (const { field } of sorted ?? walked) {
+    for (const step of [...field.path, field.folds ? "folded" : ""]) {
+      const bytes = bytesOfString(String(step));
+      hash = murmur3(bytes, 0, bytes.length, hash);
+    }
+  }
+  return (hash >>> 0).toString(16).padStart(SIGNATURE_LENGTH, "0");
+}
+
+function noPlan(indexes: readonly IndexDefinition[], terms: Terms): EnvelopeError {
+  const partial = indexes.find((index) => partsOf(index).some((part) => planOn(part, terms, false) !== null));
+  const [first] = conjunctsOf(terms.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
+  const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
+  let why = "no index begins with a field that the query restricts to values or a range";
+  if (partial !== undefined)
+    why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
+  else if (other !== undefined && conditionOn({ ...other.fields[0]!, type: "any" }, terms.filter) !== undefined)
+    why = `the index ${quoted(other.index.name)} has ${pathText(first!.path)} as a ${other.fields[0]!.type}, and the query has another type`;
+  return new EnvelopeError("NO_INDEX", `${why}. With the option scan the query reads all keys instead`);
+}

@@ -1,0 +1,90 @@
+/**
+ * Runs a planned query over shards, and merges their steps into one page. It yields the steps that it needs next, and
+ * keeps no more hits than the page has. Any thread.
+ */
+import { byteString } from "../core/bytes/bytes.ts";
+import { HEAD_BYTES, WIDE } from "./entry-format.ts";
+import { comesBefore } from "./filter.ts";
+import { type Hit, type Plan, type QueryAnswer, type QueryStep, sortHits } from "./query-step.ts";
+import { rangeOfPrefix } from "./rows.ts";
+
+/** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */
+const PAGE_BYTES_MAX = 4 * 1024 * 1024;
+
+export interface PageTerms {
+  /** The position of the last hit of the page before. */
+  readonly after: string | null;
+  /** With 0 the query only counts. */
+  readonly limit: number;
+  readonly keysOnly: boolean;
+}
+
+export interface Page {
+  readonly hits: readonly Hit[];
+  readonly hasMore: boolean;
+  /** The number of all matches, if the query only counts. */
+  readonly matchCount: number;
+}
+
+export interface ShardStep {
+  readonly shard: number;
+  readonly step: Omit<QueryStep, "visitsMax">;
+}
+
+interface Source {
+  readonly shard: number;
+  readonly plan: Plan;
+  readonly from: string | null;
+}
+
+export function* runQuery(
+  plan: Plan,
+  shards: readonly number[],
+  { after, limit, keysOnly }: PageTerms,
+): Generator<readonly ShardStep[], Page, readonly QueryAnswer[]> {
+  let sources: readonly Source[] = shards.map((shard) => ({ shard, plan, from: null }));
+  let hits: readonly Hit[] = [];
+  /** The position of the first hit that the page has no room for. */
+  let before: string | null = null;
+  let matchCount = 0;
+  while (sources.length > 0) {
+    const terms = { after, before, limit: limit === 0 ? 0 : limit + 1, keysOnly };
+    const answers = yield sources.map(({ shard, plan, from }) => ({ shard, step: { plan, from, ...terms } }));
+    for (const answer of answers) matchCount += answer.matchCount;
+    const all = merged([hits, ...answers.map((answer) => answer.hits)], plan.isReverse);
+    const count = fittingCount(all, limit);
+    hits = count === all.length ? all : all.slice(0, count);
+    before = all[count]?.position ?? before;
+    sources = sources.flatMap((source, at) => nextSources(source, answers[at]!, before));
+  }
+  return { hits, hasMore: before !== null, matchCount };
+}
+
+function nextSources({ shard, plan }: Source, { reached, hasWide }: QueryAnswer, before: string | null): Source[] {
+  const isPast = (from: string): boolean =>
+    plan.sorted === null && before !== null && !comesBefore(from.slice(plan.head.length), before, plan.isReverse);
+  const next = reached === null || isPast(reached) ? [] : [{ shard, plan, from: reached }];
+  if (!hasWide || plan.ranges[0]?.low[HEAD_BYTES] === WIDE) return next;
+  const ranges = [rangeOfPrefix(plan.head + WIDE)];
+  return [...next, { shard, plan: { ...plan, ranges, walked: [], sorted: plan.sorted ?? plan.walked }, from: null }];
+}
+
+/** A document that has changed between two steps may have been met twice. */
+function merged(lists: readonly (readonly Hit[])[], isReverse: boolean): readonly Hit[] {
+  const filled = lists.filter(({ length }) => length > 0);
+  if (filled.length <= 1) return filled[0] ?? [];
+  const hits =
+    lists[0]!.length === 0
+      ? filled.flat()
+      : [...new Map(filled.flat().map((hit) => [byteString(hit.key), hit])).values()];
+  return sortHits(hits, isReverse);
+}
+
+function fittingCount(hits: readonly Hit[], limit: number): number {
+  let byteCount = 0;
+  const first = hits.findIndex(({ key, value }, at) => {
+    byteCount += key.length + value.length;
+    return at === limit || (at > 0 && byteCount > PAGE_BYTES_MAX);
+  });
+  return first < 0 ? hits.length : first;
+}

@@ -1,0 +1,96 @@
+/** The stored rows that indexes read in one shard and bucket, and walks over them in bounded steps. Any thread. */
+import { byteString } from "../core/bytes/bytes.ts";
+import { endOf } from "./value-format.ts";
+
+/** The keys of the bucket, or the entries of its indexes. */
+export type Space = "values" | "entries";
+
+/** Byte strings from `low` on, below `high`. An empty `high` is no bound. */
+export interface Range {
+  readonly low: string;
+  readonly high: string;
+}
+
+/** A version that is neither removed nor expired. It is valid until the next `get`, or the next move of its walk. */
+export interface Version {
+  readonly value: Uint8Array;
+  readonly expiryMs: number;
+  readonly stampHigh: number;
+  readonly stampLow: number;
+}
+
+/** Both methods throw CORRUPTION. */
+export interface Rows {
+  /** The key is the bytes from `start` on. */
+  get(space: Space, key: Uint8Array, start: number): Version | null;
+  /**
+   * Visits the keys of a range until `visit` returns false, and returns whether it never did. A visit without a version
+   * stands for PASSED_PER_VISIT removed keys, up to this one.
+   */
+  walk(
+    space: Space,
+    range: Range,
+    isReverse: boolean,
+    visit: (key: Uint8Array, version: Version | null) => boolean,
+  ): boolean;
+}
+
+export const PASSED_PER_VISIT = 16;
+/** Reading so many bytes of a value costs as much as one visit. */
+const BYTES_PER_VISIT = 512;
+const VISITS_PER_SEEK = 4;
+
+export interface Walk {
+  readonly space: Space;
+  /** Sorted, and without overlaps. */
+  readonly ranges: readonly Range[];
+  readonly isReverse: boolean;
+  /** The key at which the step before has ended; null in the first step. */
+  readonly from: string | null;
+}
+
+/** The work that is left to a step, counted in visits of keys. */
+export class Budget {
+  left: number;
+
+  constructor(visits: number) {
+    this.left = visits;
+  }
+
+  read({ value }: Version): void {
+    this.left -= 1 + value.length / BYTES_PER_VISIT;
+  }
+}
+
+/** Visits keys until the budget is used up. Returns the `from` of the next step, or null at the end. */
+export function walkStep(
+  rows: Rows,
+  { space, ranges, isReverse, from }: Walk,
+  budget: Budget,
+  visit: (key: string, version: Version, keyBytes: Uint8Array) => void,
+): string | null {
+  let reached: string | null = null;
+  const visitKey = (keyBytes: Uint8Array, version: Version | null): boolean => {
+    reached = byteString(keyBytes);
+    if (version !== null) visit(reached, version, keyBytes);
+    return --budget.left > 0;
+  };
+  for (const whole of isReverse ? ranges.toReversed() : ranges) {
+    const range = from === null ? whole : restOf(whole, from, isReverse);
+    if (range === null) continue;
+    budget.left -= VISITS_PER_SEEK;
+    if (!rows.walk(space, range, isReverse, visitKey)) return reached;
+  }
+  return null;
+}
+
+export function rangeOfPrefix(prefix: string): Range {
+  return { low: prefix, high: endOf(prefix) };
+}
+
+/** The part of a range that comes after a key; null if there is none. */
+export function restOf({ low, high }: Range, key: string, isReverse: boolean): Range | null {
+  if (isReverse) return key <= low ? null : { low, high: high !== "" && high < key ? high : key };
+  const next = `${key}\x00`;
+  return high !== "" && high <= next ? null : { low: low > next ? low : next, high };
+}

@@ -1,0 +1,145 @@
+/**
+ * JSON scalars as byte strings that sort as the scalars do. No value begins with another, so several in a row sort by
+ * the first, then by the second. A byte string has one character for each byte, so that `<` compares bytes.
+ *
+ *   01                              the field is missing
+ *   10 00, 10 01                    false, true
+ *   20 01 ~exponent ~digits FE      a negative number; ~ inverts the order
+ *   20 02                           zero
+ *   20 03 exponent digits 00        a positive number, 0.digits × 10^exponent: u16 big-endian + 2¹⁵, ASCII digits
+ *   30 UTF-8 00                     a string; 00 and 01 in it are written 01 01 and 01 02
+ *   40                              an object, which no entry contains
+ *
+ * In an entry, a value of more than 256 bytes is *cut*: its first 256 bytes, then 16 bytes of its SHA-256. Any thread.
+ */
+import { bytesOfString, byteString, utf8 } from "../core/bytes/bytes.ts";
+import { sha256 } from "../core/bytes/sha256.ts";
+
+export const MISSING = "\x01";
+export const FALSE = "\x10\x00";
+export const TRUE = "\x10\x01";
+export const OBJECT = "\x40";
+/** Every value is below this. */
+export const ABOVE_ALL = "\x50";
+/** The first byte of the values of each type. */
+export const TAGS = { boolean: "\x10", number: "\x20", string: "\x30" } as const;
+
+const WHOLE_BYTES_MAX = 256;
+const CUT_HASH_BYTES = 16;
+const EXPONENT_BIAS = 0x8000;
+const ZERO = 0x30;
+
+/** The values from `low` on, below `high`. */
+export interface Interval {
+  readonly low: string;
+  readonly high: string;
+  /** It contains only `low`. */
+  readonly isPoint: boolean;
+}
+
+/** Takes a number in JSON's notation. Null if its exponent has no room. */
+export function numberValue(text: string): string | null {
+  const isNegative = text.charCodeAt(0) === 0x2d;
+  let digits = isNegative ? text.slice(1) : text;
+  let exponent = digits.length;
+  if (!isDigits(digits)) {
+    const [, whole = "", fraction = "", power = "0"] = /^(\d+)(?:\.(\d+))?(?:[eE](.+))?$/.exec(digits) ?? [];
+    digits = whole + fraction;
+    exponent = whole.length + Number(power);
+  }
+  let [start, end] = [0, digits.length];
+  while (start < end && digits.charCodeAt(start) === ZERO) start++;
+  while (start < end && digits.charCodeAt(end - 1) === ZERO) end--;
+  if (start === end) return "\x20\x02";
+  const biased = exponent - start + EXPONENT_BIAS;
+  if (!(biased >= 0 && biased <= 0xffff)) return null;
+  if (!isNegative) return `\x20\x03${String.fromCharCode(biased >>> 8, biased & 0xff)}${digits.slice(start, end)}\x00`;
+  const inverted = digits.slice(start, end).replace(/\d/g, (digit) => String(9 - Number(digit)));
+  return `\x20\x01${String.fromCharCode(0xff - (biased >>> 8), 0xff - (biased & 0xff))}${inverted}\xfe`;
+}
+
+export function stringValue(text: string): string {
+  return `${stringStart(text)}\x00`;
+}
+
+/** The bytes with which the values of all strings begin that begin with `text`. */
+export function stringStart(text: string): string {
+  if (/^[ -~]*$/.test(text)) return `\x30${text}`;
+  return `\x30${byteString(utf8(text)).replaceAll("\x01", "\x01\x02").replaceAll("\x00", "\x01\x01")}`;
+}
+
+/** The value of a string whose UTF-8 has no control character. */
+export function plainStringValue(bytes: Uint8Array, start: number, end: number): string {
+  return `\x30${byteString(bytes, start, end)}\x00`;
+}
+
+/**
+ * Folds Latin, Greek, Cyrillic and Armenian letters. Unicode never changes their pairs, so every runtime writes the
+ * same entries.
+ */
+export function foldCase(text: string): string {
+  return text.replace(/[A-Z]+|[\u00c0-\u0556\u1e00-\u1fff]/g, (letters) =>
+    letters === "ς" ? "σ" : letters.toLowerCase(),
+  );
+}
+
+/** The form of a value in an entry. */
+export function cutValue(value: string): string {
+  if (value.length <= WHOLE_BYTES_MAX) return value;
+  const hash = sha256(bytesOfString(value));
+  return value.slice(0, WHOLE_BYTES_MAX) + byteString(hash, 0, CUT_HASH_BYTES);
+}
+
+/** An interval that contains the cut form of each value in the given one. It may contain others. */
+export function cutInterval(interval: Interval): Interval {
+  const { low, high, isPoint } = interval;
+  if (low.length <= WHOLE_BYTES_MAX && high.length <= WHOLE_BYTES_MAX) return interval;
+  if (isPoint) return pointOf(cutValue(low));
+  const end = high.length <= WHOLE_BYTES_MAX ? high : endOf(high.slice(0, WHOLE_BYTES_MAX));
+  return { low: low.slice(0, WHOLE_BYTES_MAX), high: end, isPoint };
+}
+
+export function pointOf(value: string): Interval {
+  return { low: value, high: endOf(value), isPoint: true };
+}
+
+/** All values that begin with these bytes. */
+export function intervalOf(start: string): Interval {
+  return { low: start, high: endOf(start), isPoint: false };
+}
+
+/** The first byte string after all that begin with `start`; empty if there is none. */
+export function endOf(start: string): string {
+  let length = start.length;
+  while (length > 0 && start.charCodeAt(length - 1) === 0xff) length--;
+  return length === 0 ? "" : start.slice(0, length - 1) + String.fromCharCode(start.charCodeAt(length - 1) + 1);
+}
+
+/** Sorts intervals, joins those that overlap, and leaves out empty ones. */
+export function unionOf(intervals: readonly Interval[]): readonly Interval[] {
+  if (intervals.length === 1) return intervals[0]!.low < intervals[0]!.high ? intervals : [];
+  const union: Interval[] = [];
+  for (const next of intervals.toSorted((a, b) => (a.low < b.low ? -1 : 1))) {
+    const last = union.at(-1);
+    if (next.low >= next.high) continue;
+    if (last === undefined || last.high <= next.low) union.push(next);
+    else if (last.high < next.high) union[union.length - 1] = { low: last.low, high: next.high, isPoint: false };
+  }
+  return union;
+}
+
+/** Searches a result of `unionOf`. */
+export function isWithin(intervals: readonly Interval[], value: string): boolean {
+  let [first, end] = [0, intervals.length];
+  while (first < end) {
+    const middle = (first + end) >>> 1;
+    if (intervals[middle]!.high <= value) first = middle + 1;
+    else end = middle;
+  }
+  return first < intervals.length && intervals[first]!.low <= value;
+}
+
+function isDigits(text: string): boolean {
+  for (let i = 0; i < text.length; i++) if ((text.charCodeAt(i) - ZERO) >>> 0 > 9) return false;
+  return true;
+}

@@ -1,0 +1,215 @@
+/**
+ * Turns the option `where` of a query into a filter. A refusal names its place, such as `where.$or[1].age.gte`.
+ *
+ *   where       { field: condition, …, $and: [where…], $or: [where…], $not: where }
+ *   condition   a value | null | { eq, ne, in, gt, gte, lt, lte, startsWith, exists, words, phrase }
+ *
+ * Any thread.
+ */
+import { EnvelopeError, invalidArgument } from "../core/errors.ts";
+import { isRawNumber } from "../core/text/exact-json.ts";
+import { type Field, isRecord, quoted } from "./definition.ts";
+import { EVERYTHING, type Filter, type Within, wordsOf } from "./filter.ts";
+import {
+  ABOVE_ALL,
+  endOf,
+  FALSE,
+  foldCase,
+  type Interval,
+  intervalOf,
+  numberValue,
+  pointOf,
+  stringStart,
+  stringValue,
+  TAGS,
+  TRUE,
+  unionOf,
+} from "./value-format.ts";
+
+const DEPTH_MAX = 32;
+/** Each condition is tested on each examined document. */
+const CONDITIONS_MAX = 256;
+const OPERANDS_MAX = 10_000;
+const OPERAND_BYTES_MAX = 256 * 1024;
+const OPERATORS = "eq, ne, in, gt, gte, lt, lte, startsWith, exists, words, phrase";
+const ANY_VALUE: readonly Interval[] = [{ low: "", high: ABOVE_ALL, isPoint: false }];
+/** Below and above all numbers. */
+const [MINUS_INFINITY, INFINITY] = [`${TAGS.number}\x00`, `${TAGS.number}\x04`];
+
+/** `fieldOf` gives the field with a name, which has the type `any`. Throws INVALID_ARGUMENT and TOO_LARGE. */
+export function parseWhere(where: unknown, fieldOf: (name: string) => Field): Filter {
+  return where === undefined ? EVERYTHING : new WhereParser(fieldOf).where(where, "where", 0);
+}
+
+class WhereParser {
+  readonly #fieldOf: (name: string) => Field;
+  #conditionCount = 0;
+  #operandCount = 0;
+  #operandBytes = 0;
+
+  constructor(fieldOf: (name: string) => Field) {
+    this.#fieldOf = fieldOf;
+  }
+
+  where(where: unknown, place: string, depth: number): Filter {
+    if (!isRecord(where)) throw invalidArgument(`${place} is an object, such as { country: "AT" }`);
+    if (depth > DEPTH_MAX) throw tooLarge(place, `is nested deeper than ${DEPTH_MAX}`);
+    const all: Filter[] = [];
+    for (const name of Object.keys(where)) {
+      const given = where[name];
+      const inner = `${place}.${name.slice(0, 64)}`;
+      // Leaving the condition out would widen the query without notice.
+      if (given === undefined) throw invalidArgument(`${inner} is undefined; write null to find values without it`);
+      if (name === "$not") all.push({ kind: "not", of: this.where(given, inner, depth + 1) });
+      else if (name !== "$and" && name !== "$or") this.#condition(this.#fieldOf(name), given, inner, all);
+      else {
+        const each = this.#list(given, inner).map((one, at) => this.where(one, `${inner}[${at}]`, depth + 1));
+        all.push(name === "$or" ? anyOf(each) : allOf(each));
+      }
+    }
+    if (all.length === 0) this.#count(place);
+    return allOf(all);
+  }
+
+  #condition(field: Field, given: unknown, place: string, all: Filter[]): void {
+    const isOperators = isRecord(given) && !isRawNumber(given) && !(given instanceof Date);
+    if (!isOperators) return void all.push(this.#operator(field, "eq", given, place));
+    const names = Object.keys(given).filter((name) => given[name] !== undefined);
+    if (names.length === 0) throw invalidArgument(`${place} has no operator; there are ${OPERATORS}`);
+    // One value of an array has to meet all bounds.
+    let range: Interval | null = null;
+    for (const name of names) {
+      const inner = `${place}.${name.slice(0, 64)}`;
+      const next = this.#range(field, name, given[name], inner);
+      if (next === null) all.push(this.#operator(field, name, given[name], inner));
+      else range = range === null ? next : overlapOf(range, next, inner);
+    }
+    if (range === null) return;
+    this.#count(place);
+    all.push(within(field, [range]));
+  }
+
+  /** Null for an operator that gives no range. */
+  #range(field: Field, operator: string, operand: unknown, place: string): Interval | null {
+    if (operator === "startsWith") return intervalOf(stringStart(this.#text(field, operand, place)));
+    if (operator !== "gt" && operator !== "gte" && operator !== "lt" && operator !== "lte") return null;
+    const value = this.#value(field, operand, place);
+    const bound = operator === "gt" || operator === "lte" ? endOf(value) : value;
+    const tag = value[0]!;
+    return operator[0] === "g"
+      ? { low: bound, high: endOf(tag), isPoint: false }
+      : { low: tag, high: bound, isPoint: false };
+  }
+
+  #operator(field: Field, operator: string, operand: unknown, place: string): Filter {
+    this.#count(place);
+    const exists = (): Filter => within(field, ANY_VALUE);
+    const point = (one: unknown): Interval => pointOf(this.#value(field, one, place));
+    switch (operator) {
+      case "eq":
+        return operand === null ? { kind: "not", of: exists() } : within(field, [point(operand)]);
+      case "ne":
+        return operand === null ? exists() : { kind: "not", of: within(field, [point(operand)]) };
+      case "in":
+        return within(field, this.#list(operand, place).map(point));
+      case "exists":
+        if (typeof operand !== "boolean") throw invalidArgument(`${place} is true or false`);
+        return operand ? exists() : { kind: "not", of: exists() };
+      case "words":
+        return allOf(
+          this.#text(field, operand, place)
+            .split(/\s+/)
+            .map((word) => this.#phrase(field, word, place)),
+        );
+      case "phrase":
+        return this.#phrase(field, this.#text(field, operand, place), place);
+      default:
+        throw invalidArgument(`${place}: ${quoted(operator)} is no operator; there are ${OPERATORS}`);
+    }
+  }
+
+  /** A star at the end stands for the rest of the last word. */
+  #phrase({ path }: Field, text: string, place: string): Filter {
+    this.#count(place);
+    const needle = wordsOf(text);
+    return { kind: "contains", field: { path, type: "text" }, needle: text.endsWith("*") ? needle.trimEnd() : needle };
+  }
+
+  #value(field: Field, operand: unknown, place: string): string {
+    if (typeof operand === "boolean") return operand ? TRUE : FALSE;
+    if (typeof operand === "string") return stringValue(this.#text(field, operand, place));
+    if (operand instanceof Date) return stringValue(this.#text(field, operand.toJSON(), place));
+    if (operand === Number.POSITIVE_INFINITY) return INFINITY;
+    if (operand === Number.NEGATIVE_INFINITY) return MINUS_INFINITY;
+    const isNumber = typeof operand === "bigint" || (typeof operand === "number" && !Number.isNaN(operand));
+    const digits = isNumber ? String(operand) : isRawNumber(operand) ? operand.rawJSON : null;
+    const value = digits === null ? null : numberValue(this.#text(field, digits, place));
+    if (value !== null) return value;
+    const hint = Array.isArray(operand) ? "; for one of several values write { in: […] }" : "";
+    throw invalidArgument(`${place} is a string, a number or a boolean${hint}`);
+  }
+
+  #text({ folds }: Field, operand: unknown, place: string): string {
+    if (typeof operand !== "string") throw invalidArgument(`${place} is a string`);
+    this.#operandBytes += operand.length;
+    if (this.#operandBytes > OPERAND_BYTES_MAX) throw tooLarge(place, `exceeds ${OPERAND_BYTES_MAX} characters in all`);
+    return folds ? foldCase(operand) : operand;
+  }
+
+  #list(given: unknown, place: string): readonly unknown[] {
+    if (!Array.isArray(given)) throw invalidArgument(`${place} is a list`);
+    this.#operandCount += given.length;
+    if (this.#operandCount > OPERANDS_MAX) throw tooLarge(place, `exceeds ${OPERANDS_MAX} listed items in all`);
+    return given;
+  }
+
+  #count(place: string): void {
+    if (++this.#conditionCount > CONDITIONS_MAX) throw tooLarge(place, `exceeds ${CONDITIONS_MAX} conditions in all`);
+  }
+}
+
+/** Whether two fields give the same values, apart from their types. */
+export function isSameField(field: Field, other: Field): boolean {
+  const { path, folds, separator } = other;
+  if (field.path.length !== path.length || field.folds !== folds || field.separator !== separator) return false;
+  return field.path.every((step, at) => step === path[at]);
+}
+
+function within(field: Field, intervals: readonly Interval[]): Within {
+  return { kind: "within", field, intervals: unionOf(intervals) };
+}
+
+function overlapOf(one: Interval, other: Interval, place: string): Interval {
+  if (one.low[0] !== other.low[0]) throw invalidArgument(`${place} has another type than the other bound`);
+  const [[, low], [high]] = [[one.low, other.low].sort(), [one.high, other.high].sort()];
+  return { low: low!, high: high!, isPoint: false };
+}
+
+function allOf(filters: readonly Filter[]): Filter {
+  if (filters.length === 1) return filters[0]!;
+  return { kind: "all", of: filters.some(({ kind }) => kind === "all") ? filters.flatMap(conjunctsOf) : filters };
+}
+
+/** The filters that all have to match. */
+export function conjunctsOf(filter: Filter): readonly Filter[] {
+  return filter.kind === "all" ? filter.of : [filter];
+}
+
+/** Alternatives for one field become one condition, which an index can serve. */
+function anyOf(filters: readonly Filter[]): Filter {
+  const [first] = filters;
+  if (first?.kind !== "within") return filters.length === 1 ? first! : { kind: "any", of: filters };
+  const isLike = (one: Filter): one is Within => one.kind === "within" && isSameField(one.field, first.field);
+  if (!filters.every(isLike)) return { kind: "any", of: filters };
+  return within(
+    first.field,
+    filters.flatMap(({ intervals }) => intervals),
+  );
+}
+
+function tooLarge(place: string, what: string): EnvelopeError {
+  return new EnvelopeError(
+    "TOO_LARGE",
+    `the query ${what}, at ${place.length > 200 ? `…${place.slice(-200)}` : place}`,
+  );
+}

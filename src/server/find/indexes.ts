@@ -1,0 +1,159 @@
+/** The administration of indexes, for all ports. Main thread only. */
+import type { BucketRef } from "../../cluster/api/request.ts";
+import type { IndexChange } from "../../cluster/indexes/node-indexes.ts";
+import { bytesOfString } from "../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
+import { type AuditCounts, type AuditStep, noCounts } from "../../indexing/audit.ts";
+import {
+  type IndexDefinition,
+  parseDefinition,
+  quoted,
+  type ShownDefinition,
+  showDefinition,
+} from "../../indexing/definition.ts";
+import { isUnready } from "../../indexing/index-reads.ts";
+import { indexNamed } from "../../indexing/planner.ts";
+import type { Result } from "../../record/result.ts";
+import { Right } from "../../record/system/access-format.ts";
+import { type Done, failureOf, type Task } from "../admin/actor.ts";
+import { type Asker, lookUp, performing, readShards, shardsOf, unreadyError } from "./shard-reads.ts";
+
+export interface IndexStatus {
+  readonly name: string;
+  readonly definition: ShownDefinition;
+  /** `ready` once every shard has finished. */
+  readonly state: "building" | "ready" | "failed";
+  /** The keys that the build has read so far. */
+  readonly keysRead: number;
+  readonly shardsReady: number;
+  readonly shardCount: number;
+  /** Why the build has failed. */
+  readonly error: string | null;
+}
+
+export interface IndexCheck extends Readonly<AuditCounts> {
+  /** The first key with a fault. */
+  readonly faultyKey: Uint8Array | null;
+}
+
+const HIDDEN_REASON = "the stored values break the rule of the unique index";
+
+/**
+ * Answers when every shard has the definition; the build continues. An equal definition changes nothing, unless its
+ * build has failed: then it begins again. With `mustBeNew`, any index of this name is a CONFLICT.
+ */
+export function createIndex(
+  asker: Asker,
+  name: string,
+  given: unknown,
+  done: Done<IndexStatus>,
+  mustBeNew = false,
+): void {
+  performing(asker, act(asker, "index|create", name), done, function* (bucket) {
+    const definition = parseDefinition(name, given);
+    const failed = (yield* statuses(asker, bucket)).find(
+      (one) => one.status.name === name && one.status.state === "failed",
+    );
+    yield* change(asker, bucket, ({ indexes, shard }, number) => {
+      if (definition.isUnique && shard === null)
+        throw invalidArgument(
+          'a unique index needs a bucket in one shard; create the bucket with the placement "single"',
+        );
+      const same = indexes.find((index) => index.name === name);
+      if (same === undefined || same.number === failed?.number)
+        return [...indexes.filter((index) => index !== same), { ...definition, number }];
+      if (!mustBeNew && JSON.stringify({ ...same, number: 0 }) === JSON.stringify(definition)) return indexes;
+      throw new EnvelopeError(
+        "CONFLICT",
+        `the index ${quoted(name)} exists already${mustBeNew ? "" : " with another definition; drop it first"}`,
+      );
+    });
+    const all = yield* statuses(asker, bucket);
+    return all[bucket.indexes.indexOf(indexNamed(bucket.indexes, name))]!.status;
+  });
+}
+
+/** The entries are removed in the background. Fails with NO_INDEX. */
+export function dropIndex(asker: Asker, name: string, done: Done): void {
+  performing(asker, act(asker, "index|drop", name), done, function* (bucket) {
+    yield* change(asker, bucket, ({ indexes }) => indexes.toSpliced(indexes.indexOf(indexNamed(indexes, name)), 1));
+    return null;
+  });
+}
+
+/** Needs any right in the bucket. The indexes are in the order of their creation. */
+export function listIndexes(asker: Asker, done: Done<readonly IndexStatus[]>): void {
+  const task: Task = { command: "index|list", permits: (principal) => principal.sees(asker.bucket), isAct: false };
+  performing(asker, task, done, function* (bucket) {
+    return (yield* statuses(asker, bucket)).map(({ status }) => status);
+  });
+}
+
+/**
+ * Reads all values that the index covers, and needs the right to. `count` fills only `keys`, `documents` and
+ * `notIndexed`. `verify` also compares the entries with the values, at the leader of each shard.
+ */
+export function checkIndex(asker: Asker, name: string, depth: "count" | "verify", done: Done<IndexCheck>): void {
+  const { actor } = asker;
+  const task: Task = { command: `index|${depth}`, permits: (principal) => principal.sees(asker.bucket), isAct: false };
+  performing(asker, task, done, function* (bucket) {
+    yield* lookUp(asker, bucket);
+    const index = indexNamed(bucket.indexes, name);
+    const readable = actor.principal.readablePrefixes(bucket.name);
+    if (!index.prefixes.every((prefix) => readable.some((one) => prefix.startsWith(one)))) throw actor.refuse(task);
+    const check = { ...noCounts(), faultyKey: null };
+    for (const pass of depth === "count" ? [depth] : (["values", "entries"] as const))
+      yield* audit(asker, bucket, { index, pass }, check);
+    return check;
+  });
+}
+
+function* audit(
+  asker: Asker,
+  bucket: BucketRef,
+  { index, pass }: { readonly index: IndexDefinition; readonly pass: AuditStep["pass"] },
+  sums: AuditCounts & { faultyKey: Uint8Array | null },
+): Waiting {
+  let open = shardsOf(asker, bucket).map((shard) => ({ shard, from: null as string | null }));
+  while (open.length > 0) {
+    const queries = open.map(({ shard, from }) => ({
+      shard,
+      query: (visitsMax: number) => ({ kind: "audit", number: index.number, step: { pass, from, visitsMax } }) as const,
+    }));
+    open = (yield* readShards(asker, bucket, queries)).flatMap((answer, at) => {
+      if (isUnready(answer)) throw unreadyError(index, answer);
+      for (const [name, count] of Object.entries(answer.counts)) sums[name as keyof AuditCounts] += count;
+      if (answer.faultyKey !== null) sums.faultyKey ??= bytesOfString(answer.faultyKey);
+      return answer.reached === null ? [] : { shard: queries[at]!.shard, from: answer.reached };
+    });
+  }
+}
+
+/** In the order of `bucket.indexes`, which is up to date afterwards. */
+function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: number; status: IndexStatus }[]> {
+  yield* lookUp(asker, bucket);
+  const queries = shardsOf(asker, bucket).map((shard) => ({ shard, query: () => ({ kind: "progress" }) as const }));
+  const answers = bucket.indexes.length === 0 ? [] : yield* readShards(asker, bucket, queries);
+  const mayKnowKeys = asker.actor.principal.may(Right.read, bucket.name, null);
+  return bucket.indexes.map((index) => {
+    const { name, number } = index;
+    const shards = answers.flatMap((ofShard) => ofShard.find(({ definition }) => definition.number === number) ?? []);
+    const shardsReady = shards.filter(({ state }) => state === "ready").length;
+    const why = shards.find((one) => one.why !== null)?.why ?? null;
+    const state = why !== null ? "failed" : shardsReady === queries.length ? "ready" : "building";
+    const keysRead = shards.reduce((sum, { keyCount }) => sum + keyCount, 0);
+    const error = why === null || mayKnowKeys ? why : HIDDEN_REASON;
+    const progress = { state, keysRead, shardsReady, shardCount: queries.length, error } as const;
+    return { number, status: { name, definition: showDefinition(index), ...progress } };
+  });
+}
+
+function* change({ actor }: Asker, bucket: BucketRef, changed: IndexChange): Waiting {
+  const error = failureOf(yield* awaited<Result>((done) => actor.coordinator.indexes.change(bucket, changed, done)));
+  if (error !== null) throw error;
+}
+
+function act({ bucket }: Asker, command: string, name: string): Task {
+  return { command, target: name, permits: (principal) => principal.may(Right.admin, bucket, null), isAct: true };
+}

@@ -1,0 +1,98 @@
+/** Queries of documents, for all ports. A user finds only the keys that the user may read. Main thread only. */
+import { isUnready, type Unready } from "../../indexing/index-reads.ts";
+import type { BucketRef } from "../../cluster/api/request.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
+import type { Waiting } from "../../core/waiting.ts";
+import { cursorAt, planQuery, type Query } from "../../indexing/planner.ts";
+import { type Page, type PageTerms, runQuery } from "../../indexing/query-run.ts";
+import type { Plan, QueryAnswer } from "../../indexing/query-step.ts";
+import type { ScanEntry } from "../../record/result.ts";
+import type { Done, Task } from "../admin/actor.ts";
+import { type Asker, lookUp, performing, readShards, shardsOf, unreadyError } from "./shard-reads.ts";
+
+export interface Found {
+  /** They own their bytes. */
+  readonly entries: readonly ScanEntry[];
+  /** The option `after` of the next page; null if this is the last. */
+  readonly cursor: string | null;
+  /** Null if the keys were scanned. */
+  readonly index: string | null;
+}
+
+export interface Counted {
+  readonly count: number;
+  readonly index: string | null;
+}
+
+interface Answered {
+  readonly page: Page;
+  readonly plan: Plan;
+  readonly index: string | null;
+}
+
+/** One page. indexing/planner.ts checks the options. */
+export function find(asker: Asker, options: unknown, done: Done<Found>): void {
+  performing(asker, readingTask(asker, "find"), done, function* (bucket) {
+    const { page, plan, index } = yield* answer(asker, bucket, options, false);
+    const { indexes } = asker.actor.coordinator;
+    const entries = page.hits.map(({ key, value, expiryMs }) => ({
+      key,
+      value,
+      expiryMs: indexes.ownExpiry(expiryMs),
+    }));
+    return { entries, cursor: page.hasMore ? cursorAt(plan, page.hits.at(-1)!.position) : null, index };
+  });
+}
+
+/** Counts the documents that `find` would give on all its pages. */
+export function countFound(asker: Asker, options: unknown, done: Done<Counted>): void {
+  performing(asker, readingTask(asker, "find|count"), done, function* (bucket) {
+    const { page, index } = yield* answer(asker, bucket, options, true);
+    return { count: page.matchCount, index };
+  });
+}
+
+/** Needs the right to read some keys of the bucket. */
+function readingTask({ bucket }: Asker, command: string): Task {
+  return { command, permits: (principal) => principal.readablePrefixes(bucket).length > 0, isAct: false };
+}
+
+/** This node's definitions may be old. They are read again only if no plan of them works. */
+function* answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boolean): Waiting<Answered> {
+  const readable = asker.actor.principal.readablePrefixes(bucket.name);
+  const plan = (): Query => planQuery(bucket.indexes, options, readable);
+  const query = bucket.id === 0 || bucket.settings.consistency === "quorum" ? null : caught(plan);
+  const first = query === null || query instanceof EnvelopeError ? null : yield* tryPlans(asker, bucket, query, counts);
+  if (first !== null && !(first instanceof EnvelopeError)) return first;
+  yield* lookUp(asker, bucket);
+  const second = yield* tryPlans(asker, bucket, plan(), counts);
+  if (second instanceof EnvelopeError) throw second;
+  return second;
+}
+
+/** Returns an error if each plan has an index that some shard cannot use. */
+function* tryPlans(asker: Asker, bucket: BucketRef, query: Query, counts: boolean): Waiting<Answered | EnvelopeError> {
+  let error: EnvelopeError | null = null;
+  for (const { plan, index } of query.plans) {
+    const page = yield* runPlan(asker, bucket, plan, counts ? { ...query, limit: 0 } : query);
+    if (!isUnready(page)) return { page, plan, index: index?.name ?? null };
+    error ??= unreadyError(index!, page);
+  }
+  return error!;
+}
+
+function* runPlan(asker: Asker, bucket: BucketRef, plan: Plan, terms: PageTerms): Waiting<Page | Unready> {
+  const steps = runQuery(plan, shardsOf(asker, bucket), terms);
+  let next = steps.next([]);
+  while (next.done !== true) {
+    const queries = next.value.map(({ shard, step }) => ({
+      shard,
+      query: (visitsMax: number) => ({ kind: "query", step: { ...step, visitsMax } }) as const,
+    }));
+    const answers = yield* readShards(asker, bucket, queries);
+    const unready = answers.find(isUnready);
+    if (unready !== undefined) return unready;
+    next = steps.next(answers as readonly QueryAnswer[]);
+  }
+  return next.value;
+}

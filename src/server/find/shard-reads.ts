@@ -1,0 +1,89 @@
+/** What queries and the administration of indexes share: finding the bucket, and paced reads. Main thread only. */
+import type { IndexAnswer, IndexQuery, Unready } from "../../indexing/index-reads.ts";
+import type { BucketRef } from "../../cluster/api/request.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { needsOneOrder } from "../../core/levels.ts";
+import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
+import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
+import { type ErrorResult, isError } from "../../record/result.ts";
+import { INVALID_BUCKET, isBucketName } from "../access/bucket-name.ts";
+import { type Actor, type Done, perform, type Task, waiterFor } from "../admin/actor.ts";
+import { pagedKeys } from "../scan/key-walk.ts";
+
+/** The visits of keys in one step of a shard: about two milliseconds. */
+const VISITS_MAX = 2048;
+
+/** A client's request about one bucket. */
+export interface Asker {
+  readonly actor: Actor;
+  readonly bucket: string;
+  /** Asked between two steps. True ends the work, because the client has gone or its deadline has passed. */
+  readonly isAbandoned: () => boolean;
+}
+
+export interface ShardQuery<Query> {
+  readonly shard: number;
+  readonly query: (visitsMax: number) => Query;
+}
+
+/** Runs `work` if the actor has the right. An EnvelopeError that it throws is the outcome. */
+export function performing<Value>(
+  asker: Asker,
+  task: Task,
+  done: Done<Value>,
+  work: (bucket: BucketRef) => Waiting<Value>,
+): void {
+  const { actor, bucket: name } = asker;
+  function* working(done: Done<Value>): Waiting {
+    let outcome: Value | EnvelopeError;
+    try {
+      outcome = yield* work(actor.coordinator.buckets.ref(name));
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      outcome = cause;
+    }
+    done(outcome);
+  }
+  perform(actor, { ...task, bucket: name }, done, (done) =>
+    isBucketName(name) ? run(working(done)) : done(INVALID_BUCKET),
+  );
+}
+
+/** Brings the bucket's definitions up to date. Throws NO_BUCKET, and refuses a quorum bucket. */
+export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
+  const error = yield* awaited<EnvelopeError | null>((done) =>
+    actor.coordinator.buckets.lookUp(bucket.name, waiterFor(done), 0),
+  );
+  if (error !== null) throw error;
+  if (bucket.settings.consistency === "quorum") throw invalidArgument(needsOneOrder("an index or a query"));
+}
+
+export function shardsOf({ actor }: Asker, { shard }: BucketRef): readonly number[] {
+  return shard === null ? Array.from({ length: actor.coordinator.status.shardCount }, (_, one) => one) : [shard];
+}
+
+/** Sends the reads at once, when the user has a share of the node. Throws the first error. */
+export function* readShards<Query extends IndexQuery>(
+  { actor: { coordinator, pace }, isAbandoned }: Asker,
+  bucket: BucketRef,
+  queries: readonly ShardQuery<Query>[],
+): Waiting<readonly IndexAnswer<Query>[]> {
+  while (pace !== null && !pace.shares.hasShare(pace.tenant))
+    yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
+  if (isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
+  const { seed } = bucket;
+  const ask = (at: number, answer: (answer: IndexAnswer<Query> | ErrorResult) => void): void =>
+    coordinator.indexes.read(bucket, queries[at]!.shard, queries[at]!.query(pagedKeys(pace, VISITS_MAX)), answer);
+  const answers = yield* awaited<(IndexAnswer<Query> | ErrorResult)[]>((done) => gather(queries.length, ask, done));
+  const error = answers.find(isError);
+  if (error !== undefined) throw new EnvelopeError(error.code, error.message);
+  // Another bucket of the same name may have other indexes with the same numbers.
+  if (bucket.seed !== seed) throw new EnvelopeError("UNAVAILABLE", "the bucket was created anew; it is safe to retry");
+  return answers as IndexAnswer<Query>[];
+}
+
+export function unreadyError({ name }: IndexDefinition, { unready }: Unready): EnvelopeError {
+  return unready === "failed"
+    ? new EnvelopeError("NO_INDEX", `the build of the index ${quoted(name)} has failed; the list of indexes says why`)
+    : new EnvelopeError("UNAVAILABLE", `the index ${quoted(name)} is still being built; it is safe to retry`);
+}
