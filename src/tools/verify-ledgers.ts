@@ -10,34 +10,21 @@ import { MAX_STAMP, stampOf } from "../core/stamp.ts";
 import { LedgerAudit, type LedgerSource, ledgerSize, valueIn } from "../record/ledger/ledger-audit.ts";
 import { SETTINGS_PREFIX, type ShardSettings, settingsIn } from "../record/system/bucket-settings-format.ts";
 import { FENCE_PREFIX } from "../record/system/catalog-format.ts";
-import type { TreeIdentity, TreeOptions } from "../storage/tree-options.ts";
-import { Tree } from "../storage/tree.ts";
+import type { Tree } from "../storage/tree.ts";
 import type { Check } from "./check.ts";
-
-/** Only the options for reading matter. */
-// biome-ignore format: a list
-const READING: TreeOptions = {
-  blockChecks: "first", tableIo: "mmap", compaction: "leveled", compression: "none", compressionLevel: 1,
-  blockBytes: 4096, bloomBitsPerKey: 10, prefixFilterBytes: 0, level0Tables: 4, levelBytesBase: 2 ** 28,
-  tableBytesMax: 2 ** 26,
-};
 
 export const AFTER_CRASH = "after a crash, start and stop the node once, so that its log reaches the tables";
 
 /** `isComplete`: the log has no entry that the tables lack. */
-export function verifyLedgers(check: Check, directory: string, identity: TreeIdentity, isComplete: boolean): void {
-  check.attempt(directory, () => {
-    const tree = Tree.look(check.disk, directory, READING, identity).read();
-    using _open = { [Symbol.dispose]: () => tree.close() };
-    const source: LedgerSource = {
-      newest: (bucket, key) => tree.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket), MAX_STAMP),
-      cursor: () => tree.cursor([], null),
-    };
-    for (const settings of ledgersIn(source, identity.shard)) {
-      const size = ledgerSize(source, settings.bucket, stampOf(tree.flushed));
-      verifyLedger(check, directory, source, { ...settings, size, isComplete });
-    }
-  });
+export function verifyLedgers(check: Check, directory: string, tree: Tree, shard: number, isComplete: boolean): void {
+  const source: LedgerSource = {
+    newest: (bucket, key) => tree.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket), MAX_STAMP),
+    cursor: () => tree.cursor([], null),
+  };
+  for (const settings of ledgersIn(source, shard)) {
+    const size = ledgerSize(source, settings.bucket, stampOf(tree.flushed));
+    verifyLedger(check, directory, source, { ...settings, size, isComplete });
+  }
 }
 
 function verifyLedger(

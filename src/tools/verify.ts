@@ -17,9 +17,20 @@ import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { verifyLog } from "./verify-log.ts";
 import { currentGeneration, dataDirectory, isDirectoryName, rootDataFiles } from "../storage/shard-directories.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
+import type { TreeOptions } from "../storage/tree-options.ts";
+import { Tree } from "../storage/tree.ts";
+import { verifyIndexes } from "./verify-indexes.ts";
 import { verifyTables } from "./verify-tables.ts";
 import { AFTER_CRASH, verifyLedgers } from "./verify-ledgers.ts";
 import { Check, decoded, type LedgerChecks, withFile } from "./check.ts";
+
+/** Only the options for reading matter. */
+// biome-ignore format: a list
+const READING: TreeOptions = {
+  blockChecks: "first", tableIo: "mmap", compaction: "leveled", compression: "none", compressionLevel: 1,
+  blockBytes: 4096, bloomBitsPerKey: 10, prefixFilterBytes: 0, level0Tables: 4, levelBytesBase: 2 ** 28,
+  tableBytesMax: 2 ** 26,
+};
 
 export interface VerifySummary {
   readonly shardCount: number;
@@ -153,6 +164,16 @@ function noteUnused(check: Check, directory: string, names: readonly string[], g
   }
 }
 
+/** `isComplete`: the log has no entry that the tables lack. */
+function verifyContent(check: Check, directory: string, identity: LogIdentity, isComplete: boolean): void {
+  check.attempt(directory, () => {
+    const tree = Tree.look(check.disk, directory, READING, identity).read();
+    using _open = { [Symbol.dispose]: () => tree.close() };
+    verifyLedgers(check, directory, tree, identity.shard, isComplete);
+    verifyIndexes(check, directory, tree, isComplete);
+  });
+}
+
 function verifyData(check: Check, directory: string, identity: LogIdentity): void {
   for (const name of check.disk.list(directory)) noteQuarantine(check, directory, name, identity);
   const damageBefore = check.counts.damage;
@@ -160,7 +181,7 @@ function verifyData(check: Check, directory: string, identity: LogIdentity): voi
   const areTablesSound = check.counts.damage === damageBefore && !check.isShallow;
   const entries = verifyLog(check, directory, identity);
   if (flushed === null) return;
-  if (areTablesSound) verifyLedgers(check, directory, identity, entries?.lastIndex === flushed.index);
+  if (areTablesSound) verifyContent(check, directory, identity, entries?.lastIndex === flushed.index);
   if (sortLogFiles(check.disk.list(directory)).segments.length === 0) {
     check.damage(directory, "there is a manifest, and the log is gone");
   }

@@ -1,0 +1,235 @@
+/** Every plan of a random query gives what a filter over all documents gives, in pages and in steps of any size. */
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import { bytesOfString, byteString, utf8 } from "../../src/core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../src/core/errors.ts";
+import { auditStep } from "../../src/indexing/audit.ts";
+import { parseDefinition } from "../../src/indexing/definition.ts";
+import { entriesOf, HAS_WIDE, isWide, keyStartOf, partsOf } from "../../src/indexing/entry-format.ts";
+import { documentOf } from "../../src/indexing/json-document.ts";
+import { cursorAt, planQuery } from "../../src/indexing/planner.ts";
+import { runQuery } from "../../src/indexing/query-run.ts";
+import { queryStep } from "../../src/indexing/query-step.ts";
+import { newSeed } from "../seed.ts";
+
+const LONG = "x".repeat(300);
+const INDEXES = [
+  { fields: { s: "string", n: "number" } },
+  { fields: { n: "number" } },
+  { fields: { b: "boolean", s: "string", n: "number" } },
+  { fields: { s: "string", n: "number", b: "boolean" }, separate: true },
+].map((given, at) => ({ ...parseDefinition(`index${at}`, given), number: at + 1 }));
+const OPERANDS = {
+  s: fc.constantFrom("", "a", "ab", "b", "é", `${LONG}a`, `${LONG}b`),
+  n: fc.constantFrom(-2, -0.5, 0, 1, 1.5, 10),
+  b: fc.boolean(),
+};
+
+class MemoryRows {
+  spaces = { values: new Map(), entries: new Map() };
+
+  put(key: string, value: unknown, stampLow = 1, isIndexed = true): void {
+    const bytes = utf8(value === undefined ? "no JSON" : JSON.stringify(value));
+    const version = (stored) => ({ value: stored, expiryMs: 0, stampHigh: 0, stampLow });
+    this.spaces.values.set(key, version(bytes));
+    // Old entries stay. Only a document that becomes wide, or stops being so, would be met twice through them.
+    const isWideValue = bytes.length > 1000;
+    for (const [old, { value }] of this.spaces.entries)
+      if (old.slice(keyStartOf(value)) === key && (isWideValue || isWide({ key: old })))
+        this.spaces.entries.delete(old);
+    for (const part of isIndexed ? INDEXES.flatMap(partsOf) : []) {
+      for (const entry of entriesOf(part, { key, document: documentOf(bytes) })) {
+        this.spaces.entries.set(entry.key, version(entry.value));
+        if (isWide(entry)) this.spaces.entries.set(part.head + HAS_WIDE, version(new Uint8Array(0)));
+      }
+    }
+  }
+
+  get(space, key, start) {
+    return this.spaces[space].get(byteString(key, start)) ?? null;
+  }
+
+  walk(space, { low, high }, isReverse, visit): boolean {
+    const keys = [...this.spaces[space].keys()].filter((key) => key >= low && (high === "" || key < high)).sort();
+    return (isReverse ? keys.reverse() : keys).every((key) => visit(bytesOfString(key), this.spaces[space].get(key)));
+  }
+}
+
+const listOf = (document, name) => [document[name]].flat().filter((value) => value !== undefined && value !== null);
+
+function holds(where, document): boolean {
+  return Object.entries(where).every(([name, condition]) => {
+    if (name === "$or") return condition.some((one) => holds(one, document));
+    if (name === "$not") return !holds(condition, document);
+    const values = listOf(document, name);
+    if (condition === null) return values.length === 0;
+    if (condition.ne !== undefined) return !values.includes(condition.ne);
+    return values.some((value) => meets(value, condition));
+  });
+}
+
+function meets(value, condition): boolean {
+  if (typeof condition !== "object") return value === condition;
+  if (condition.in !== undefined) return condition.in.includes(value);
+  const tests = { gt: (to) => value > to, gte: (to) => value >= to, lt: (to) => value < to, lte: (to) => value <= to };
+  return Object.entries(condition).every(
+    ([operator, operand]) =>
+      typeof value === typeof operand && (tests[operator]?.(operand) ?? value.startsWith(operand)),
+  );
+}
+
+function fieldValue(name: string) {
+  const wide =
+    name === "n" ? [{ weight: 1, arbitrary: fc.constant(Array.from({ length: 300 }, (_, n) => n / 4)) }] : [];
+  return fc.oneof(
+    { weight: 12, arbitrary: OPERANDS[name] },
+    { weight: 3, arbitrary: fc.array(OPERANDS[name], { minLength: 1, maxLength: 3 }) },
+    { weight: 2, arbitrary: fc.constantFrom(undefined, null, name === "s" ? 1 : "1") },
+    ...wide,
+  );
+}
+
+function condition(name: string) {
+  const operand = OPERANDS[name];
+  const bounds = [{ gt: operand }, { lte: operand }, { gte: operand, lt: operand }];
+  const others = [
+    { in: fc.array(operand, { maxLength: 3 }) },
+    { ne: operand },
+    ...(name === "s" ? [{ startsWith: operand }] : []),
+  ];
+  return fc.oneof(operand, operand, fc.constant(null), ...[...bounds, ...others].map((one) => fc.record(one)));
+}
+
+const fields = (of) => fc.record({ s: of("s"), n: of("n"), b: of("b") }, { requiredKeys: [] });
+const document = fc.option(fc.record({ s: fieldValue("s"), n: fieldValue("n"), b: fieldValue("b") }), {
+  nil: undefined,
+});
+const plain = fields(condition);
+const where = fc.oneof(
+  plain,
+  plain,
+  plain,
+  fc.record({ $or: fc.array(plain, { maxLength: 2 }) }),
+  fc.record({ n: condition("n"), $not: plain }),
+);
+const query = fc.record(
+  {
+    where,
+    orderBy: fc.constantFrom("n", "b"),
+    reverse: fc.boolean(),
+    includeMissing: fc.boolean(),
+    prefix: fc.constant("k1"),
+  },
+  { requiredKeys: ["where"] },
+);
+
+function run(shards, plan, terms, visitsMax) {
+  const steps = runQuery(plan, [...shards.keys()], terms);
+  let next = steps.next([]);
+  while (!next.done) {
+    const sent = JSON.parse(JSON.stringify(next.value));
+    next = steps.next(sent.map(({ shard, step }) => queryStep(shards[shard], { ...step, visitsMax })));
+  }
+  return next.value;
+}
+
+/** The value by which a document is sorted: NaN if it has none. */
+function rank({ where, orderBy, reverse }, value): number {
+  const condition = where[orderBy] === null || where[orderBy]?.ne !== undefined ? undefined : where[orderBy];
+  const type = orderBy === "n" ? "number" : "boolean";
+  const own = listOf(value, orderBy).filter(
+    (one) => typeof one === type && (condition === undefined || meets(one, condition)),
+  );
+  return own.length === 0 ? Number.NaN : (reverse ? Math.max : Math.min)(...own);
+}
+
+test("all plans agree with a filter over all documents, also beside stale entries", () => {
+  const writes = fc.array(fc.tuple(fc.nat(24), document), { maxLength: 40, size: "max" });
+  const sizes = fc.record({ limit: fc.constantFrom(1, 3, 100), visitsMax: fc.constantFrom(1, 9, 1000) });
+  let planCount = 0;
+  const property = fc.property(
+    writes,
+    fc.array(query, { minLength: 4 }),
+    sizes,
+    (written, queries, { limit, visitsMax }) => {
+      const shards = [new MemoryRows(), new MemoryRows()];
+      for (const [at, [n, value]] of written.entries()) shards[n % 2].put(`k${n}`, value, at);
+      const model = new Map(written.map(([n, value]) => [`k${n}`, value]));
+      for (const options of queries) {
+        const { orderBy, includeMissing, prefix = "", reverse } = options;
+        const expected = [...model]
+          .filter(([key, value]) => key.startsWith(prefix) && value !== undefined && holds(options.where, value))
+          .filter(([, value]) => orderBy === undefined || includeMissing || !Number.isNaN(rank(options, value)));
+        for (const { plan } of planQuery(INDEXES, { ...options, scan: true }, [""]).plans) {
+          const keys = [];
+          for (let after = null, hasMore = true; hasMore; ) {
+            const page = run(shards, plan, { after, limit, keysOnly: false }, visitsMax);
+            keys.push(...page.hits.map(({ key }) => byteString(key)));
+            [after, hasMore] = [page.hits.at(-1)?.position, page.hasMore];
+            if (hasMore) expect(page.hits).toHaveLength(limit);
+          }
+          planCount += Number(plan.number > 0);
+          expect(keys.toSorted()).toEqual(expected.map(([key]) => key).sort());
+          expect(run(shards, plan, { after: null, limit: 0, keysOnly: true }, visitsMax).matchCount).toBe(keys.length);
+          if (orderBy === undefined || "$or" in options.where) continue;
+          const ranks = keys.map((key) => rank(options, model.get(key)) * (reverse ? -1 : 1) + 0);
+          expect(ranks).toEqual([...Float64Array.from(ranks).sort()]);
+        }
+      }
+    },
+  );
+  fc.assert(property, { seed: newSeed(), numRuns: 40 });
+  expect(planCount).toBeGreaterThan(100);
+});
+
+test("the best plan has the most equalities, and then the order", () => {
+  const best = (options) => planQuery(INDEXES.slice(0, 3), options, [""]).plans[0];
+  expect(best({ where: { s: "a", n: { gt: 1 } }, orderBy: "n" })).toMatchObject({
+    index: { number: 1 },
+    plan: { sorted: null, isExact: true },
+  });
+  expect(best({ where: { b: true, s: "a" } }).index.number).toBe(3);
+  expect(best({ orderBy: "n" }).index.number).toBe(2);
+  expect(() => best({ where: { other: 1 }, orderBy: "n" })).toThrow("With the option scan");
+  expect(() => best({ where: { n: "1" } })).toThrow("has $.n as a number, and the query has another type");
+  const after = cursorAt(best({ orderBy: "n" }).plan, "position");
+  expect(() => best({ orderBy: "n", reverse: true, after })).toThrow("not a cursor of this query");
+});
+
+test("a check finds missing and stale entries", () => {
+  const rows = new MemoryRows();
+  rows.put("sound", { n: 1 });
+  rows.put("changed", { n: 2 });
+  rows.put("changed", { n: 3 }, 2, false);
+  rows.put("other", { n: "1" });
+  const pass = (pass) => auditStep(rows, INDEXES[1], { pass, from: null, visitsMax: 100 });
+  expect(pass("values")).toMatchObject({ faultyKey: "changed", counts: { keys: 3, notIndexed: 1, missing: 1 } });
+  expect(pass("entries")).toMatchObject({ faultyKey: "changed", counts: { entries: 2, stale: 1 } });
+});
+
+test("any options are planned or refused with an error of ours", () => {
+  const key = fc.constantFrom("s", "n", "$or", "$and", "$not", "in", "gt", "lt", "words", "exists", "a[", "__proto__");
+  const anything = fc.anything({ key, maxDepth: 4, withBigInt: true, withDate: true, withTypedArray: true });
+  const options = fc.record(
+    { where: anything, orderBy: anything, after: anything, scan: fc.constant(true) },
+    { requiredKeys: ["where", "scan"] },
+  );
+  const property = fc.property(options, (given) => {
+    const outcome = caught(() => planQuery(INDEXES, given, [""]));
+    return outcome instanceof EnvelopeError || outcome.plans.length > 0;
+  });
+  fc.assert(property, { seed: newSeed(), numRuns: 2000 });
+});
+
+test.each(
+  [
+    [{ n: { gte: Number.NaN } }, "where.n.gte is a string, a number or a boolean"],
+    [{ $or: [{}, { n: { above: 1 } }] }, 'where.$or[1].n.above: "above" is no operator'],
+    [{ s: undefined }, "where.s is undefined"],
+    [{ s: ["a"] }, "write { in: […] }"],
+    [Array.from({ length: 100_000 }).reduce((inner) => ({ $not: inner }), {}), "nested deeper than 32"],
+    [{ $or: Array.from({ length: 300 }, (_, n) => ({ n })) }, "256 conditions in all, at where.$or[256].n"],
+  ].map(([where, message]) => ({ where, message })),
+)("a filter is refused: $message", ({ where, message }) => {
+  expect(() => planQuery(INDEXES, { where, scan: true }, [""])).toThrow(message);
+});
