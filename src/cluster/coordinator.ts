@@ -49,7 +49,7 @@ export interface Coordinator {
   readonly backups: BackupAdmin;
   /** Signed heads, proofs and the records of ledgers. */
   readonly integrity: Integrity;
-  readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry">;
+  readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry" | "visitsMax">;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   readonly ledgerWaits: Pick<LedgerWaits, "until">;
   wallMs(): number;

@@ -8,7 +8,7 @@ export type IndexQuery =
   | { readonly kind: "audit"; readonly number: number; readonly step: AuditStep }
   | { readonly kind: "progress" }
   /** The next step that the leader should log; null if there is nothing to do. */
-  | { readonly kind: "upkeep" };
+  | { readonly kind: "upkeep"; readonly visitsMax: number };
 
 /** The shard cannot use the index. `absent`: it has not got the definition yet, or the index was dropped. */
 export interface Unready {

@@ -33,6 +33,8 @@ const TOO_MANY = errorResult(
 export type IndexChange = (bucket: BucketRef, number: number) => readonly IndexDefinition[];
 
 export class NodeIndexes {
+  /** The visits of keys in one step of a query or a build: about two milliseconds. The simulator lowers it. */
+  visitsMax = 2048;
   readonly #node: RoutingParts;
   readonly #dispatcher: Dispatcher;
   /** The shards in which a step is under way. */
@@ -109,7 +111,7 @@ export class NodeIndexes {
   *#tend({ shard, indexes: { unfinished } }: ShardGroup): Waiting {
     const dispatcher = this.#dispatcher;
     this.#tending.add(shard);
-    const query = { kind: "upkeep" } as const;
+    const query = { kind: "upkeep", visitsMax: this.visitsMax } as const;
     let hasAdvanced = false;
     for (const bucket of [...unfinished]) {
       const work = { kind: "read", read: { type: "index", bucket, query } } as const;

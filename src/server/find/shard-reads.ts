@@ -10,9 +10,6 @@ import { INVALID_BUCKET, isBucketName } from "../access/bucket-name.ts";
 import { type Actor, type Done, perform, type Task, waiterFor } from "../admin/actor.ts";
 import { pagedKeys } from "../scan/key-walk.ts";
 
-/** The visits of keys in one step of a shard: about two milliseconds. */
-const VISITS_MAX = 2048;
-
 /** A client's request about one bucket. */
 export interface Asker {
   readonly actor: Actor;
@@ -73,7 +70,12 @@ export function* readShards<Query extends IndexQuery>(
   if (isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
   const ask = (at: number, answer: (answer: IndexAnswer<Query> | ErrorResult) => void): void =>
-    coordinator.indexes.read(bucket, queries[at]!.shard, queries[at]!.query(pagedKeys(pace, VISITS_MAX)), answer);
+    coordinator.indexes.read(
+      bucket,
+      queries[at]!.shard,
+      queries[at]!.query(pagedKeys(pace, coordinator.indexes.visitsMax)),
+      answer,
+    );
   const answers = yield* awaited<(IndexAnswer<Query> | ErrorResult)[]>((done) => gather(queries.length, ask, done));
   const error = answers.find(isError);
   if (error !== undefined) throw new EnvelopeError(error.code, error.message);

@@ -121,7 +121,7 @@ export class ShardIndexes {
         return record.indexes;
       case "upkeep": {
         const task = taskOf(record);
-        return task && nextStep(rows, record.revision, task);
+        return task && nextStep(rows, record.revision, task, query.visitsMax);
       }
       default:
         return unreachable(query);

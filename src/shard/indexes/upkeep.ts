@@ -8,13 +8,11 @@ import { Budget, type Range, type Rows, restOf, type Version, walkStep } from ".
 import type { Task, UpkeepStep } from "../../indexing/upkeep-format.ts";
 import { addEntry, type EntryChange } from "./entry-writer.ts";
 
-/** A step takes a few milliseconds on each replica. */
-const STEP_VISITS = 2048;
 const SHOWN_KEY_BYTES = 48;
 
 /** Reads how far the next step goes. Only the leader does. */
-export function nextStep(rows: Rows, revision: number, { index, walk }: Task): UpkeepStep {
-  const budget = new Budget(STEP_VISITS);
+export function nextStep(rows: Rows, revision: number, { index, walk }: Task, visitsMax: number): UpkeepStep {
+  const budget = new Budget(visitsMax);
   let keyCount = 0;
   let why: string | null = null;
   const reached = walkStep(rows, walk, budget, (key, version) => {
