@@ -81,8 +81,11 @@ export class NodeIndexes {
   /** Called regularly. A step that fails is tried again at the next call. */
   tend(): void {
     for (const { group } of this.#node.lanes) {
-      if (group.indexes.unfinished.size > 0 && group.accepting && !this.#tending.has(group.shard))
-        run(this.#tend(group));
+      const { unfinished } = group.indexes;
+      // Records vanish without notice when a replica is given up, or is replaced by a snapshot from another member.
+      for (const bucket of unfinished)
+        if (group.appliedIndex === 0 || group.fences.has(bucket)) unfinished.delete(bucket);
+      if (unfinished.size > 0 && group.accepting && !this.#tending.has(group.shard)) run(this.#tend(group));
     }
   }
 
@@ -118,9 +121,6 @@ export class NodeIndexes {
       const step = decodeIndexAnswer<typeof query>(
         yield* awaited((answer) => dispatcher.submitOwn(shard, work, answer)),
       );
-      // A snapshot from another member may have removed the record without notice.
-      if (isError(step) && step.code === "FENCED" && this.#node.lanes[shard]!.group.fences.has(bucket))
-        unfinished.delete(bucket);
       if (step === null || isError(step)) continue;
       const value = encodeUpkeep(step);
       const result = yield* awaited<Result>((answer) =>
