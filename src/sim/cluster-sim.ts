@@ -7,6 +7,7 @@
  *   - with clocks that were set, keys live as long as requested (lifetimes.ts)
  *   - the logs hold every write once, in the order in which its connection sent it (see committed-writes.ts)
  *   - heads and proofs agree with the acknowledged writes (ledger-clients.ts, state-clients.ts, witness.ts)
+ *   - queries agree with a model, and every replica's entries with its values (index-clients.ts, replica-entries.ts)
  *   - quorum buckets converge, lose nothing, and forget what was deleted (quorum-end.ts)
  *
  * and during the whole run:
@@ -26,6 +27,8 @@ import { WatchClients } from "./clients/watch-clients.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { Divergence } from "./faults/divergence.ts";
 import { Auditor } from "./clients/auditor.ts";
+import { IndexClients } from "./clients/index-clients.ts";
+import { wrongEntry } from "./checks/replica-entries.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { StateClients } from "./clients/state-clients.ts";
 import { Witness } from "./checks/witness.ts";
@@ -148,6 +151,7 @@ class ClusterSim {
     this.#tasks = this.#newTasks(scenario);
     this.#quorum = quorumClientCount === 0 ? null : new QuorumClients(this.#tasks, this.#nodes, quorumClientCount);
     this.witness = new Witness(hasTurnover(scenario) ? 1 : this.#nodes.length);
+    if (weather === "indexes") this.#tasks.start([new IndexClients(new Auditor(this.#tasks, this.witness)).setUp()]);
     if (hasProofs(seed, weather)) this.#startProofs();
     else if (scenario === "divergence")
       this.#tasks.start([this.#divergence.inPlainBucket(this.#tasks, random.pick(this.#nodes))]);
@@ -319,7 +323,7 @@ class ClusterSim {
 
   #isAtRest(): boolean {
     if (!this.#tasks.isIdle) return false;
-    if (!this.#clients.every((client) => client.isIdle)) return false;
+    if (!this.#clients.every((client) => client.isIdle) || this.#staying.some(isBuilding)) return false;
     return isAtRest(this.#nodes, this.#shape, hasTurnover(this.#scenario)) && !this.#staying.some(hasCommitRecords);
   }
 
@@ -366,10 +370,16 @@ class ClusterSim {
       for (const node of this.#staying.filter((one) => holds(one, shard))) {
         const index = node.coordinator?.status.shards()[shard]?.appliedIndex ?? 0;
         this.#states.compare(node, shard, index);
+        const fault = node.read(shard, wrongEntry);
+        if (fault !== null) this.#violations.push(`in shard ${shard} of ${node.name}, ${fault}`);
       }
     }
     this.#gatherViolations();
   }
+}
+
+function isBuilding({ coordinator }: SimNode): boolean {
+  return coordinator?.status.figures()["index_builds_unfinished"] !== 0;
 }
 
 function holds(node: SimNode, shard: number): boolean {

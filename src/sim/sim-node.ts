@@ -28,7 +28,7 @@ import { SimClock } from "./world/sim-clock.ts";
 import { DAMAGE_CODES, SimDisk, SimulatedCrash } from "./world/sim-disk.ts";
 import type { Survival } from "./world/sim-inode.ts";
 import type { Wire } from "./world/sim-network.ts";
-import { addressOf, CLUSTER, COMPARE_BYTES_PER_SECOND, settingsOf } from "./sim-settings.ts";
+import { addressOf, CLUSTER, COMPARE_BYTES_PER_SECOND, INDEX_VISITS, settingsOf } from "./sim-settings.ts";
 import { openSimShard, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { Trace } from "./world/trace.ts";
 import type { SimClusterShape } from "./weathers.ts";
@@ -257,6 +257,7 @@ export class SimNode {
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
     node.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND;
     if (shape.quorumLimits !== undefined) node.quorum.limits = shape.quorumLimits;
+    node.coordinator.indexes.visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
     life.node = node;
     node.start();
   }
@@ -370,15 +371,16 @@ export class SimNode {
    * files.
    */
   state(shard: number, stamp: Stamp, buckets: ReadonlySet<number>): ReplicaState | null {
-    return this.#read(shard, (reader) => replicaState(reader, stamp, buckets));
+    return this.read(shard, (reader) => replicaState(reader, stamp, buckets));
   }
 
   /** Reads the node's part of the quorum buckets. Null in the same cases as `state`. */
   readLocal<Found>(read: (reader: ShardReader) => Found): Found | null {
-    return this.#read(this.#world.shape.shardCount, read);
+    return this.read(this.#world.shape.shardCount, read);
   }
 
-  #read<Found>(shard: number, read: (reader: ShardReader) => Found): Found | null {
+  /** Null in the same cases as `state`. */
+  read<Found>(shard: number, read: (reader: ShardReader) => Found): Found | null {
     const reader = this.#life?.shards[shard]?.reader;
     if (reader === undefined || this.disk.isDead) return null;
     return this.disk.spare(() => {

@@ -17,6 +17,8 @@ const LIMITS = {
 };
 /** A leader compares its shards four times a second. */
 export const COMPARE_BYTES_PER_SECOND = 2 * KIB ** 3;
+/** The steps of queries and builds in the lives of a node. Writes and faults come between the short ones. */
+export const INDEX_VISITS = [2048, 24, 10];
 /** Number of values that a setting takes over a node's lives. */
 const SETTINGS_COUNT = 3;
 

@@ -21,6 +21,7 @@
  *   proofs     a ledger and a state bucket are written and proved, under the faults of one of several other weathers
  *   quorum     clients of quorum buckets under the ordinary faults, while clocks differ and nodes are away for days
  *   moves      the same clients, while nodes also join, leave, and lose their disks and are removed by force
+ *   indexes    indexes are built, queried and dropped while documents are written, under the faults of other weathers
  */
 import type { QuorumLimits } from "../core/levels.ts";
 
@@ -40,6 +41,7 @@ export const WEATHERS = [
   "proofs",
   "quorum",
   "moves",
+  "indexes",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 

@@ -84,7 +84,8 @@ export class NodeIndexes {
       const { unfinished } = group.indexes;
       // Records vanish without notice when a replica is given up, or is replaced by a snapshot from another member.
       for (const bucket of unfinished)
-        if (group.appliedIndex === 0 || group.fences.has(bucket)) unfinished.delete(bucket);
+        if (group.appliedIndex === 0 || (group.fences.has(bucket) && !group.fences.awaits(bucket)))
+          unfinished.delete(bucket);
       if (unfinished.size > 0 && group.accepting && !this.#tending.has(group.shard)) run(this.#tend(group));
     }
   }

@@ -6,6 +6,7 @@ import type { Weather } from "../../../src/sim/weathers.ts";
 import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
 import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
 import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
+import { PLANTED_INDEX_BUGS } from "./planted-index-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 import { PLANTED_PROOF_BUGS } from "./planted-proof-bugs.ts";
 import { PLANTED_QUORUM_BUGS } from "./planted-quorum-bugs.ts";
@@ -28,6 +29,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_COMMIT_BUGS,
   ...PLANTED_PROOF_BUGS,
   ...PLANTED_QUORUM_BUGS,
+  ...PLANTED_INDEX_BUGS,
   "a tool repeats a write without a session": {
     changes: [{ file: "src/sim/clients/loader.ts", text: "{ session, sequence: 1 }", replacement: "undefined" }],
     seedCount: 20,

@@ -1,0 +1,53 @@
+/** Compares the entries of indexes in one replica with those that its values should have. */
+import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { COMPANIONS, companionId } from "../../core/companions.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { entriesOf, HAS_WIDE, HEAD_BYTES, isWide, partsOf } from "../../indexing/entry-format.ts";
+import { documentOf } from "../../indexing/json-document.ts";
+import { bucketOfKey, decodeIndexes, liveIndexes, taskOf } from "../../indexing/upkeep-format.ts";
+import type { ShardReader } from "../../shard/reads/shard-reader.ts";
+import { entriesOf as rowsOf } from "./replica-state.ts";
+
+/** Describes the first difference; null if there is none. All builds and removals must have ended. */
+export function wrongEntry(reader: ShardReader): string | null {
+  for (const [key, value] of rowsOf(reader, SYSTEM_BUCKET, null)) {
+    const bucket = bucketOfKey(key);
+    if (bucket === null) continue;
+    const record = decodeIndexes(value);
+    if (taskOf(record) !== null) return `the indexes of bucket ${bucket} are unfinished`;
+    const parts = liveIndexes(record).flatMap(({ definition }) => partsOf(definition));
+    const expected = new Set<string>();
+    for (const { key, value, expiryMs } of versionsOf(reader, bucket)) {
+      for (const part of parts) {
+        for (const entry of entriesOf(part, { key, document: documentOf(value) })) {
+          expected.add(shown({ ...entry, expiryMs }));
+          if (isWide(entry)) expected.add(shown({ key: part.head + HAS_WIDE, value: EMPTY_BYTES, expiryMs: 0 }));
+        }
+      }
+    }
+    // The mark of wide documents outlives them.
+    const isMark = (key: string): boolean =>
+      key[HEAD_BYTES] === HAS_WIDE && parts.some(({ head }) => key.startsWith(head));
+    for (const entry of versionsOf(reader, companionId(COMPANIONS.index, bucket)))
+      if (!expected.delete(shown(entry)) && !isMark(entry.key))
+        return `bucket ${bucket} has the stale entry ${shown(entry)}`;
+    for (const entry of expected) return `bucket ${bucket} lacks the entry ${entry}`;
+  }
+  return null;
+}
+
+interface Row {
+  readonly key: string;
+  readonly value: Uint8Array;
+  readonly expiryMs: number;
+}
+
+function* versionsOf(reader: ShardReader, bucket: number): Generator<Row> {
+  using walk = reader.iterate({ bucket, prefix: EMPTY_BYTES, low: EMPTY_BYTES, high: null }, null);
+  for (walk.first(); walk.valid; walk.next())
+    yield { key: byteString(walk.key), value: walk.value.slice(), expiryMs: walk.expiryMs };
+}
+
+function shown({ key, value, expiryMs }: Row): string {
+  return `${JSON.stringify(key)}=${value.toHex()} until ${expiryMs}`;
+}

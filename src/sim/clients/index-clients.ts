@@ -1,0 +1,264 @@
+/**
+ * Clients that create and drop indexes, query them and empty their buckets, while others write documents. One bucket is
+ * spread. The other lies in one shard, and has a unique index from the start and another one at times.
+ *
+ *   - a query finds each matching document that did not change meanwhile, once and in order, and no outdated one
+ *   - a unique value never has two owners, and no write or build is refused without a possible duplicate
+ *   - `verify` finds no fault, and every build ends
+ */
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { type ErrorResult, errorResult, isError, type Result } from "../../record/result.ts";
+import { UNRECORDED } from "../../server/access/audit-log.ts";
+import { ANYBODY } from "../../server/access/principal.ts";
+import type { Actor, Done } from "../../server/admin/actor.ts";
+import {
+  checkIndex,
+  createIndex,
+  dropIndex,
+  type IndexCheck,
+  type IndexStatus,
+  listIndexes,
+} from "../../server/find/indexes.ts";
+import { type Counted, countFound, type Found, find } from "../../server/find/queries.ts";
+import type { Asker } from "../../server/find/shard-reads.ts";
+import { type Doc, DocumentHistory, valuesOf } from "../checks/document-history.ts";
+import type { Task } from "../tasks.ts";
+import { type Auditor, asked } from "./auditor.ts";
+import { type DocumentWrite, DocumentWriter } from "./document-writer.ts";
+import { FIELD_SETS, isMatch, PREFIXES, type RandomQuery, randomQuery } from "./random-documents.ts";
+
+const [GOODS, PEOPLE] = ["goods", "people"];
+const [WRITER_COUNT, READER_COUNT] = [4, 2];
+const INDEXES_MAX = 4;
+const FINAL_QUERY_COUNT = 10;
+
+interface UniqueIndex {
+  readonly field: string;
+  /** It was reported as ready, and no client has tried to drop it. */
+  isInForce: boolean;
+  /** Infinity while it may exist. A request that was not answered may create it at any later time. */
+  goneAt: number;
+  isAnswered: boolean;
+}
+
+export class IndexClients {
+  readonly #auditor: Auditor;
+  readonly #people = new DocumentHistory();
+  readonly #histories = new Map([
+    [GOODS, new DocumentHistory()],
+    [PEOPLE, this.#people],
+  ]);
+  readonly #unique = new Map<string, UniqueIndex>([
+    ["email", { field: "email", isInForce: true, goneAt: Infinity, isAnswered: true }],
+  ]);
+  readonly #violations: string[];
+
+  constructor(auditor: Auditor) {
+    this.#auditor = auditor;
+    this.#violations = auditor.tasks.violations;
+  }
+
+  /** Creates the buckets, and then starts the clients. */
+  *setUp(): Task {
+    const auditor = this.#auditor;
+    yield* auditor.create(GOODS, {});
+    yield* auditor.create(PEOPLE, { placement: "single" });
+    const email = { fields: { email: "string" }, unique: true };
+    while (isError(yield* call<IndexStatus>(PEOPLE, (asker, done) => createIndex(asker, "email", email, done))));
+    const writer = (): Task =>
+      new DocumentWriter(auditor, this.#histories).task((...answered) => this.#judge(...answered));
+    const tasks = [
+      ...Array.from({ length: WRITER_COUNT }, writer),
+      ...Array.from({ length: READER_COUNT }, () => this.#read()),
+    ];
+    tasks.push(this.#administer(GOODS), this.#administer(PEOPLE));
+    if (auditor.tasks.random.chance(0.5)) tasks.push(this.#empty());
+    auditor.tasks.start(tasks, auditor.pace);
+  }
+
+  #judge(writes: readonly DocumentWrite[], result: Result): void {
+    const now = this.#auditor.tick();
+    this.#checkOwners(now);
+    if (result.kind !== "error" || result.code !== "DUPLICATE") return;
+    const { sentAt } = writes[0]!.state;
+    const [, index] = [...this.#unique].find(([name]) => result.message.includes(`"${name}"`))!;
+    const own = writes.filter(({ bucket }) => bucket === PEOPLE);
+    const hasRival = (write: DocumentWrite, value: unknown): boolean =>
+      own.some((other) => other !== write && valuesOf(other.state.doc, index.field).includes(value)) ||
+      this.#people.owners(index.field, value, sentAt, now).some((owner) => !own.some(({ key }) => key === owner));
+    const hasCause = own.some((write) =>
+      valuesOf(write.state.doc, index.field).some((value) => hasRival(write, value)),
+    );
+    if (hasCause && (index.goneAt > sentAt || this.#people.meetsEmptying(sentAt, now))) return;
+    this.#violations.push(`a write of ${own.map(({ key }) => key)} was refused without cause: ${result.message}`);
+  }
+
+  #checkOwners(now: number): void {
+    for (const { field, isInForce } of this.#unique.values()) {
+      const duplicate = isInForce ? this.#people.duplicateIn(field, now) : null;
+      if (duplicate !== null) this.#violations.push(duplicate);
+    }
+  }
+
+  *#administer(bucket: string): Task {
+    const { tasks } = this.#auditor;
+    const { random } = tasks;
+    for (;;) {
+      const wasClosing = tasks.isClosing;
+      const indexes = yield* call<readonly IndexStatus[]>(bucket, listIndexes);
+      if (isError(indexes)) continue;
+      for (const status of indexes) this.#note(status);
+      if (wasClosing && indexes.every(({ state }) => state !== "building")) return;
+      if (tasks.isClosing || random.chance(0.3)) continue;
+      const one = random.pickIfAny(indexes);
+      if (one?.state === "ready" && random.chance(0.3)) yield* this.#verify(bucket, one.name);
+      else if (indexes.length < INDEXES_MAX) yield* this.#create(bucket);
+      else if (one!.name !== "email") yield* this.#drop(bucket, one!.name);
+    }
+  }
+
+  #note({ name, state, error }: IndexStatus): void {
+    const index = this.#unique.get(name);
+    if (state === "failed" && (index?.isInForce ?? true))
+      this.#violations.push(`the index ${name} has failed: ${error}`);
+    if (state === "ready" && index?.isAnswered === true) index.isInForce = true;
+    this.#checkOwners(this.#auditor.tick());
+  }
+
+  *#create(bucket: string): Task {
+    const { random } = this.#auditor.tasks;
+    const name = `i${this.#auditor.tick()}`;
+    const unique = bucket === PEOPLE && random.chance(0.3);
+    const definition = unique
+      ? { fields: { badge: "number" }, unique }
+      : { fields: random.pick(FIELD_SETS), prefix: random.pick(["", "", ...PREFIXES]), separate: random.chance(0.2) };
+    const index = { field: "badge", isInForce: false, goneAt: Infinity, isAnswered: false };
+    if (unique) this.#unique.set(name, index);
+    index.isAnswered = !isError(
+      yield* call<IndexStatus>(bucket, (asker, done) => createIndex(asker, name, definition, done)),
+    );
+  }
+
+  *#drop(bucket: string, name: string): Task {
+    const index = this.#unique.get(name);
+    const wasAnswered = index?.isAnswered === true;
+    if (index !== undefined) Object.assign(index, { isInForce: false, isAnswered: false });
+    const dropped = yield* call<true>(bucket, (asker, done) => dropIndex(asker, name, (error) => done(error ?? true)));
+    if (wasAnswered && dropped === true) index.goneAt = this.#auditor.tick();
+  }
+
+  *#verify(bucket: string, name: string): Task {
+    const check = yield* call<IndexCheck>(bucket, (asker, done) => checkIndex(asker, name, "verify", done));
+    if (!isError(check) && check.faultyKey !== null)
+      this.#violations.push(
+        `verify finds a fault in ${name}: ${JSON.stringify({ ...check, faultyKey: text(check.faultyKey) })}`,
+      );
+  }
+
+  /** The condition on the id keeps a request that was given up from taking effect after a later one. */
+  *#empty(): Task {
+    const { tasks } = this.#auditor;
+    while (!tasks.isClosing) {
+      const [bucket, history] = tasks.random.pick([...this.#histories]);
+      yield (node, waiter) => node.buckets.lookUp(bucket, waiter, 0);
+      if (!tasks.random.chance(0.04)) continue;
+      const emptying = { sentAt: this.#auditor.tick(), endedAt: Infinity };
+      history.emptyings.push(emptying);
+      while (isError(yield ({ buckets }, waiter) => buckets.renew(bucket, waiter, 0, { ifId: buckets.ref(bucket).id })))
+        yield (node, waiter) => node.buckets.lookUp(bucket, waiter, 0);
+      emptying.endedAt = this.#auditor.tick();
+    }
+  }
+
+  *#read(): Task {
+    const { tasks } = this.#auditor;
+    const { random } = tasks;
+    for (let left = FINAL_QUERY_COUNT; left > 0; left -= Number(tasks.isClosing)) {
+      const [bucket, history] = random.pick([...this.#histories]);
+      const query = randomQuery(random);
+      const options = { ...query, scan: random.chance(0.5), limit: random.pick([2, 5, 100, 100]) };
+      const from = this.#auditor.tick();
+      const found = random.chance(0.2) ? yield* counted(bucket, options) : yield* allHits(bucket, options);
+      if (found === null) continue;
+      const to = this.#auditor.tick();
+      const possible = new Map(history.keys.keys().map((key) => [key, history.possible(key, from, to)]));
+      const fault = typeof found === "number" ? wrongCount(query, possible, found) : wrongHits(query, possible, found);
+      if (fault !== null) this.#violations.push(`the query ${JSON.stringify(options)} in ${bucket} ${fault}`);
+    }
+  }
+}
+
+type Possible = ReadonlyMap<string, ReadonlySet<Doc | null>>;
+
+interface Hit {
+  readonly key: string;
+  readonly value: string;
+}
+
+/** A query is no snapshot: it may miss a document that changes meanwhile, or meet each of its versions. */
+function wrongCount(query: RandomQuery, possible: Possible, count: number): string | null {
+  let [least, most] = [0, 0];
+  for (const [key, docs] of possible) {
+    const { length } = [...docs].filter((doc) => isMatch(query, key, doc));
+    if (docs.size === 1) least += length;
+    most += length;
+  }
+  return count >= least && count <= most ? null : `counts ${count}, and not ${least} to ${most}`;
+}
+
+function wrongHits(query: RandomQuery, possible: Possible, hits: readonly Hit[]): string | null {
+  const docs: Doc[] = [];
+  for (const { key, value } of hits) {
+    const doc = [...(possible.get(key) ?? [])].find((one) => JSON.stringify(one) === value);
+    if (!doc || !isMatch(query, key, doc))
+      return `finds ${key} as ${value.slice(0, 100)}, which is outdated or no match`;
+    if (docs.includes(doc)) return `finds ${key} twice`;
+    docs.push(doc);
+  }
+  for (const [key, [doc = null, other]] of possible)
+    if (other === undefined && isMatch(query, key, doc) && !docs.includes(doc!)) return `misses ${key}`;
+  const sizes = query.orderBy === undefined ? [] : docs.map(({ size }) => Number(size) * (query.reverse ? -1 : 1));
+  return sizes.some((size, at) => size > (sizes[at + 1] ?? size)) ? `is out of order: ${sizes}` : null;
+}
+
+/** Null after an error. */
+function* counted(bucket: string, options: object): Task<number | null> {
+  const found = yield* call<Counted>(bucket, (asker, done) => countFound(asker, options, done));
+  return isError(found) ? null : found.count;
+}
+
+/** Each page may come from another node. Null after an error. */
+function* allHits(bucket: string, options: object): Task<readonly Hit[] | null> {
+  const hits: Hit[] = [];
+  for (let after: string | null = null; ; ) {
+    const page: Found | ErrorResult = yield* call<Found>(bucket, (asker, done) =>
+      find(asker, { ...options, after }, done),
+    );
+    if (isError(page)) return null;
+    hits.push(...page.entries.map(({ key, value }) => ({ key: text(key), value: text(value) })));
+    if (page.cursor === null) return hits;
+    after = page.cursor;
+  }
+}
+
+/** Calls a function of server/find/ as a port does. */
+function call<Value>(bucket: string, work: (asker: Asker, done: Done<Value>) => void): Task<Value | ErrorResult> {
+  return asked<Value>((node, done) =>
+    work({ actor: actorAt(node), bucket, isAbandoned: () => false }, (outcome) =>
+      done(outcome instanceof EnvelopeError ? errorResult(outcome.code, outcome.message) : outcome),
+    ),
+  );
+}
+
+function actorAt(coordinator: Coordinator): Actor {
+  return {
+    coordinator,
+    principal: ANYBODY,
+    pace: null,
+    refuse: ({ command }) => new EnvelopeError("FORBIDDEN", command),
+    record: (_, next) => next(UNRECORDED),
+    outcomeOf: String,
+  };
+}

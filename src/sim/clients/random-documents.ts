@@ -1,0 +1,73 @@
+/** Random documents, indexes and queries, and the model's own reading of a query. It shares no code with indexing/. */
+import type { Random } from "../../core/random.ts";
+import { type Doc, valuesOf } from "../checks/document-history.ts";
+
+export const PREFIXES = ["a/", "b/"];
+const COLORS = ["blue", "green", "red"];
+const SIZE_COUNT = 8;
+const TAG_COUNT = 6;
+/** So many entries fill a good part of a memtable, and more than 256 make a document wide. */
+const MANY_TAGS = [100, 200, 300];
+const PADDING_BYTES_MAX = 2000;
+/** Writers often race for an address. A badge is rarely taken, so some builds of its unique index succeed. */
+const [EMAIL_COUNT, BADGE_COUNT] = [60, 120];
+
+export const FIELD_SETS: readonly Readonly<Record<string, string>>[] = [
+  { color: "string" },
+  { size: "number" },
+  { tags: "string[]" },
+  { color: "string", size: "number" },
+  { tags: "string[]", size: "number" },
+  { size: "number", color: "string", tags: "string[]" },
+];
+
+export interface RandomQuery {
+  readonly where: Doc;
+  readonly prefix: string;
+  readonly orderBy: "size" | undefined;
+  readonly reverse: boolean;
+}
+
+/** `id` makes the document unique. */
+export function randomDoc(random: Random, id: number): Doc {
+  const tag = (): string => `t${random.below(TAG_COUNT)}`;
+  const many = (): readonly string[] => Array.from({ length: random.pick(MANY_TAGS) }, (_, n) => `t${n}`);
+  const email = (): string => `e${random.below(EMAIL_COUNT)}`;
+  return {
+    id,
+    color: random.chance(0.9) ? random.pick(COLORS) : random.pick([7, null, undefined]),
+    size: random.chance(0.9) ? random.below(SIZE_COUNT) : undefined,
+    tags: random.chance(0.04) ? many() : Array.from({ length: random.below(4) }, tag),
+    email: random.chance(0.7) ? email() : random.pick([undefined, undefined, [email(), email()]]),
+    badge: random.chance(0.5) ? random.below(BADGE_COUNT) : undefined,
+    padding: " ".repeat(random.chance(0.4) ? random.below(PADDING_BYTES_MAX) : 0),
+  };
+}
+
+export function randomQuery(random: Random): RandomQuery {
+  const low = random.below(SIZE_COUNT);
+  const conditions = {
+    color: random.pick([random.pick(COLORS), { in: [random.pick(COLORS), random.pick(COLORS)] }]),
+    size: random.pick([low, { gte: low }, { gte: low - 3, lt: low + 2 }]),
+    tags: random.pick([`t${random.below(TAG_COUNT)}`, { gte: "t1", lt: "t4" }]),
+    email: { gte: `e${low}` },
+  };
+  const fields = random.chance(0.1) ? ["email"] : Object.keys(random.pick(FIELD_SETS));
+  return {
+    where: Object.fromEntries(Object.entries(conditions).filter(([field]) => fields.includes(field))),
+    prefix: random.pick(["", ...PREFIXES]),
+    orderBy: random.chance(0.4) ? "size" : undefined,
+    reverse: random.chance(0.3),
+  };
+}
+
+export function isMatch({ where, prefix, orderBy }: RandomQuery, key: string, doc: Doc | null): boolean {
+  if (!key.startsWith(prefix) || (orderBy !== undefined && doc?.[orderBy] === undefined)) return false;
+  return Object.entries(where).every(([field, wanted]) => valuesOf(doc, field).some((value) => meets(value, wanted)));
+}
+
+function meets(value: unknown, wanted: unknown): boolean {
+  if (typeof wanted !== "object") return value === wanted;
+  const { in: listed, gte, lt } = wanted as { in?: readonly unknown[]; gte: number; lt?: number };
+  return listed?.includes(value) ?? ((value as number) >= gte && (lt === undefined || (value as number) < lt));
+}

@@ -1,0 +1,38 @@
+/** Mistakes in indexes (see `planted-bugs.ts`). */
+
+function bug(seedCount: number, file: string, text: string, replacement: string) {
+  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount, weather: "indexes" } as const;
+}
+
+export const PLANTED_INDEX_BUGS = {
+  "an index keeps an entry after an overwrite": bug(
+    20,
+    "shard/indexes/entry-writer",
+    "if (!added.some((entry) => entry.key === key))",
+    "if (added.length === 0)",
+  ),
+  "an index misses a write during its build": bug(
+    50,
+    "shard/indexes/entry-writer",
+    "const added = entriesOf(part, after);",
+    'const added = state === "building" ? [] : entriesOf(part, after);',
+  ),
+  "a unique index gets a duplicate through a two-phase commit": bug(
+    20,
+    "cluster/commit/attempt",
+    "this.#uniqueShards.add(part.shard);",
+    "this.#uniqueShards.clear();",
+  ),
+  "an index finds an expired key": bug(
+    20,
+    "shard/indexes/shard-indexes",
+    "queryStep(new StoreRows(this.#context.store, bucket, nowMs), step)",
+    "queryStep(new StoreRows(this.#context.store, bucket, step.plan.number === 0 ? nowMs : 0), step)",
+  ),
+  "an index is used before every shard has it": bug(
+    50,
+    "server/find/queries",
+    "const unready = answers.find(isUnready);\n    if (unready !== undefined) return unready;\n    next = steps.next(answers as readonly QueryAnswer[]);",
+    "if (answers.every(isUnready)) return answers[0];\n    next = steps.next(answers.map((one) => (isUnready(one) ? { hits: [], matchCount: 0, reached: null } : one)));",
+  ),
+};
