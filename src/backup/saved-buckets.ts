@@ -8,6 +8,7 @@ import {
   decodeBucketEntry,
   NUMBERED_BUCKETS,
 } from "../record/system/catalog-format.ts";
+import { SCHEMA_PREFIX } from "../record/system/schema-format.ts";
 
 export interface SavedBucket extends BucketEntry {
   readonly name: string;
@@ -23,6 +24,12 @@ export function bucketOfRow({ key, value }: Row): SavedBucket | null {
   return value === null || !name.startsWith(BUCKET_PREFIX)
     ? null
     : savedBucket(name.slice(BUCKET_PREFIX.length), value);
+}
+
+/** The seed of the bucket whose schema is in the row; null for any other row. */
+export function seedOfSchemaRow({ key }: Row): number | null {
+  const name = text(key);
+  return name.startsWith(SCHEMA_PREFIX) ? Number.parseInt(name.slice(SCHEMA_PREFIX.length), 10) : null;
 }
 
 /** The buckets with these names; all if there are none. Throws NO_BUCKET, which says that `where` lacks one. */

@@ -11,7 +11,7 @@ import { PartWriter } from "./part-writer.ts";
 import type { ReportedRun } from "./reported-run.ts";
 import { splitIntoParts } from "./parts.ts";
 import { checkInterrupt } from "../env/retries.ts";
-import { bucketOfRow, bucketsIn, clustersFor, isQuorum, type SavedBucket } from "./saved-buckets.ts";
+import { bucketOfRow, bucketsIn, clustersFor, isQuorum, type SavedBucket, seedOfSchemaRow } from "./saved-buckets.ts";
 
 const LOCK_POLL_MS = 500;
 
@@ -101,7 +101,9 @@ async function writeFiles(run: BackupSource, pin: PinnedMoment, { id, names, isF
     for (const shard of shards.get(bucket.id) ?? [])
       yield* splitIntoParts(run.counted(pin.rows(shard, bucket.id, null)));
   }
-  const kept = entries.filter((row) => isWhole || names.includes(bucketOfRow(row)?.name ?? ""));
+  const isChosen = (row: Row): boolean =>
+    names.includes(bucketOfRow(row)?.name ?? "") || chosen.some(({ seed }) => seed === seedOfSchemaRow(row));
+  const kept = entries.filter((row) => isWhole || isChosen(row));
   const catalog = await writer.write(splitIntoParts([kept]), previous?.catalog ?? []);
   const earlier = new Map(previous?.buckets.map(({ name, parts }) => [name, parts]));
   const buckets: Backup["buckets"] = [];

@@ -3,7 +3,7 @@ import type { Head, Proof, VerifiedHead } from "../proofs/proof.ts";
 import type { OperationReply, ScanReplyEntry } from "../wire/binary-messages.ts";
 import { WriteBatch } from "./batch.ts";
 import type { ReplyOf } from "./transport/retrying-caller.ts";
-import { checkedText, decodeJson } from "./codec.ts";
+import { bytes, checkedText, decodeJson } from "./codec.ts";
 import type {
   Batch,
   Bucket,
@@ -23,6 +23,9 @@ import type {
   KeyVersion,
   Ledger,
   Metadata,
+  MigrateOptions,
+  Migration,
+  MigrationProgress,
   Page,
   PageOptions,
   PastBucket,
@@ -30,6 +33,7 @@ import type {
   PutOptions,
   ReadOptions,
   ScanOptions,
+  Schemas,
   ToldVersion,
   Updater,
   VerifyOptions,
@@ -67,8 +71,11 @@ import { PastCalls, pointOf } from "./past/past-calls.ts";
 import { countKeys, scanEntries, scanPage, versionedPages } from "./ranges.ts";
 import { readMany } from "./read-many.ts";
 import { scanPages } from "./scan.ts";
+import { BucketSchemas } from "./schemas/bucket-schemas.ts";
+import { migrate } from "./schemas/migrate.ts";
+import { setPath } from "./schemas/set-path.ts";
 import { update } from "./update.ts";
-import type { Values } from "./values.ts";
+import { Values } from "./values.ts";
 import { BucketWatcher } from "./watcher.ts";
 
 type ValueReply = Extract<OperationReply, { type: "value" }>;
@@ -247,6 +254,18 @@ export class TypedBucket<T> implements Bucket<T> {
 
   update(key: Key, change: Updater<T>, options: KeyOptions & Expiry = {}): Promise<T> {
     return update(this, this.calls.caller, key, change, options);
+  }
+
+  setPath(key: Key, path: string, value: unknown, options: KeyOptions = {}): Promise<boolean> {
+    return setPath(this.calls, key, path, value, options);
+  }
+
+  get schemas(): Schemas {
+    return new BucketSchemas(this.calls, this.values);
+  }
+
+  migrate<Old>(change: Migration<T, Old>, options: MigrateOptions = {}): Promise<MigrationProgress> {
+    return migrate(new TypedBucket(this.calls, new Values({ codec: bytes })), this.values, change, options);
   }
 
   async swap(key: Key, value: T, options: PutOptions<T> = {}): Promise<T | undefined> {

@@ -285,6 +285,15 @@ export interface Bucket<T, K = string> extends BucketIntegrity<T, K> {
   increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
   increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
   /**
+   * Sets one field of a JSON value atomically, and keeps the expiry and the bytes of all other fields. The path is
+   * written as for `path`. Returns false if the key or the field's parent object is absent. The server's schema checks
+   * the result, but the bucket's option `schema` does not.
+   */
+  setPath(key: Key, path: string, value: unknown, options?: KeyOptions): Promise<boolean>;
+  readonly schemas: Schemas<K>;
+  /** Rewrites all values with a function, and keeps their expiry. It never overwrites a write of another client. */
+  migrate<Old = unknown>(change: Migration<T, Old, K>, options?: MigrateOptions): Promise<MigrationProgress>;
+  /**
    * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
    * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
    * linearizable.
@@ -363,7 +372,10 @@ export interface TransactionBucket<T, K = string>
       Bucket<T, K>,
       "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist" | "count" | "scanPage"
     >,
-    Pick<Bucket<T, K>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
+    Pick<
+      Bucket<T, K>,
+      "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "setPath" | "call"
+    > {
   /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
   add(key: Key, value: T): Promise<unknown>;
   put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
@@ -624,4 +636,72 @@ export interface LedgerBlock {
   /** The root of the ledger up to the end of this block. */
   readonly root: string;
   readonly hash: string;
+}
+
+/** A JSON Schema of draft 2020-12, such as the result of zod's `toJSONSchema`. */
+export type JsonSchema = object | boolean;
+
+export interface SchemaVersion {
+  readonly version: number;
+  readonly schema: JsonSchema;
+  /** True for the newest version, unless it is disabled. */
+  readonly enforced: boolean;
+}
+
+/** The first reason why a schema refuses a stored value. */
+export interface SchemaViolation<K = string> {
+  readonly key: K;
+  readonly keyBytes: Uint8Array;
+  /** The part of the value, such as `$.tags[0]`. */
+  readonly path: string;
+  /** The keyword, or `json`, `size` or `budget` if the value could not be checked. */
+  readonly rule: string;
+  /** The keyword's place in the schema, such as `#/properties/tags/items/type`. */
+  readonly schemaPath: string;
+  readonly message: string;
+}
+
+/** Without `version` and `schema`, the newest version is used. `timeoutMs` applies to each page. */
+export interface SchemaCheckOptions extends CallOptions {
+  readonly version?: number | undefined;
+  /** A schema to try before it is added. */
+  readonly schema?: JsonSchema | undefined;
+}
+
+/** The JSON Schema that the server enforces for every writer of a bucket. */
+export interface Schemas<K = string> {
+  /**
+   * Adds the next version and returns its number. From then on, a write that it refuses rejects with
+   * SchemaViolationError. Stored values are not checked. Adding the enforced schema again changes nothing.
+   */
+  add(schema: JsonSchema, options?: CallOptions): Promise<number>;
+  /** Returns the newest 100 versions, oldest first. */
+  list(options?: CallOptions): Promise<SchemaVersion[]>;
+  /** Returns one version, by default the newest. */
+  get(version?: number, options?: CallOptions): Promise<SchemaVersion | undefined>;
+  /** Lets the bucket accept any value again, until the next `add`. */
+  disable(options?: CallOptions): Promise<void>;
+  /** Yields the stored values that a schema would refuse, in no particular order. */
+  check(options?: SchemaCheckOptions): AsyncIterableIterator<SchemaViolation<K>>;
+}
+
+/**
+ * Returns the new value of a key, or undefined to leave it. It may be called again for a key, also with a value that it
+ * has returned. The old value has passed the bucket's codec, but not its option `schema`.
+ */
+export type Migration<T, Old = unknown, K = string> = (value: Old, key: K) => T | undefined | Promise<T | undefined>;
+
+export interface MigrationProgress {
+  readonly scanned: number;
+  readonly changed: number;
+  /** Pass it as `after` to continue from here. Null at the end. */
+  readonly cursor: string | null;
+}
+
+/** `timeoutMs` applies to each request. */
+export interface MigrateOptions extends CallOptions {
+  readonly prefix?: Key;
+  readonly after?: string | null | undefined;
+  /** Called after each page, when all keys up to the cursor are done. */
+  readonly onProgress?: (progress: MigrationProgress) => unknown;
 }

@@ -99,6 +99,8 @@ export class ConflictError extends withCode("CONFLICT") {
 export class DuplicateError extends withCode("DUPLICATE") {}
 export class NoIndexError extends withCode("NO_INDEX") {}
 export class AppendOnlyError extends withCode("APPEND_ONLY") {}
+/** The JSON Schema that the server has for the bucket refuses a value. Nothing was done. */
+export class SchemaViolationError extends withCode("SCHEMA_VIOLATION") {}
 export class DeadlockError extends withCode("DEADLOCK") {}
 export class AbortedError extends withCode("ABORTED") {}
 export class NotAFloatError extends withCode("NOT_A_FLOAT") {}
@@ -155,6 +157,7 @@ const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {
   DUPLICATE: DuplicateError,
   NO_INDEX: NoIndexError,
   APPEND_ONLY: AppendOnlyError,
+  SCHEMA_VIOLATION: SchemaViolationError,
   DEADLOCK: DeadlockError,
   ABORTED: AbortedError,
   NOT_A_FLOAT: NotAFloatError,

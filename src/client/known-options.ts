@@ -92,6 +92,8 @@ const OPTIONS = {
   versions: { ...CALL, limit: true, before: true } satisfies Names<VersionsOptions>,
   scanSync: RANGE,
   watch: { ...CALL, since: true, previous: true } satisfies Names<WatchOptions>,
+  migrate: { ...CALL, prefix: true, after: true, onProgress: true },
+  "schemas.check": { ...CALL, version: true, schema: true },
   "batch.put": { ...CONDITION, ...EXPIRY },
   "batch.delete": CONDITION,
   "batch.check": CONDITION,

@@ -64,6 +64,15 @@ export class Values<T> {
     }
   }
 
+  /** Decodes a value that a migration is about to replace, without the schema. */
+  decodeUnchecked(stored: Uint8Array, key: Key): unknown {
+    try {
+      return this.#codec.decode(stored);
+    } catch (cause) {
+      throw withKey(cause, key);
+    }
+  }
+
   decodeSync(owned: Uint8Array, key: Key): T {
     const value = this.decode(owned, key, true);
     if (!(value instanceof Promise)) return value;

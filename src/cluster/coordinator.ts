@@ -30,6 +30,7 @@ import type { Interactive } from "./interactive/interactive.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
+import type { SchemaAdmin } from "./routing/schema-admin.ts";
 
 export type { ShardStats };
 
@@ -50,6 +51,7 @@ export interface Coordinator {
   /** Signed heads, proofs and the records of ledgers. */
   readonly integrity: Integrity;
   readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry" | "visitsMax">;
+  readonly schemas: Pick<SchemaAdmin, "change" | "versions">;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   readonly ledgerWaits: Pick<LedgerWaits, "until">;
   wallMs(): number;

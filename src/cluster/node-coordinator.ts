@@ -30,6 +30,7 @@ import { beginRepair, flatQuorumFigures } from "./quorum/quorum-status.ts";
 import type { RingKeeper } from "./quorum/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
+import { SchemaAdmin } from "./routing/schema-admin.ts";
 
 export class NodeCoordinator implements Coordinator {
   readonly dispatcher: Dispatcher;
@@ -45,6 +46,7 @@ export class NodeCoordinator implements Coordinator {
   readonly backups: BackupAdmin;
   readonly integrity: NodeIntegrity;
   readonly indexes: NodeIndexes;
+  readonly schemas: SchemaAdmin;
   readonly comparisons: NodeComparisons;
   readonly quorum: NodeQuorum;
   readonly #node: NodeParts;
@@ -65,6 +67,7 @@ export class NodeCoordinator implements Coordinator {
     this.indexes = new NodeIndexes(node, dispatcher);
     this.status = statusOf(node, this.#router, this.indexes);
     this.clients = new NodeClients(node, dispatcher);
+    this.schemas = new SchemaAdmin(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher);
     this.integrity = new NodeIntegrity(node, dispatcher);
     this.comparisons = new NodeComparisons(node, dispatcher);
@@ -207,6 +210,7 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router, inde
     figures: () => ({
       ...health.figures(node.turns.count),
       ...commits.figures(),
+      schema_refusals: lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0),
       ...indexes.figures(),
       ...node.comparisons.figures(),
       ...flatQuorumFigures(node.quorum),

@@ -9,7 +9,7 @@ import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { transactionKeys } from "../keys/command-keys.ts";
 import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
-import { type ByteRange, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
+import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
 import { encodeTransaction, type Transaction } from "../record/transaction-format.ts";
@@ -25,7 +25,7 @@ import {
 } from "./commit/job.ts";
 import { inKeyOrder } from "./api/key-order.ts";
 import { BULK_READ_BYTES_MAX, ReadResults } from "./commit/read-results.ts";
-import type { BucketRef, ShardPage, ShardScan, Waiter } from "./api/request.ts";
+import { type BucketRef, type ShardPage, type ShardScan, type Waiter, waiterOf } from "./api/request.ts";
 import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./routing/dispatcher.ts";
 import { Feature } from "./api/features.ts";
 import { FENCED } from "./catalog/fence-set.ts";
@@ -37,10 +37,20 @@ import { expiryBy, transactionBy, waiterBy } from "./routing/own-times.ts";
 import type { KeyRead, ReadTerms } from "./reads/read-batch.ts";
 import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./routing/transaction-command.ts";
 import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
+import { valueOrigin } from "./writes/schema-gate.ts";
 
 type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
 const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
+
+/** Whether a schema has to judge a value that exists only once the command has run (writes/schema-gate.ts). */
+function isCheckedLate({ schema }: BucketRef, type: number): boolean {
+  return schema !== null && schema.text !== null && valueOrigin(type) === "computed";
+}
+
+function hasLateChecks(bucket: BucketRef, { operations }: Transaction): boolean {
+  return bucket.schema !== null && operations.some((one) => one.kind === "write" && isCheckedLate(bucket, one.type));
+}
 
 export class Router implements Keys {
   readonly dispatcher: Dispatcher;
@@ -63,6 +73,8 @@ export class Router implements Keys {
       return ownWaiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
     if (ordering.writeLevel === "all" && bucket.id !== 0 && bucket.settings.consistency === "raft")
       return ownWaiter.resolve(tag, ALL_NEEDS_QUORUM_BUCKET);
+    if (bucket.schema !== null && write.type !== CommandType.transaction && isCheckedLate(bucket, write.type))
+      return this.#writeLocked(ordering, bucket, write, ownWaiter, tag);
     if (ordering.keyOrder?.holdsWrites === true)
       return this.#writeLater(ordering, bucket, write.copy(), ownWaiter, tag);
     if (this.keyUse.isOn && write.type !== CommandType.transaction) this.keyUse.count(bucket.name, write.key, true);
@@ -192,7 +204,7 @@ export class Router implements Keys {
   ): boolean {
     const { ordering, bucket, waiter, tag } = origin;
     const { tokens, time, features } = this.#node;
-    if (!isEncodable(bucket.name, transaction)) return false;
+    if (!isEncodable(bucket.name, transaction) || hasLateChecks(bucket, transaction)) return false;
     const hasLocks = features.isAgreed(Feature.twoPhaseCommit);
     if (hasLocks && isUnlogged(transaction, options)) return this.#readAtOnce(origin, transaction);
     // The shards of an unknown bucket are unknown too. Without locks, `splitRefusal` checks the keys later.
@@ -286,6 +298,23 @@ export class Router implements Keys {
 
   #laneOf(bucket: BucketRef, { bytes, start, end }: ByteRange): Lane {
     return this.#node.lanes[this.#node.tokens.shardOf(bucket, bytes, start, end)]!;
+  }
+
+  /** Executes one command as a transaction, and answers as for the command alone. */
+  #writeLocked(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void {
+    const { type, modifiers, expiryMs, once, isVersioned } = write;
+    const [key, value] = [bytesIn(write.key), bytesIn(write.value)];
+    const transaction = {
+      conditions: [],
+      operations: [{ kind: "write", type, modifiers, key, value, expiryMs }],
+    } as const;
+    const only = (result: Result): Result => {
+      if (result.kind !== "written") return result.kind === "results" ? result.results[0]! : result;
+      const inner = only(result.result);
+      return inner.kind === "error" ? inner : { ...result, result: inner };
+    };
+    const unwrapping = waiterOf((result) => waiter.resolve(tag, only(result)));
+    this.transact(ordering, bucket, transaction, unwrapping, 0, { once, isVersioned });
   }
 
   #writeLater(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void {

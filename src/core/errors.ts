@@ -43,6 +43,7 @@ export const ERRORS = {
   NOT_AN_INTEGER: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
   NOT_A_FLOAT: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
   NOT_JSON: { retry: "never", word: "NOTJSON", http: 422, grpc: "FailedPrecondition" },
+  SCHEMA_VIOLATION: { retry: "never", word: "SCHEMA", http: 422, grpc: "InvalidArgument" },
   OVERFLOW: { retry: "never", word: "ERR", http: 422, grpc: "OutOfRange" },
   RATE_LIMITED: { retry: "safe", word: "RATELIMIT", http: 429, grpc: "ResourceExhausted" },
   CANCELLED: { retry: "unknown", word: "UNKNOWN", http: 499, grpc: "Canceled" },

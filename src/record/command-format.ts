@@ -113,6 +113,8 @@ export const SystemCommand = {
    * Key and value are those of its `resolveCommit`. Result: ok, or DUPLICATE.
    */
   checkUnique: 47,
+  /** Catalog (shard 0): changes the schema of the bucket in the key (schema-format.ts). Result: integer, a version. */
+  changeSchema: 53,
   /**
    * Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or
    * TOO_LARGE.

@@ -16,12 +16,14 @@ import { INTEGRITY_ROUTES } from "./http/routes/integrity.ts";
 import { MONITOR_ROUTES } from "./http/routes/monitor.ts";
 import { KEY_ROUTES } from "./http/routes/keys.ts";
 import { SCAN_ROUTES } from "./http/routes/scan.ts";
+import { SCHEMA_ROUTES } from "./http/routes/schemas.ts";
 import { SESSION_ROUTES } from "./http/routes/session.ts";
 
 let document: HttpReply | null = null;
 
 export const ROUTES: readonly Route[] = [
   ...BUCKET_ROUTES,
+  ...SCHEMA_ROUTES,
   ...KEY_ROUTES,
   ...SCAN_ROUTES,
   ...BATCH_ROUTES,

@@ -300,6 +300,8 @@ const INTEGRITY_REPLIES = {
   blocks: [164, { size: count, batch: count, blocks: listOf(block), bucketId: count }],
 } as const;
 
+const violation = struct({ key: bytes, path: words, rule: words, schemaPath: words, message: words });
+
 const REPLIES = {
   /** `version` is the version of the protocol for this connection. */
   welcome: [
@@ -319,6 +321,9 @@ const REPLIES = {
   versions: [149, { isLast: bool, entries }],
   /** The first one is empty and tells that the watch has begun. Later empty ones bring a newer token. */
   changes: [153, { token: words, changes: listOf(change) }],
+  schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
+  /** `cursor` is empty after the last page. */
+  violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
   ...INTEGRITY_REPLIES,
   ...operationReplies(0),
 } as const;

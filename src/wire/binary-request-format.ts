@@ -64,6 +64,8 @@ const target = count32;
 const credits = count32;
 const name = text(NAME_BYTES_MAX);
 const bucket = name;
+/** The node has a lower limit for a schema, and a clearer error. */
+const schemaText = text(4 * 1024 * 1024);
 const mode = oneOf<BinaryReadMode>(["linearizable", "lease", "follower", "stale"]);
 /** A text, so that an unknown level gets the same error as in the other protocols. */
 const level = optional(name);
@@ -254,6 +256,13 @@ export const BUCKET_REQUESTS = {
   ],
   /** Creates or changes a bucket with any settings. Clients use the older requests where those suffice. */
   setBucket: [42, { deadlineMs, bucket, creates: bool, settings: settingTexts }],
+  /** `integer`: the version. */
+  addSchema: [51, { deadlineMs, bucket, json: schemaText }],
+  disableSchema: [52, { deadlineMs, bucket }],
+  /** `schemas` with this version, with the newest for 0, or with all for nil. */
+  listSchemas: [53, { deadlineMs, bucket, version: orNil(count) }],
+  /** `violations`: a page of the values that `json` refuses, or else the version (0: the newest). */
+  checkSchema: [54, { deadlineMs, bucket, version: count, json: orNil(schemaText), cursor: schemaText }],
 } as const;
 
 /** A state's head contains `nonce`. A ledger's head proves that it extends the one of `since` records (0: none). */

@@ -18,8 +18,8 @@ import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt, outcomeOf } from "../../env/retries.ts";
 import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, isQuorum, type SavedBucket } from "../../backup/saved-buckets.ts";
-import { applySettings, hasKeys, isLedger, makeEmpty } from "./saved-catalog.ts";
+import { bucketOfRow, bucketsIn, isQuorum, type SavedBucket, seedOfSchemaRow } from "../../backup/saved-buckets.ts";
+import { addSchemas, applySettings, hasKeys, isLedger, makeEmpty } from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 
@@ -56,11 +56,15 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const { buckets, notes } = await planQuorumBuckets(run, point, named);
   await checkFiles(run, point, buckets);
   await refuseFilled(run, buckets, request);
-  await explained(loadAll(run, point, buckets, isWhole), "The restore is incomplete: run it again with --replace");
+  await explained(
+    loadAll(run, point, buckets, catalog, isWhole),
+    "The restore is incomplete: run it again with --replace",
+  );
   run.task.progress.finish(run.keys);
   // The first user ends the rights of a connection without a login.
   await run.end();
-  const accessRows = isWhole && request.users ? catalog.filter((row) => bucketOfRow(row) === null) : [];
+  const isAccessRow = (row: Row): boolean => bucketOfRow(row) === null && seedOfSchemaRow(row) === null;
+  const accessRows = isWhole && request.users ? catalog.filter(isAccessRow) : [];
   const access = await explained(restoreUsers(run, accessRows, request), "All buckets are restored, but not all users");
   const shown = buckets.filter(({ name, id }) => !NUMBERED_BUCKETS.includes(name) || point.fileCount(id) > 0);
   return {
@@ -144,6 +148,7 @@ async function loadAll(
   run: Run,
   point: RestorePoint,
   buckets: readonly SavedBucket[],
+  catalog: readonly Row[],
   isWhole: boolean,
 ): Promise<void> {
   for (const bucket of buckets) {
@@ -152,6 +157,7 @@ async function loadAll(
     if (bucket.profile.integrity === "ledger") await loadLedger(run, point, bucket);
     else await load(run, bucket.name, point.writes(bucket.id));
     await applySettings(run.link, bucket);
+    await addSchemas(run.link, bucket, catalog);
   }
   for (const { name, profile } of isWhole ? buckets : []) {
     const selected = buckets.find((other) => other.name === profile.selects);

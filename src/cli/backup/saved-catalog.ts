@@ -9,11 +9,14 @@ import {
   UNSET,
 } from "../../core/bucket-settings.ts";
 import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import { equalBytes, text } from "../../core/bytes/bytes.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import type { ClusterLink } from "../resp/cluster-link.ts";
 import { outcomeOf } from "../../env/retries.ts";
 import { textsOf } from "../resp/reply.ts";
+import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 
 /** The bucket must exist. */
 export async function hasKeys(link: ClusterLink, name: string): Promise<boolean> {
@@ -51,8 +54,27 @@ export function applySettings(link: ClusterLink, { name, profile }: SavedBucket)
   return alter(link, name, settingsWhere(profile, isSet));
 }
 
+/** Call it after the load, because stored values need not fit the newest version. */
+export async function addSchemas(link: ClusterLink, bucket: SavedBucket, catalog: readonly Row[]): Promise<void> {
+  const { name, seed, profile } = bucket;
+  const change = (action: string, ...words: string[]) =>
+    link.change(null, ["BUCKET", "SCHEMA", action, name, ...words]);
+  const newest = profile.schema?.version;
+  for (const version of keptVersions(profile.schema)) {
+    const saved = catalog.find(({ key }) => equalBytes(key, schemaKey(seed, version)))?.value;
+    // The backup tool of an earlier release may have kept only the bucket's entry.
+    const json = saved ? text(saved) : version === newest ? profile.schema?.text : null;
+    if (json) await change("ADD", json, "VERSION", String(version));
+  }
+  if (newest && profile.schema?.text === null) await change("DISABLE");
+}
+
 async function resetNumbered(link: ClusterLink, name: string): Promise<void> {
   if (await hasKeys(link, name)) await link.change(name, ["FLUSHDB"], async () => !(await hasKeys(link, name)));
+  // An older server, which has no schemas, refuses the question.
+  const schema = await outcomeOf(link.command("BUCKET", "SCHEMA", "GET", name));
+  if (schema instanceof EnvelopeError && schema.code !== "IO") throw schema;
+  if (!(schema instanceof EnvelopeError)) await link.change(null, ["BUCKET", "SCHEMA", "PURGE", name]);
   const info = textsOf(await link.command("BUCKET", "INFO", name));
   const differing = settingsWhere(UNSET, ({ field, type }, unset) => {
     const at = info.indexOf(infoName(field));

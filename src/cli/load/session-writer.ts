@@ -36,6 +36,7 @@ const OF_KEYS: ReadonlySet<ErrorCode> = new Set([
   "QUOTA_EXCEEDED",
   "CROSS_SHARD",
   "APPEND_ONLY",
+  "SCHEMA_VIOLATION",
   "DUPLICATE",
 ]);
 

@@ -66,6 +66,8 @@ export const Feature = {
   indexes: 27,
   /** Commands that change a part of a JSON value. */
   jsonPaths: JSON_FEATURE,
+  /** Schemas in the catalog and in the settings of shards, and their revision in a lock. */
+  schemas: 29,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

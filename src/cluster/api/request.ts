@@ -6,6 +6,7 @@ import type { Stamp } from "../../core/stamp.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
 import type { IndexDefinition } from "../../indexing/definition.ts";
 import type { Done, Result } from "../../record/result.ts";
+import type { BucketSchema } from "../../record/system/schema-format.ts";
 
 /** The limits of a bucket; 0 means no limit. */
 export interface BucketQuota {
@@ -28,6 +29,8 @@ export interface BucketRef extends BucketPlace {
   readonly hasShardSettings: boolean;
   /** As far as this node knows. A shard may not have built them yet. */
   readonly indexes: readonly IndexDefinition[];
+  /** Null if the bucket has never had one. */
+  readonly schema: BucketSchema | null;
   /** The origins that a restored ledger had before, the latest first. */
   readonly earlierOrigins: readonly string[];
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */

@@ -24,11 +24,15 @@ import type { BucketQuota, BucketRef } from "../api/request.ts";
 type MutableRef = { -readonly [Field in keyof BucketRef]: BucketRef[Field] };
 
 /** What the shards are told of a bucket. */
-export type BucketTerms = Pick<BucketRef, "id" | "revision" | "settings" | "name" | "shard" | "indexes">;
+export type BucketTerms = Pick<BucketRef, "id" | "revision" | "settings" | "name" | "shard" | "indexes" | "schema">;
 
 /** Whether these settings, or changes of them, have to reach the shards. */
 export function isCopiedToShards(profile: Profile): boolean {
-  return "indexes" in profile || BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in profile);
+  return (
+    "indexes" in profile ||
+    "schema" in profile ||
+    BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in profile)
+  );
 }
 
 export class Catalog {
@@ -143,6 +147,7 @@ export class Catalog {
       shard: this.placeOf(name, entry).shard,
       settings: { ...UNSET, ...entry.profile },
       indexes: [],
+      schema: null,
     });
   }
 
@@ -183,6 +188,7 @@ export class Catalog {
     ref.id = 0;
     ref.shard = null;
     ref.indexes = [];
+    ref.schema = null;
     ref.settings = { ...this.#defaults, durability: ref.settings.durability };
   }
 
@@ -208,6 +214,7 @@ export class Catalog {
     if (settings.integrity === "ledger") settings.durability = SYNC;
     const hasShardSettings = isCopiedToShards(profile);
     Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects, earlierOrigins, indexes });
+    ref.schema = profile.schema ?? null;
     const { quotaBytes: bytes, quotaKeys: keys } = settings;
     if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys, isInOneShard: shard !== null });
     if (settings.integrity === "state") this.states.add(id);
@@ -228,6 +235,7 @@ export class Catalog {
       selects: undefined,
       earlierOrigins: [],
       indexes: [],
+      schema: null,
     };
     this.#refs.set(name, new WeakRef(ref));
     this.#unheld.register(ref, name);

@@ -62,8 +62,8 @@ export class SettingsSpread {
     else this.send(bucket, done);
   }
 
-  send({ id, revision, settings, name, shard, indexes }: BucketTerms, done: Done): void {
-    const value = encodeSetBucket(id, revision, settings, { name, shard }, indexes);
+  send({ id, revision, settings, name, shard, indexes, schema }: BucketTerms, done: Done): void {
+    const value = encodeSetBucket(id, revision, settings, { name, shard }, indexes, schema);
     gather<Result>(
       this.#shards.shardCount,
       (shard, answer) => this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, answer),

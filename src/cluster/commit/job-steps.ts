@@ -16,6 +16,7 @@ import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
 import { type Part, partBytes, Plan } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
+import { valueOrigin } from "../writes/schema-gate.ts";
 
 /** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
@@ -92,9 +93,15 @@ export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan
     assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
     const { ref, part, position } = planned;
     const { found, writes } = plan.parts[part]!;
-    if (ref.settings.integrity === "ledger" && !isAddition(found[position]!.kind !== "nil", value === null, expiryMs)) {
+    const breaksLedger =
+      ref.settings.integrity === "ledger" && !isAddition(found[position]!.kind !== "nil", value === null, expiryMs);
+    // A new expiry leaves the value as it was stored, perhaps before the schema.
+    const schema = ref.schema === null || valueOrigin(cause) === "none" ? null : ref.schema;
+    const gate = node.lanes[planned.shard]!.group.schemas;
+    const refusal = breaksLedger ? APPEND_ONLY : schema && value && gate.judge(schema, key, value);
+    if (refusal !== null) {
       for (const other of plan.parts) other.writes.length = 0;
-      return APPEND_ONLY;
+      return refusal;
     }
     writes.push({ position, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;

@@ -70,7 +70,20 @@ export class Plan {
     let planned = keys.get(name);
     if (planned === undefined) {
       const shard = this.#node.tokens.shardOf(ref, key, 0, key.length);
-      planned = { bucket: ref.id, key, isExclusive, wanted, addedBytes: 0, mark, ref, shard, part: 0, position: 0 };
+      const schemaRevision = ref.schema?.revision;
+      planned = {
+        bucket: ref.id,
+        key,
+        isExclusive,
+        wanted,
+        addedBytes: 0,
+        mark,
+        schemaRevision,
+        ref,
+        shard,
+        part: 0,
+        position: 0,
+      };
       keys.set(name, planned);
       this.#keys.push(planned);
     }

@@ -5,7 +5,7 @@
  *
  *   mustWait, isTooHeavy    the caller queues the operation and asks again in a later turn
  *   locks.blocks            the caller parks the operation (cluster/locks/lock-gate.ts)
- *   #refusal                fence, disk room, size, backlog, ledger, quota; the caller delivers the error
+ *   #refusal                fence, disk room, size, backlog, ledger, schema, quota; the caller delivers the error
  *
  * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
  */
@@ -245,7 +245,7 @@ export class Admission implements UsageGroup {
    * its quota.
    */
   #refusal(bucket: number, write: Write | null): Result | null {
-    const { fences, ledgers, port, hasQuorumRoom } = this.#group;
+    const { fences, ledgers, schemas, port, hasQuorumRoom } = this.#group;
     if (fences.has(bucket)) return FENCED;
     if (write === null) return null;
     // The end of a transaction may use the disk's reserve, because its keys cannot be read while they are locked.
@@ -256,7 +256,8 @@ export class Admission implements UsageGroup {
       return TOO_LARGE;
     const { proposer } = this.#core;
     if (proposer.entryIsFull && proposer.openBytes > OPEN_BYTES_MAX) return OVERLOADED;
-    return ledgers.admit(write, port.memtables) ?? this.#stateRoom.refusal(write) ?? this.#usage.refusal(write);
+    const breach = ledgers.admit(write, port.memtables) ?? schemas.admit(write);
+    return breach ?? this.#stateRoom.refusal(write) ?? this.#usage.refusal(write);
   }
 
   /** A read that waits for the open entry closes it, so that later writes do not come before the read. */

@@ -19,6 +19,7 @@ import type { GroupContext } from "./group-events.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Raft } from "../../raft/raft.ts";
+import { SchemaGate } from "../writes/schema-gate.ts";
 
 const NO_READS = { memoryCount: 0, shardCount: 0 };
 
@@ -29,6 +30,7 @@ export abstract class GroupState {
   abstract readonly port: ShardPort;
   readonly fences = new FenceSet();
   readonly ledgers: LedgerGate;
+  readonly schemas = new SchemaGate();
   readonly indexes = new IndexGate();
   readonly locks = new LockGate(this, this.indexes.unique);
   readonly electionCounts = new ElectionCounts();
@@ -50,6 +52,11 @@ export abstract class GroupState {
     this.self = options.id;
     this.ledgers = new LedgerGate(options.shard);
     this.latency = new DiskLatency(clock, log, options.shard, options.leaseMs);
+  }
+
+  /** The parts that follow the shard's system bucket. */
+  protected get gates() {
+    return [this.fences, this.ledgers, this.indexes, this.schemas] as const;
   }
 
   get opened(): boolean {

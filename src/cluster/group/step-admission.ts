@@ -75,7 +75,10 @@ export class StepAdmission {
     const lock = decodeLock(value);
     const { locks, term } = this.#group;
     if (isFenced(this.#group, lock)) return FENCED;
-    for (const { bucket, key, mark, addedBytes } of lock.keys) {
+    for (const locked of lock.keys) {
+      const { bucket, key, mark, addedBytes } = locked;
+      const outdated = this.#group.schemas.lockRefusal(locked);
+      if (outdated !== null) return outdated;
       if (mark !== null && !this.#watched.hasMark(term, bucket, key, mark)) return WATCHED_CHANGED;
       const full = addedBytes === 0 ? null : this.#usage.lockRefusal(bucket, key, addedBytes);
       if (full !== null) return full;

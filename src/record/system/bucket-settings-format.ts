@@ -27,6 +27,7 @@ import { hasPrefix } from "../../core/prefix-index.ts";
 import { stampField } from "../../core/stamp.ts";
 import type { IndexDefinition } from "../../indexing/definition.ts";
 import { decodePack } from "../decode-pack.ts";
+import type { BucketSchema } from "./schema-format.ts";
 
 /** Lets a check of one shard's files find and name its ledgers without the catalog. */
 interface LedgerPlace {
@@ -34,7 +35,11 @@ interface LedgerPlace {
   readonly shard: number | null;
 }
 
-type More = Partial<BucketSettings> & { readonly ledger?: LedgerPlace; readonly indexes?: readonly IndexDefinition[] };
+type More = Partial<BucketSettings> & {
+  readonly ledger?: LedgerPlace;
+  readonly indexes?: readonly IndexDefinition[];
+  readonly schema?: BucketSchema;
+};
 
 export const SETTINGS_PREFIX = "settings/";
 const PREFIX_BYTES = utf8(SETTINGS_PREFIX);
@@ -55,6 +60,7 @@ export function encodeSetBucket(
   settings: BucketSettings,
   place?: LedgerPlace,
   indexes: readonly IndexDefinition[] = [],
+  schema: BucketSchema | null = null,
 ): Uint8Array {
   const others = settingsWhere(
     settings,
@@ -65,7 +71,12 @@ export function encodeSetBucket(
     ...settings,
     bucket,
     revision,
-    more: { ...others, ...(isLedger && { ledger: place }), ...(indexes.length > 0 && { indexes }) },
+    more: {
+      ...others,
+      ...(isLedger && { ledger: place }),
+      ...(indexes.length > 0 && { indexes }),
+      ...(schema && { schema }),
+    },
   });
 }
 

@@ -5,6 +5,7 @@
  *   next-bucket      u32                the first id that was never given out; 64 when absent
  *   pending/<id>     name               dropped or emptied, and not yet fenced in every shard
  *   ring             see ring-format.ts the quorum buckets and their owners
+ *   schema/…         see schema-format.ts
  *   quota/<name>     MessagePack map    the limits of a dropped bucket, which the next one of the name gets
  *
  * An absent seed is the id, and an absent revision is 0. The numbered databases "0" to "15" are the buckets 1 to 16
@@ -14,6 +15,7 @@ import { decode } from "@msgpack/msgpack";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { IndexDefinition } from "../../indexing/definition.ts";
+import type { BucketSchema } from "./schema-format.ts";
 
 export const BUCKET_PREFIX = "bucket/";
 export const NEXT_BUCKET_KEY = utf8("next-bucket");
@@ -36,6 +38,8 @@ export interface Profile extends Partial<BucketSettings> {
   readonly ifRevision?: number;
   /** In the order of their numbers. */
   readonly indexes?: readonly IndexDefinition[];
+  /** Only the command changeSchema sets it. */
+  readonly schema?: BucketSchema;
   /** The origins that a restored ledger had before, the latest first. */
   readonly earlierOrigins?: readonly string[];
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */

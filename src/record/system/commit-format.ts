@@ -9,8 +9,8 @@
  * So the same few keys are written again and again. The values:
  *
  *   lock       u8 1, u32 sequence, u64 stream, u32 part, u16 home, u32 lease ms, u8 wait policy (WaitPolicy),
- *              u32 count, keys:    u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2), u32 added bytes,
- *                                  blob key, (i64 mark)
+ *              u32 count, keys:    u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2, 32 with schema),
+ *                                  u32 added bytes, blob key, (i64 mark), (u32 revision of the schema)
  *              u32 count, ranges:  u32 bucket, blob low, optional blob high, u32 expected count
  *              writes: the staged ones
  *   decision   u8 2, u32 sequence, u64 stream, u32 high, u32 low, u32 count, parts: u16 shard, writes
@@ -31,6 +31,8 @@
  * Without it, as builds before the feature `commitAtLocks` wrote, the transaction gets the stamp of that command.
  *
  * Numbers are persisted: never reuse one. Decoders return views, and throw PROTOCOL. Any thread.
+ *
+ * Length: all steps share their parts, and one reader and writer.
  */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
@@ -54,6 +56,7 @@ const KIND = { lock: 1, decision: 2, finish: 3, reference: 4 } as const;
 const EXCLUSIVE = 1;
 const MARKED = 2;
 const WANTED_SHIFT = 2;
+const WITH_SCHEMA = 32;
 /** The least length of a key, range, write or part. */
 const ITEM_BYTES_MIN = 6;
 const KEEP_BYTES_MAX = 64 * 1024;
@@ -83,6 +86,8 @@ export interface LockedKey {
   readonly addedBytes: number;
   /** The mark of the condition `untouched`. */
   readonly mark: bigint | null;
+  /** The revision of the bucket's schema that the coordinator knows, if it knows one. */
+  readonly schemaRevision?: number | undefined;
 }
 
 /** A lock on a range is always shared. */
@@ -353,12 +358,14 @@ function readList<Item>(read: () => Item): Item[] {
   return items;
 }
 
-function writeKey({ bucket, key, isExclusive, wanted, addedBytes, mark }: LockedKey): void {
+function writeKey({ bucket, key, isExclusive, wanted, addedBytes, mark, schemaRevision }: LockedKey): void {
+  const optional = (mark === null ? 0 : MARKED) | (schemaRevision === undefined ? 0 : WITH_SCHEMA);
   WRITER.u32(bucket);
-  WRITER.u8((isExclusive ? EXCLUSIVE : 0) | (mark === null ? 0 : MARKED) | (wanted << WANTED_SHIFT));
+  WRITER.u8((isExclusive ? EXCLUSIVE : 0) | optional | (wanted << WANTED_SHIFT));
   WRITER.u32(addedBytes);
   WRITER.blob(key);
   if (mark !== null) WRITER.i64(mark);
+  if (schemaRevision !== undefined) WRITER.u32(schemaRevision);
 }
 
 function readKey(): LockedKey {
@@ -368,7 +375,9 @@ function readKey(): LockedKey {
   const addedBytes = READER.u32();
   const key = READER.blob();
   const mark = (flags & MARKED) === 0 ? null : READER.i64();
-  return { bucket, key, isExclusive: (flags & EXCLUSIVE) !== 0, wanted: flags >>> WANTED_SHIFT, addedBytes, mark };
+  const schemaRevision = (flags & WITH_SCHEMA) === 0 ? undefined : READER.u32();
+  const wanted = (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT;
+  return { bucket, key, isExclusive: (flags & EXCLUSIVE) !== 0, wanted, addedBytes, mark, schemaRevision };
 }
 
 function writeRange({ bucket, low, high, count }: LockedRange): void {

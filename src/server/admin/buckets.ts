@@ -137,16 +137,16 @@ function lookUp({ coordinator: { buckets } }: Actor, name: string, done: Done<Bu
   buckets.lookUp(name, waiterFor(found, "NO_BUCKET"), 0);
 }
 
-function need(command: string, operation: BucketOperationName, name: string): Task {
+export function need(command: string, operation: BucketOperationName, name: string): Task {
   return { command, permits: (principal) => principal.may(bucketRights(operation), name, null), isAct: false };
 }
 
-function act(command: string, operation: BucketOperationName, name: string, given: GivenSettings = {}): Task {
+export function act(command: string, operation: BucketOperationName, name: string, given: GivenSettings = {}): Task {
   return { ...need(command, operation, name), target: name, bucket: name, isAct: true, details: bucketDetails(given) };
 }
 
 /** Checks the name after the right and the record, so that the audit log has malformed acts too. */
-function onBucket<Value>(
+export function onBucket<Value>(
   actor: Actor,
   name: string,
   task: Task,

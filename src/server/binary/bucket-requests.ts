@@ -25,6 +25,7 @@ import {
 import type { Guard } from "./guard.ts";
 import { failure } from "./replies.ts";
 import { NOT_RECORDED } from "../access/audit-log.ts";
+import { addSchema, checkValues, disableSchema, listSchemas } from "../schemas/schemas.ts";
 
 /** Only REST sets `ifId`: dropping or emptying is a CONFLICT unless the bucket has this id. */
 export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS> & { readonly ifId?: number };
@@ -86,6 +87,30 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
     case "describeBucket":
       if (request.countKeys) return measureBucket(actor, request.bucket, counted);
       return describeBucket(actor, request.bucket, oneBucket);
+    case "addSchema":
+      return addSchema(
+        actor,
+        request.bucket,
+        request.json,
+        0,
+        reply((n) => ({ type: "integer", value: BigInt(n) })),
+      );
+    case "disableSchema":
+      return disableSchema(actor, request.bucket, false, done);
+    case "listSchemas":
+      return listSchemas(
+        actor,
+        request.bucket,
+        request.version,
+        reply((versions) => ({ type: "schemas", versions })),
+      );
+    case "checkSchema":
+      return checkValues(
+        actor,
+        request.bucket,
+        request,
+        reply((page) => ({ type: "violations", ...page })),
+      );
     default:
       unreachable(request);
   }

@@ -92,5 +92,6 @@ export function nameOf(request: BinaryRequest): string {
 export function mayWrite(request: BinaryRequest): boolean {
   if (request.type === "operation") return isWrite(request.operation);
   if (request.type === "batch") return request.operations.some(isWrite);
+  if (request.type === "addSchema" || request.type === "disableSchema") return true;
   return request.type.endsWith("Bucket") && request.type !== "describeBucket";
 }

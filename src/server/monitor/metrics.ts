@@ -51,6 +51,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["transactions_open", "Those that are under way.", (n) => n.figures["transactions_open"]],
   ["transaction_locks", "Locks in the replicas of this node.", (n) => n.figures["transaction_locks"]],
   ["transaction_lock_waiters", "Operations that wait for a lock.", (n) => n.figures["transaction_lock_waiters"]],
+  ["schema_refusals_total", "Writes that this node has refused because of a schema.", (n) => n.figures["schema_refusals"]],
   ["compared_bytes_total", "Keys and values whose replicas this node has had compared.", (n) => n.figures["compared_bytes"]],
   ["compared_shards_total", "Background comparisons of a whole shard that this node has finished.", (n) => n.figures["compared_shards"]],
   ["replica_differences_total", "Ranges of keys in which this node has found that replicas differ.", (n) => n.figures["replica_differences"]],

@@ -38,6 +38,7 @@ const WARY_BATCHES = 8;
 const OF_ONE_JOB: readonly ErrorCode[] = [
   "TOO_LARGE",
   "QUOTA_EXCEEDED",
+  "SCHEMA_VIOLATION",
   "NO_BUCKET",
   "CROSS_SHARD",
   "DISKFULL",

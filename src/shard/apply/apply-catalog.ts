@@ -28,6 +28,7 @@ import {
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { putIntoRing } from "./apply-ring.ts";
+import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 
 const QUOTA_PREFIX = "quota/";
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
@@ -35,6 +36,7 @@ const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => 
 /** Room for the fixed parts of what one catalog command writes. */
 const FIXED_BYTES = 256;
 const WRITES_MAX = 3;
+export const SCHEMA_KEY_BYTES = 32;
 /** An entry of a bucket that is altered again and again stays small. */
 const PROFILE_BYTES_MAX = 4 * 1024;
 const OTHER_ID = errorResult("CONFLICT", "the bucket has been emptied or created anew; nothing was done");
@@ -93,9 +95,11 @@ export function applyDropBucket(context: CommandContext): Result | null {
   const { keepsQuota, isForced, ifId = known.id } = decodeRetirement(context.command.value());
   if (ifId !== known.id) return OTHER_ID;
   if (isLedger(known) && !isForced) return NEEDS_FORCE;
-  if (!hasRoomFor(context)) return null;
+  const versions = keptVersions(known.profile?.schema);
+  if (!hasRoomFor(context, versions.length)) return null;
   const removed = setBucket(context, name, known.profile, null);
   if (removed !== OK) return removed;
+  for (const version of versions) context.setSystem(schemaKey(known.seed, version), null);
   const limits = Object.entries(isMap(known.profile) ? known.profile : {}).filter(
     ([field, limit]) => QUOTA_FIELDS.includes(field) && limit !== 0,
   );
@@ -135,7 +139,8 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   if (ifRevision !== revision) return OTHER_REVISION;
   const profile = { ...(isMap(known.profile) ? known.profile : {}), ...changed };
   const entry = encode({ id, seed, profile, revision: revision + 1 });
-  const bytesMax = PROFILE_BYTES_MAX + ("indexes" in profile ? DEFINITIONS_BYTES_MAX : 0);
+  const schemaBytes = "schema" in profile ? encode(profile["schema"]).length : 0;
+  const bytesMax = PROFILE_BYTES_MAX + schemaBytes + ("indexes" in profile ? DEFINITIONS_BYTES_MAX : 0);
   if (entry.length > bytesMax) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
   if (!context.hasRoom(FIXED_BYTES + entry.length + 3 * name.length, WRITES_MAX)) return null;
   const stored = setBucket(context, name, profile, entry);
@@ -202,16 +207,17 @@ function commandId(context: CommandContext): number | null {
   return command.valueEnd - command.valueStart === 4 ? command.view.getUint32(command.valueStart, true) : null;
 }
 
-function hasRoomFor(context: CommandContext): boolean {
+function hasRoomFor(context: CommandContext, schemaCount = 0): boolean {
   const { keyStart, keyEnd, valueStart, valueEnd } = context.command;
   // Encoding a profile anew may make a float32 a float64: three times the bytes is more than it ever takes.
-  return context.hasRoom(FIXED_BYTES + 3 * (keyEnd - keyStart) + 3 * (valueEnd - valueStart), WRITES_MAX);
+  const byteCount = FIXED_BYTES + 3 * (keyEnd - keyStart) + 3 * (valueEnd - valueStart);
+  return context.hasRoom(byteCount + schemaCount * SCHEMA_KEY_BYTES, WRITES_MAX + schemaCount);
 }
 
 export function noCatalog(): Result {
   return errorResult("INVALID_ARGUMENT", "the catalog is kept by shard 0 alone");
 }
 
-function noBucket(name: string): Result {
+export function noBucket(name: string): Result {
   return errorResult("NO_BUCKET", `there is no bucket ${name}`);
 }

@@ -73,6 +73,7 @@ import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
 import { ShardIndexes } from "../indexes/shard-indexes.ts";
 import { ShardIntegrity } from "../integrity/shard-integrity.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
+import { applyChangeSchema } from "./apply-schema.ts";
 
 const YES = (): boolean => true;
 
@@ -282,6 +283,7 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   renewBucket: applyRenewBucket,
   fenceDone: applyFenceDone,
   alterBucket: applyAlterBucket,
+  changeSchema: applyChangeSchema,
   setLimits: applySetLimits,
   setBucket: applySetBucket,
   pinMoment: applyPinMoment,

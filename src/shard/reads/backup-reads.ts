@@ -1,7 +1,7 @@
 /**
  * Answers the reads of backups and of the archive, one bounded page each. The archive gets the last version of a key in
- * each millisecond, which is all that a point in time can select. Of the system bucket only buckets, users and roles
- * are read: the keys that sign tokens never leave the cluster. Shard thread.
+ * each millisecond, which is all that a point in time can select. Of the system bucket only buckets, schemas, users and
+ * roles are read: the keys that sign tokens never leave the cluster. Shard thread.
  */
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { companionKindOf } from "../../core/companions.ts";
@@ -30,7 +30,7 @@ import type { VersionStore } from "../store/version-store.ts";
 const MOVES_MAX = 4096;
 /** Versions of one key that are passed one by one before the cursor seeks past them. */
 const NEIGHBOURS_MAX = 8;
-const SAVED_SYSTEM_KEY = /^(bucket|user|role)\//;
+const SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\//;
 
 const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
 const NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");

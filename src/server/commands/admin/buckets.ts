@@ -46,6 +46,7 @@ import type { ReplyValue } from "../../command/replies.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { PageResult } from "../../../record/result.ts";
 import { walkKeys } from "../../scan/key-walk.ts";
+import { SCHEMA_SUBCOMMAND } from "./schemas.ts";
 
 const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
 const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
@@ -78,6 +79,7 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
       withOptions(ALTERABLE, alterBucket), { rights: onNamedBucket("configureBucket"), audit: auditWith(ALTERABLE) }),
     subcommand("drop <name> [FORCE]", -3, "Remove a bucket with all its keys. A ledger needs FORCE.", drop,
       { audit: ON_BUCKET }),
+    SCHEMA_SUBCOMMAND,
     // Limits are set by other users than those whom they affect.
     subcommand(`quota <name> [<bytes>] [${usageOf(LIMITS)}]`, -4, "Limit bytes, keys or commands a second.",
       withOptions(LIMITS, alterBucket), { rights: CLUSTER, audit: auditWith(LIMITS) }),

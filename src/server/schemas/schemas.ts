@@ -1,0 +1,135 @@
+/** The schemas of buckets, as functions that all ports call. Main thread only. */
+import { waiterOf } from "../../cluster/api/request.ts";
+import type { SchemaVersion } from "../../cluster/routing/schema-admin.ts";
+import { compiledSchema } from "../../cluster/writes/schema-gate.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import type { Result } from "../../record/result.ts";
+import { SchemaChange } from "../../record/system/schema-format.ts";
+import type { Schema, Violation } from "../../schema/schema.ts";
+import { type Actor, type Done, failureOf, NotFound, type Task } from "../admin/actor.ts";
+import { act, describeBucket, need, onBucket } from "../admin/buckets.ts";
+
+const SCAN = { prefix: EMPTY_BYTES, upper: null, isReverse: false, keysOnly: false };
+/** The values that are checked before other clients get a turn. */
+const PORTION = { entriesMax: 128, bytesMax: 128 * 1024 };
+/** A page ends after the portion that reaches one of these. */
+const PAGE_PORTIONS_MAX = 128;
+const PAGE_VIOLATIONS = 100;
+const STEPS_PER_MICRO = 20;
+const BYTES_PER_MICRO = 100;
+/** The cost of compiling a schema, for each of its characters. */
+const COMPILE_MICROS = 1;
+const VERSION_MAX = 0xffff_ffff;
+
+export interface CheckRequest {
+  /** 0 stands for the newest. */
+  readonly version: number;
+  /** A schema to try instead of a stored version. */
+  readonly json: string | null;
+  /** Empty for the first page. */
+  readonly cursor: string;
+}
+
+export interface CheckPage {
+  readonly violations: readonly (Violation & { readonly key: Uint8Array })[];
+  /** The number of values that this page has checked. */
+  readonly checked: number;
+  /** Empty after the last page. */
+  readonly cursor: string;
+}
+
+/** `done` gets the number of the version. A restore chooses it, and all others pass 0. */
+export function addSchema(actor: Actor, name: string, json: string, version: number, done: Done<number>): void {
+  onBucket(actor, name, act("bucket|schema|add", "configureBucket", name), done, (done) => {
+    const schema = compiled(actor, json);
+    if (schema instanceof EnvelopeError) return done(schema);
+    if (version > VERSION_MAX) return done(invalidArgument(`a version is at most ${VERSION_MAX}`));
+    actor.coordinator.schemas.change(name, { kind: SchemaChange.add, version, text: schema.text }, (result) =>
+      done(result.kind === "integer" ? Number(result.value) : failureOf(result)!),
+    );
+  });
+}
+
+/** The bucket accepts any value again. `purges` also removes the versions, so that their numbers begin at 1 again. */
+export function disableSchema(actor: Actor, name: string, purges: boolean, done: Done): void {
+  const change = { kind: purges ? SchemaChange.purge : SchemaChange.disable, version: 0, text: "" };
+  onBucket(actor, name, act(`bucket|schema|${purges ? "purge" : "disable"}`, "configureBucket", name), done, (done) =>
+    actor.coordinator.schemas.change(name, change, (result) => done(failureOf(result))),
+  );
+}
+
+/** Lists one version, the newest one for 0, or all for null. Needs any right in the bucket. */
+export function listSchemas(actor: Actor, name: string, version: number | null, done: Done<SchemaVersion[]>): void {
+  const task: Task = { command: "bucket|schema|list", permits: (principal) => principal.sees(name), isAct: false };
+  onBucket(actor, name, task, done, (done) =>
+    actor.coordinator.schemas.versions(name, version === null ? "all" : version || "newest", (found) =>
+      done(Array.isArray(found) ? found : failureOf(found)!),
+    ),
+  );
+}
+
+/** As `listSchemas`, for one version that must exist. */
+export function getSchema(actor: Actor, name: string, version: number, done: Done<SchemaVersion>): void {
+  const absent = new NotFound(`the bucket has no ${version === 0 ? "" : `version ${version} of a `}schema`);
+  listSchemas(actor, name, version, (found) => done(found instanceof EnvelopeError ? found : (found[0] ?? absent)));
+}
+
+/** One page of the stored values that a schema would refuse, shard by shard. It changes nothing. */
+export function checkValues(actor: Actor, name: string, request: CheckRequest, done: Done<CheckPage>): void {
+  onBucket(actor, name, need("bucket|schema|check", "scan", name), done, (done) => {
+    const begin: Done<{ readonly json: string }> = (found) => {
+      const schema = found instanceof EnvelopeError ? found : compiled(actor, found.json);
+      if (schema instanceof EnvelopeError) done(schema);
+      else run(checking(actor, name, schema, request.cursor, done));
+    };
+    const { json, version } = request;
+    if (json === null) getSchema(actor, name, version, begin);
+    else if (version !== 0) done(invalidArgument("give a version or a schema, not both"));
+    else describeBucket(actor, name, (bucket) => begin(bucket instanceof EnvelopeError ? bucket : { json }));
+  });
+}
+
+function compiled({ pace }: Actor, json: string): Schema | EnvelopeError {
+  pace?.shares.charge(pace.tenant, json.length * COMPILE_MICROS);
+  return caught(() => compiledSchema(json));
+}
+
+/** A cursor is the shard. Within a shard, a dot and the last checked key as hex follow. */
+function* checking(actor: Actor, name: string, schema: Schema, cursor: string, done: Done<CheckPage>): Waiting {
+  const { coordinator, pace } = actor;
+  const bucket = coordinator.buckets.ref(name);
+  const end = bucket.shard === null ? coordinator.status.shardCount : bucket.shard + 1;
+  const [isCursor, shardText, hex] = /^(\d{1,5})(?:\.((?:[0-9a-f]{2})*))?$/.exec(cursor || "0") ?? [];
+  if (isCursor === undefined) return done(invalidArgument("this is no cursor of a check"));
+  let shard = Math.max(Number(shardText), bucket.shard ?? 0);
+  let after: Uint8Array | null = hex === undefined ? null : Uint8Array.fromHex(hex);
+  const violations: CheckPage["violations"][number][] = [];
+  let checked = 0;
+  const take = (result: Result): EnvelopeError | null => {
+    if (result.kind === "error") return failureOf(result);
+    const entries = result.kind === "entries" ? result.entries : [];
+    for (const { key, value } of entries) {
+      const before = schema.stepCount;
+      const violation = schema.check(value);
+      if (violation !== null) violations.push({ key: key.slice(), ...violation });
+      pace?.shares.charge(pace.tenant, (schema.stepCount - before) / STEPS_PER_MICRO + value.length / BYTES_PER_MICRO);
+    }
+    checked += entries.length;
+    if (result.kind === "entries" && result.isCut) after = entries.at(-1)?.key.slice() ?? after;
+    else [shard, after] = [shard + 1, null];
+    return null;
+  };
+  for (let count = 0; shard < end && count < PAGE_PORTIONS_MAX && violations.length < PAGE_VIOLATIONS; count++) {
+    while (pace !== null && !pace.shares.hasShare(pace.tenant))
+      yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
+    const scan = { ...SCAN, ...PORTION, lower: after && { key: after, isInclusive: false } };
+    const error = yield* awaited<EnvelopeError | null>((resume) => {
+      const waiter = waiterOf((result) => resume(take(result)));
+      coordinator.keysOf(bucket).scan(bucket, shard, scan, waiter, 0);
+    });
+    if (error !== null) return done(error);
+  }
+  done({ violations, checked, cursor: shard >= end ? "" : after === null ? `${shard}` : `${shard}.${after.toHex()}` });
+}
