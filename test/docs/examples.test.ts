@@ -21,6 +21,7 @@ const GUIDES = [
   "changes",
   "embedded",
   "proofs",
+  "schemas",
   "quorum-buckets",
 ];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];

@@ -6,6 +6,7 @@ import type { BinaryReply, Topology } from "../../src/wire/binary-reply-format.t
 import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";
 import { INTEGRITY_REPLIES, INTEGRITY_REQUESTS } from "./integrity-samples.ts";
 import { PAST_REPLIES, PAST_REQUESTS } from "./past-samples.ts";
+import { SCHEMA_REPLIES, SCHEMA_REQUESTS } from "./schema-samples.ts";
 
 const KEY = utf8("user:1");
 const ANY_BYTES = Uint8Array.of(0, 0xff, 0x0d, 0x0a, 0x80);
@@ -155,6 +156,7 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   },
   { type: "createBucket", deadlineMs: 0, bucket: "orders", durability: "interval:100" },
   ...PAST_REQUESTS,
+  ...SCHEMA_REQUESTS,
   ...INTEGRITY_REQUESTS,
   {
     type: "setBucket",
@@ -309,6 +311,7 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
     ],
   },
   ...PAST_REPLIES,
+  ...SCHEMA_REPLIES,
   ...INTEGRITY_REPLIES,
   { type: "session", session: 2 ** 53 - 1 },
   { type: "topology", topology: TOPOLOGY },

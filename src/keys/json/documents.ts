@@ -11,7 +11,7 @@ import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { concatBytes, EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { blob, decodeWhole, encodeWhole, flag, record, rest, u32 } from "../../core/bytes/message-fields.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
-import { type ByteRange, MODIFIER_NX, MODIFIER_XX } from "../../record/command-format.ts";
+import { type ByteRange, CommandType, MODIFIER_NX, MODIFIER_XX } from "../../record/command-format.ts";
 import { errorResult, type ErrorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import {
@@ -54,14 +54,14 @@ const LONG_ANSWER = new EnvelopeError("TOO_LARGE", `the answer exceeds the value
 // biome-ignore format: a table
 export const JSON_WRITES: readonly WriteRow[] = [
   // Result: ok, or nil if the condition does not hold or the parent of the path is absent.
-  { number: 70, place: "keys", feature: JSON_FEATURE, keys: "own", rights: Right.read | Right.write, reads: "value",
-    growth: "appends", extraGrowth: spreadBytes, copied: "whole", expiry: "kept", event: "set", answersValue: NEVER,
-    provesWrite: ({ kind }) => kind === "ok", apply: (context) => orError(() => applySet(context)),
+  { number: CommandType.jsonSet, place: "keys", feature: JSON_FEATURE, keys: "own", rights: Right.read | Right.write,
+    reads: "value", growth: "appends", extraGrowth: spreadBytes, copied: "whole", expiry: "kept", event: "set",
+    answersValue: NEVER, provesWrite: ({ kind }) => kind === "ok", apply: (context) => orError(() => applySet(context)),
     call: { syntax: "json.set <key> <path> <json> [NX|XX]", arity: -4, parse: (words) => orError(() => parseSet(words)) } },
   // Result: the number of removed values.
-  { number: 71, place: "keys", feature: JSON_FEATURE, keys: "own", rights: Right.read | Right.write, reads: "value",
-    growth: "none", copied: "whole", expiry: "kept", event: "set", answersValue: NEVER, provesWrite: IF_ONE,
-    apply: (context) => orError(() => applyDelete(context)),
+  { number: CommandType.jsonDelete, place: "keys", feature: JSON_FEATURE, keys: "own", rights: Right.read | Right.write,
+    reads: "value", growth: "none", copied: "whole", expiry: "kept", event: "set", answersValue: NEVER,
+    provesWrite: IF_ONE, apply: (context) => orError(() => applyDelete(context)),
     call: { syntax: "json.del <key> [<path>]", arity: -2, parse: (words) => orError(() => parseDelete(words)) } },
 ];
 
