@@ -17,7 +17,7 @@ import manifest from "../package.json" with { type: "json" };
 import * as embedded from "../src/embedded.ts";
 
 const ROOT = join(import.meta.dir, "..");
-const THREADS = ["shard", "compactor", "sim"];
+const THREADS = ["shard", "compactor", "graphs", "sim"];
 /** Files of lib/vendor, and the packages in them. */
 const VENDOR = {
   x509: ["@peculiar/x509", "reflect-metadata"],

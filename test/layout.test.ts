@@ -45,7 +45,7 @@ const ARROWS: Record<string, readonly string[]> = {
   vectors: ["core"],
   proofs: [],
   bridge: ["indexing", "record", "core"],
-  shard: ["indexing", "keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
+  shard: ["vectors", "indexing", "keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
   wire: ["record", "core"],
   cluster: ["schema", "indexing", "proofs", "keys", "raft", "bridge", "wire", "record", "core", "env-interfaces"],
   // The coordinator's own signature speaks of commands and results; ports and timers come from the environment.

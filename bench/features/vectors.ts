@@ -3,7 +3,8 @@
  * 0.95. DIRECTORY holds base.fvecs and query.fvecs, in which a row is an i32 count and that many f32. The Python needs
  * `pip install hnswlib numpy`.
  *
- *   bun bench/features/vectors.ts DIRECTORY [--python python3] [--count N] [--rounds 7] [--parts graph,changes]
+ *   bun bench/features/vectors.ts DIRECTORY [--python python3] [--count N] [--rounds 7]
+ *     [--parts graph,nearest,changes,memory]
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,10 +12,11 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { parseArgs } from "node:util";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
+import { open } from "../../src/embedded.ts";
 import { exactDistance } from "../../src/vectors/kernel.ts";
 import { VectorSet } from "../../src/vectors/vector-set.ts";
 import { readerOf, UNLIMITED } from "../../test/vectors/samples.ts";
-import { memoryBytes, scratchDirectory } from "../support/processes.ts";
+import { memoryBytes, scratchDirectory, untilIdle } from "../support/processes.ts";
 import { printTable } from "../support/table.ts";
 import { median, takeTurns } from "../support/turns.ts";
 
@@ -26,7 +28,7 @@ const { values, positionals } = parseArgs({
     python: { type: "string", default: "python3" },
     count: { type: "string", default: "1000000" },
     rounds: { type: "string", default: "7" },
-    parts: { type: "string", default: "graph,changes" },
+    parts: { type: "string", default: "graph,nearest,changes,memory" },
   },
 });
 const directory = positionals[0]!;
@@ -71,7 +73,7 @@ function passOver(set: VectorSet, vectors: readonly Float32Array[], among?: (key
     const found: number[][] = [];
     const seconds = secondsOf(() => {
       for (const query of queries) {
-        const numbers = set.search(query, { k: K, ef, among }).map(numberOf);
+        const numbers = set.search(query, { k: K, ef, among }).keys.map(numberOf);
         const hits = numbers.map((i) => ({ i, distance: exactDistance("cosine", query, vectors[i]!) }));
         hits.sort((a, b) => a.distance - b.distance);
         found.push(hits.slice(0, K).map(({ i }) => i));
@@ -130,19 +132,15 @@ const printRow = printTable(
   "hnswlib",
   "ratio",
 );
-// The memory of the compilers is not that of the vectors.
-filled(shape.m, base.slice(0, 3000));
-const bytesBefore = await settledBytes();
 let set!: VectorSet;
 const buildSeconds = secondsOf(() => {
   set = filled(shape.m, base);
 });
-printRow("anonymous bytes a vector", ((await settledBytes()) - bytesBefore) / base.length);
-printRow("reserved bytes a vector", set.reservedBytes / base.length);
 const truth = await truthOf(base);
 
-if (parts.includes("graph")) {
-  using peer = await startPeer();
+using peer = parts.includes("graph") || parts.includes("nearest") ? await startPeer() : null;
+
+if (peer !== null && parts.includes("graph")) {
   printRow(
     "graph: vectors built/s",
     base.length / buildSeconds,
@@ -150,6 +148,43 @@ if (parts.includes("graph")) {
     peer.buildSeconds / buildSeconds,
   );
   await compareQueries("graph", passOver(set, base), peer.pass);
+}
+
+if (peer !== null && parts.includes("nearest")) {
+  using scratch = scratchDirectory();
+  await using database = await open({ path: scratch.path });
+  const bucket = database.bucket("0");
+  await bucket.indexes.create("near", { fields: { v: { type: "vector", dimensions: shape.dimensions } } });
+  for (let first = 0; first < base.length; first += 500)
+    await bucket.putMany(base.slice(first, first + 500).map((v, i) => [keyOf(first + i), { v: [...v] }]));
+  await untilIdle([process.pid]);
+  for (const callers of [1, 8]) {
+    await compareQueries(
+      `nearest, ${callers} at a time`,
+      async (efSearch) => {
+        const found: number[][] = [];
+        const beganMs = performance.now();
+        const pending = queries.entries();
+        const call = async (): Promise<void> => {
+          for (const [i, query] of pending) {
+            const hits = await bucket.nearest("v", query, { k: K, efSearch, keysOnly: true });
+            found[i] = hits.map(({ key }) => Number(key.slice(4)) - 100_000);
+          }
+        };
+        await Promise.all(Array.from({ length: callers }, call));
+        return { seconds: (performance.now() - beganMs) / 1000, found };
+      },
+      peer.pass,
+    );
+  }
+}
+
+if (parts.includes("memory")) {
+  // This is a second graph: the first also paid some megabytes for the compilers and the heap of the runtime.
+  const bytesBefore = await settledBytes();
+  const second = filled(shape.m, base);
+  printRow("anonymous bytes a vector", ((await settledBytes()) - bytesBefore) / base.length);
+  printRow("reserved bytes a vector", second.reservedBytes / base.length);
 }
 
 if (parts.includes("changes")) {

@@ -50,6 +50,11 @@ class RingPort {
     return this.#congested || this.outgoing.overflows;
   }
 
+  /** Bytes of messages that are not in the ring yet. */
+  get queuedBytes(): number {
+    return this.outgoing.queuedBytes;
+  }
+
   /** Whether there are messages to drain, or queued ones that could be sent. */
   get hasWork(): boolean {
     return this.incoming.hasBytes || (this.outgoing.queuedBytes > 0 && this.outgoing.mayContinue);
@@ -122,11 +127,14 @@ export class WorkerRingPort extends RingPort {
     this.outgoing.open();
   }
 
-  /** Sleeps until a message arrives, queued replies can be sent, or the time has passed. */
-  wait(timeoutMs: number): void {
+  /**
+   * Sleeps until a message arrives, queued replies can be sent, or the time has passed. `other` is a further source of
+   * work, whose thread wakes this ring.
+   */
+  wait(timeoutMs: number, other?: { readonly hasWork: boolean }): void {
     assert(timeoutMs >= 0, "a wait has a length");
     this.incoming.layDown();
-    if (!this.hasWork) this.incoming.sleep(timeoutMs);
+    if (!this.hasWork && other?.hasWork !== true) this.incoming.sleep(timeoutMs);
     this.incoming.getUp();
   }
 

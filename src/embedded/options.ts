@@ -20,6 +20,8 @@ export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "wait
   readonly defaultIntegrity?: "none" | "state";
   /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
   readonly stateBytes?: number;
+  /** The memory for the graphs of all vector indexes (default: 2 GiB). */
+  readonly vectorBytes?: number;
 }
 
 /**

@@ -18,7 +18,7 @@ import type { Document } from "./json-document.ts";
 import { cutValue, MISSING } from "./value-format.ts";
 
 export const HEAD_BYTES = 5;
-const VECTOR = "\x00";
+export const VECTOR = "\x00";
 export const WIDE = "\xf0";
 export const HAS_WIDE = "\xf1";
 /** The lowest key of the space, and one above all its keys. */

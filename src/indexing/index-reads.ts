@@ -1,14 +1,19 @@
 /** The questions that a node asks a shard about the indexes of a bucket, and their answers. Any thread. */
 import type { AuditAnswer, AuditStep } from "./audit.ts";
+import type { GraphAnswer, GraphStep, NearestTerms, WalkAnswer, WalkStep } from "./nearest-step.ts";
 import type { QueryAnswer, QueryStep } from "./query-step.ts";
 import type { IndexState, ShardIndex, UpkeepStep } from "./upkeep-format.ts";
 
 export type IndexQuery =
   | { readonly kind: "query"; readonly step: QueryStep }
   | { readonly kind: "audit"; readonly number: number; readonly step: AuditStep }
+  | { readonly kind: "graph"; readonly terms: NearestTerms; readonly step: GraphStep }
+  | { readonly kind: "walk"; readonly terms: NearestTerms; readonly step: WalkStep }
   | { readonly kind: "progress" }
   /** The next step that the leader should log; null if there is nothing to do. */
   | { readonly kind: "upkeep"; readonly visitsMax: number };
+
+export type NearestQuery = Extract<IndexQuery, { kind: "graph" | "walk" }>;
 
 /** The shard cannot use the index. `absent`: it has not got the definition yet, or the index was dropped. */
 export interface Unready {
@@ -18,7 +23,10 @@ export interface Unready {
 export interface IndexAnswers {
   readonly query: QueryAnswer | Unready;
   readonly audit: AuditAnswer | Unready;
-  readonly progress: readonly ShardIndex[];
+  readonly graph: GraphAnswer | Unready;
+  readonly walk: WalkAnswer | Unready;
+  /** `isFull`: the vectors of the index do not fit into the memory of this node. */
+  readonly progress: readonly (ShardIndex & { readonly isFull?: boolean })[];
   readonly upkeep: UpkeepStep | null;
 }
 

@@ -29,7 +29,7 @@ import { type Range, rangeOfPrefix } from "./rows.ts";
 import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, TAGS, unionOf } from "./value-format.ts";
 import { conjunctsOf, isSameField, parseWhere } from "./where.ts";
 
-const LIMIT_MAX = 10_000;
+export const LIMIT_MAX = 10_000;
 const DEFAULT_LIMIT = 100;
 /** No condition lists more values than this, so the first field of a part can always be used. */
 const RANGES_MAX = 10_000;

@@ -9,7 +9,7 @@ import { type Hit, type Plan, type QueryAnswer, type QueryStep, sortHits } from 
 import { rangeOfPrefix } from "./rows.ts";
 
 /** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */
-const PAGE_BYTES_MAX = 4 * 1024 * 1024;
+export const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface PageTerms {
   /** The position of the last hit of the page before. */

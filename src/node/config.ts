@@ -37,6 +37,7 @@ const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = [
   "rowCacheBytes",
   "logTailBytes",
   "stateBytes",
+  "vectorBytes",
 ];
 
 const TLS_FILES = ["tlsCertificate", "tlsKey", "tlsAuthority"] as const;

@@ -146,10 +146,11 @@ export class NodeCore {
     };
     const turn = (): void => this.node.turnNow();
     const events = { died, repliesCame: gate === null ? turn : () => gate.run(turn, undefined) };
+    const stir = (shard: number): void => (gate === null ? this.#stir(shard) : gate.run(this.#stir, shard));
     const hasPeers = identity.members.members.length > 1;
     const ofStorage = { ...this.environment, log: logs.of("storage") };
     const housing = { environment: ofStorage, settings, identity, hasPeers, code, hold: hold?.share };
-    const shards = settings.workers === 0 ? shardsOnThisThread(housing) : shardsInWorkers(housing, events, logs);
+    const shards = settings.workers === 0 ? shardsOnThisThread(housing, stir) : shardsInWorkers(housing, events, logs);
     this.shards = shards;
     const network = this.gated(environment.network);
     const open: OpenShard =
@@ -235,6 +236,16 @@ export class NodeCore {
   get #hasNoThreads(): boolean {
     return this.settings.workers === 0 && this.settings.compactors === 0;
   }
+
+  /** Gives a turn to a shard on this thread. */
+  readonly #stir = (shard: number): void => {
+    const { lanes, turns } = this.node;
+    // The shard stops when its graphs are saved.
+    if (turns.isStopped) return this.shards.local?.[shard]?.turn();
+    lanes[shard]!.group.steps?.stir();
+    turns.touched.touch(shard);
+    turns.run();
+  };
 
   /** An event of the node has ended with an error and left it half-changed. */
   #broken(cause: unknown): void {

@@ -29,7 +29,7 @@ import { CATALOG_COPY_FILE } from "../record/system/ring-format.ts";
 import { restoreRing } from "./ring-recovery.ts";
 
 const POLL_MS = 5;
-const NO_THREADS = { shard: null, compactor: null };
+const NO_THREADS = { shard: null, compactor: null, graphs: null };
 
 /** The state of one shard in the directory. */
 export interface HeldShard {

@@ -20,12 +20,15 @@ import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { assert, at } from "../core/assert.ts";
 import { shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
 import { Compactors } from "../shard/maintenance/compactors.ts";
 import { Shard } from "../shard/shard.ts";
 import { BlockCache } from "../storage/table/block-cache.ts";
 import type { ValueOptions } from "../storage/tree-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
+import type { GraphOptions } from "../shard/vectors/graph-protocol.ts";
+import { graphThread } from "../shard/vectors/graph-thread.ts";
 import { threadFile } from "../env/threads/thread-file.ts";
 import { type LocalPlan, planLocalShard, type ThreadPlan } from "./resource-plan.ts";
 
@@ -77,23 +80,32 @@ export interface WorkerEvents {
   repliesCame(): void;
 }
 
-export function shardsOnThisThread(housing: Housing): RunningShards {
+/** `stir` asks for a turn of a shard that has got work from another thread. */
+export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => void): RunningShards {
   const { environment, settings, code, hold } = housing;
   const threads = compactorThreads(code.compactor, settings.compactors, 1, environment.log, hold);
   const blockCache = new BlockCache(settings.blockCacheBytes);
-  const shardEnvironment = { ...environment, blockCache, compactors: new Compactors(at(threads.ends, 0)) };
-  threads.start();
   const local: Shard[] = [];
+  const options = { graphs: graphOptions(housing) };
+  const graphs = graphThread(options.graphs, () => {
+    for (const [shard, { hasVectorWork }] of local.entries()) if (hasVectorWork) stir?.(shard);
+  });
+  const shardEnvironment = { ...environment, blockCache, compactors: new Compactors(at(threads.ends, 0)), graphs };
+  threads.start();
   const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(sizesOf(housing, shard).memtableBytes, settings.memtableArenas);
-    const opened = Shard.open(shardEnvironment, shardOptions(housing, shard), memory, onReply);
+    const opened = Shard.open(shardEnvironment, { ...shardOptions(housing, shard), ...options }, memory, onReply);
     local[shard] = opened;
     meters[shard] = new ShardMeters(memory.meters);
     const link = new DirectLink(opened);
     return { ...sharedParts(memory, settings), link, steps: link };
   };
-  return { open, local, meters, rings: () => [null], start: () => undefined, stop: threads.stop };
+  const stop = (): void => {
+    threads.stop();
+    graphs?.stop();
+  };
+  return { open, local, meters, rings: () => [null], start: () => undefined, stop };
 }
 
 /** Assigns shards to workers in turn. A worker opens its shards when it starts. */
@@ -113,6 +125,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
   };
   const newWorker = (compactors: readonly CompactorEnd[], blockCacheBytes: number): ShardWorker =>
     new ShardWorker({ ...options, compactors, blockCacheBytes }, events.died, events.repliesCame);
+  const graphs = graphOptions(housing);
   const workers = threads.ends.map((ends) => newWorker(ends, settings.blockCacheBytes));
   const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
@@ -121,7 +134,10 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     // The local shard of quorum buckets may be opened at any time, so it gets a worker of its own.
     const isLocal = shard === settings.shards;
     const worker = isLocal ? newWorker([], sizesOf(housing, shard).blockCacheBytes) : at(workers, shard % workerCount);
-    const link = worker.add({ shard: shardId(shard), memory, options: shardOptions(housing, shard) }, onReply);
+    const link = worker.add(
+      { shard: shardId(shard), memory, options: { ...shardOptions(housing, shard), graphs } },
+      onReply,
+    );
     if (isLocal) worker.start();
     return { ...sharedParts(memory, settings), link, steps: null };
   };
@@ -135,6 +151,11 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     },
     stop: threads.stop,
   };
+}
+
+function graphOptions({ environment, settings, code, hold }: Housing): GraphOptions {
+  const memory = { bytesMax: settings.vectorBytes, reserved: new SharedArrayBuffer(8) };
+  return { ...memory, code: code.graphs?.href ?? null, areSaved: environment.disk instanceof RealDisk, hold };
 }
 
 function sizesOf({ settings, identity }: ShardOwner, shard: number): LocalPlan {
@@ -208,13 +229,17 @@ function valueOptions(settings: NodeSettings): ValueOptions {
 export interface ThreadCode {
   readonly shard: URL | null;
   readonly compactor: URL | null;
+  readonly graphs: URL | null;
 }
 
 export async function threadCode({ workers, compactors }: ThreadPlan): Promise<ThreadCode> {
   const here = import.meta.url;
   const shard = () => import("../../dist/threads/shard.thread.js", { with: { type: "file" } });
   const compactor = () => import("../../dist/threads/compactor.thread.js", { with: { type: "file" } });
+  const graphs = () => import("../../dist/threads/graphs.thread.js", { with: { type: "file" } });
   return {
+    // A bundle without code for threads must still open a database that needs none.
+    graphs: await threadFile(here, "../../workers/graphs.worker.ts", graphs).catch(() => null),
     shard: workers === 0 ? null : await threadFile(here, "../../workers/shard.worker.ts", shard),
     compactor: compactors === 0 ? null : await threadFile(here, "../../workers/compactor.worker.ts", compactor),
   };

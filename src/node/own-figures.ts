@@ -61,6 +61,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
       tableIndexes: sum(stores, ({ storage }) => storage.tableIndexBytes),
       hotKeys: sum(stores, ({ storage }) => storage.hotKeyBytes),
       states: sum(shards, ({ storage }) => storage.stateBytes),
+      vectors: sum(shards, ({ storage }) => storage.vectorBytes),
       rings: sum(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
       clients: port.memory.bytes,
     },

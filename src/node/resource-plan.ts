@@ -13,6 +13,7 @@ const ROWS_SHARE = 1 / 32;
 const UNPACKED_BLOCKS_SHARE = 1 / 16;
 /** Only state buckets use this share. Without them it belongs to the page cache. */
 const STATES_SHARE = 1 / 4;
+const VECTORS_SHARE = 1 / 4;
 /** The same holds for the shares of the local shard of quorum buckets. It has a block cache only with workers. */
 const LOCAL_MEMTABLES_SHARE = 1 / 16;
 const LOCAL_BLOCKS_SHARE = 1 / 64;
@@ -38,6 +39,7 @@ export interface MemoryPlan {
   readonly rowCacheBytes: number;
   readonly logTailBytes: number;
   readonly stateBytes: number;
+  readonly vectorBytes: number;
 }
 
 export type LocalPlan = Readonly<Record<"memtableBytes" | "blockCacheBytes" | "replayBytes", number>>;
@@ -98,6 +100,7 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
     rowCacheBytes: Math.min(ROW_CACHE_BYTES_MAX, part(ROWS_SHARE, 1)),
     logTailBytes: Math.min(LOG_TAIL_BYTES_MAX, part(LOG_TAILS_SHARE, shards)),
     stateBytes: Math.min(STATE_BYTES_MAX, part(STATES_SHARE, shards)),
+    vectorBytes: part(VECTORS_SHARE, 1),
   };
   return Object.fromEntries(follows.map((key) => [key, Math.min(plan[key], ceiling[key] ?? plan[key])]));
 }

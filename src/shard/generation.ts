@@ -42,6 +42,8 @@ export interface GenerationHost {
   /** Like those of GroupCommitEvents. */
   written(lastIndex: LogIndex, lastTerm: Term, hasEntries: boolean): void;
   failed(failure: EnvelopeError): void;
+  /** Versions have changed without a write. */
+  repaired(): void;
 }
 
 export class Generation {
@@ -201,6 +203,7 @@ export class Generation {
   noteRepaired(ranges: readonly KeyRange[]): void {
     const { state, tree, applier } = this.parts;
     applier.integrity.repaired(ranges);
+    this.#host.repaired();
     this.#publishDamage();
     if (tree.tableCount > 0) state.noteTables();
     this.#releaseLog();

@@ -8,6 +8,7 @@ import type { Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";
 import type { BlockCache } from "../storage/table/block-cache.ts";
 import type { Compactors } from "./maintenance/compactors.ts";
+import type { GraphLink, GraphOptions } from "./vectors/graph-protocol.ts";
 
 export interface ShardOptions {
   readonly shard: ShardId;
@@ -37,6 +38,8 @@ export interface ShardOptions {
   readonly snapshotAgeMs: number;
   /** Memory for the tries of all state buckets; absent: no limit. */
   readonly stateBytesMax?: number;
+  /** The graphs of vector indexes; absent: they have no limit, and no thread. */
+  readonly graphs?: GraphOptions;
   /** Bytes of one background step. */
   readonly stepBytes: number;
   /** Bytes per second at which rarely read files are verified; 0: never. */
@@ -55,4 +58,6 @@ export interface ShardEnvironment {
   readonly blockCache: BlockCache;
   /** Without any, flushes and compactions run on the shard's own thread, in steps. */
   readonly compactors?: Compactors;
+  /** Without it, the graphs of vector indexes work on the shard's own thread, in steps. */
+  readonly graphs?: GraphLink | undefined;
 }

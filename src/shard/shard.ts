@@ -29,6 +29,7 @@ import { bootOf, continueWith, recover, type Recovered } from "./recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ShardReader } from "./reads/shard-reader.ts";
 import { statsOf } from "./published-figures.ts";
+import { ShardVectors } from "./vectors/shard-vectors.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;
 
@@ -40,6 +41,9 @@ export class Shard {
   readonly #reply: (reply: ShardReply) => void;
   readonly #exchange: MemberExchange;
   readonly #hardStates: HardStateSaves;
+  readonly #vectors: ShardVectors;
+  /** The end of the log at the start. */
+  readonly #openedIndex: LogIndex;
   #data: Generation;
   /** Main has been asked to return its memtables before a switch of generations. */
   #isRecalled = false;
@@ -82,17 +86,21 @@ export class Shard {
     this.#memory = memory;
     this.#reply = reply;
     const clearing = new FileClearing(env.disk);
+    const meters = new ShardMeters(memory.meters);
+    this.#vectors = new ShardVectors(parts, env, options, meters.storage);
     this.#host = {
       env,
       options,
       clearing,
-      meters: new ShardMeters(memory.meters),
+      meters,
       reply,
-      reads: new ReadRequests(parts, env.clock, reply),
+      reads: new ReadRequests(parts, env.clock, reply, this.#vectors),
       written: (lastIndex, lastTerm, hasEntries) => this.#written(lastIndex, lastTerm, hasEntries),
       failed: (failure) => this.#fail(failure),
+      repaired: () => this.#vectors.repaired(),
     };
     this.#data = new Generation(parts, this.#host);
+    this.#openedIndex = this.#data.commit.persistedIndex;
     this.#hardStates = new HardStateSaves(parts.hardState, env.clock, reply);
     this.#exchange = new MemberExchange(this.#data, this.#host);
     if (parts.generation > 0) clearing.addFiles(options.directory, rootDataFiles(env.disk, options.directory));
@@ -117,7 +125,12 @@ export class Shard {
 
   /** Milliseconds for which nothing is due if no request comes. */
   get idleMs(): number {
-    return Math.min(this.#data.dueInMs, this.#hardStates.dueInMs);
+    return Math.min(this.#data.dueInMs, this.#hardStates.dueInMs, this.#vectors.dueInMs);
+  }
+
+  /** Whether the graphs of vector indexes have given the shard work. */
+  get hasVectorWork(): boolean {
+    return this.#vectors.dueInMs === 0;
   }
 
   /** Queues a request for the next turn. */
@@ -171,7 +184,8 @@ export class Shard {
     const isExchanging = this.#exchange.step();
     const isReading = this.#host.reads.step();
     const isHashing = this.#data.parts.applier.integrity.states.step(this.#data.stepBytes);
-    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing;
+    const isLinking = this.#vectors.step(applied >= Math.min(this.#openedIndex, this.#data.commit.persistedIndex));
+    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing || isLinking;
     this.#owesSteps = isBehind || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
     this.#data.publishRoom();
     this.#data.figures.update();
@@ -188,6 +202,7 @@ export class Shard {
       return;
     }
     this.#hardStates.retry();
+    this.#vectors.resume();
     do {
       const requests = this.#queue;
       this.#queue = this.#emptyQueue;
@@ -316,6 +331,7 @@ export class Shard {
     this.#data.retainedBytes = old.retainedBytes;
     this.reader.continueOn(parts.store);
     reads.continueOn(parts);
+    this.#vectors.continueOn(parts);
     this.#exchange.continueOn(this.#data, prepared);
     this.#isRecalled = false;
     for (const { what, done } of old.maintenance.takeRequests()) this.#data.maintenance.request(what, done);
@@ -333,7 +349,7 @@ export class Shard {
   // ---- the end ---------------------------------------------------------------------------------------------------
 
   #stopIfAsked(): void {
-    if (!this.#isStopping || this.#isStopped || !this.#data.commit.finish()) return;
+    if (!this.#isStopping || this.#isStopped || !this.#vectors.close("save") || !this.#data.commit.finish()) return;
     this.#exchange.close();
     this.#data.close();
     this.#data.parts.hardState.close();
@@ -358,6 +374,7 @@ export class Shard {
   #fail(cause: EnvelopeError): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
+    this.#vectors.close("keep");
     this.#data.parts.state.setWritable(false);
     this.#host.env.log.error("the shard has failed", {
       shard: this.#host.options.shard,

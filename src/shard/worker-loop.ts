@@ -14,6 +14,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { Shard } from "./shard.ts";
+import { type GraphThread, graphThread } from "./vectors/graph-thread.ts";
 
 /**
  * Values are copied without an object for each, so a reply `values` counts as at most this much work that leaves
@@ -21,7 +22,9 @@ import { Shard } from "./shard.ts";
  */
 const VALUES_WORK_BYTES = 1024;
 
-export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>): void {
+export function runWorker(given: ShardEnvironment, data: WorkerData<ShardOptions>): void {
+  const graphs = graphThread(data.shards[0]?.options.graphs, data.rings.requests);
+  const env = { ...given, graphs };
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
   const shards = new Map<ShardId, HostedShard>();
   for (const { shard, options, memory } of data.shards) {
@@ -48,12 +51,14 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
       assert(shard !== undefined, "main speaks to the shards of this worker only");
       shard.handle(decodeRequest(reader));
     });
+    graphs?.drain();
     for (const shard of all) shard.takeAndWrite();
     port.flush();
     for (const shard of all) shard.applyCommitted();
     port.flush();
-    if (!stepAll(all)) sleep(port, all);
+    if (!stepAll(all)) sleep(port, all, graphs);
   }
+  graphs?.stop();
   sendRest(port);
 }
 
@@ -64,11 +69,11 @@ function stepAll(shards: readonly HostedShard[]): boolean {
   return isMore;
 }
 
-function sleep(port: WorkerRingPort, shards: readonly HostedShard[]): void {
+function sleep(port: WorkerRingPort, shards: readonly HostedShard[], graphs?: GraphThread): void {
   port.flush();
   let idleMs = Number.POSITIVE_INFINITY;
   for (const shard of shards) if (!shard.stopped) idleMs = Math.min(idleMs, shard.idleMs);
-  if (shards.some((shard) => !shard.stopped)) port.wait(idleMs);
+  if (shards.some((shard) => !shard.stopped)) port.wait(idleMs, graphs);
 }
 
 /** Sends the last replies before the thread ends. */

@@ -4,6 +4,7 @@
  *   shard-0000/                   hard state, and the data of a shard that has never installed a snapshot
  *     generation.meta             names the generation that holds the data; may be absent (generation-format.ts)
  *     generation-00000001/        the data since the installation of a snapshot, or one that is still being received
+ *     vectors-5-1-0.graph         the saved graph of a vector field, by bucket, index and part; it is derived
  *     snapshot-0001/              hard links for other members; removed by the next start
  *
  * Generation 0 is the shard's directory itself. A switch renames a pointer that has been synced before. After a crash
@@ -40,6 +41,15 @@ export function dataDirectory(root: string, generation: number): string {
 /** The existing generations except 0, ascending. */
 export function generationNumbers(disk: Disk, root: string): number[] {
   return numbersOf(disk, root, GENERATION);
+}
+
+export function graphFileName(bucket: number, index: number, part: number): string {
+  return `vectors-${bucket}-${index}-${part}.graph`;
+}
+
+/** Whether this is the name of a saved graph, finished or not. */
+export function isGraphFile(name: string): boolean {
+  return /^vectors-\d+-\d+-\d+\.graph(\.new)?$/.test(name);
 }
 
 /** Whether this is the name of a directory within a shard's directory. */

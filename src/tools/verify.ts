@@ -15,7 +15,13 @@ import type { LogIdentity } from "../log/log-options.ts";
 import { decodeQuarantine, quarantinedName } from "../log/recovery/quarantine-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { verifyLog } from "./verify-log.ts";
-import { currentGeneration, dataDirectory, isDirectoryName, rootDataFiles } from "../storage/shard-directories.ts";
+import {
+  currentGeneration,
+  dataDirectory,
+  isDirectoryName,
+  isGraphFile,
+  rootDataFiles,
+} from "../storage/shard-directories.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
 import type { TreeOptions } from "../storage/tree-options.ts";
 import { Tree } from "../storage/tree.ts";
@@ -130,7 +136,8 @@ function ownerOf(identity: NodeIdentity, name: string): LogIdentity {
 function verifyShard(check: Check, directory: string, owner: LogIdentity | null): string[] {
   const { disk } = check;
   const all = disk.list(directory);
-  const names = all.filter((name) => !isDirectoryName(name));
+  // A start checks the saved graphs, and builds a damaged one again.
+  const names = all.filter((name) => !isDirectoryName(name) && !isGraphFile(name));
   const files = listFiles(check, directory, names, SHARD_FILE);
   const identity = verifyHardState(check, directory, owner);
   if (identity === null) {

@@ -20,6 +20,7 @@ export interface Kernel extends Record<Metric, (byteCount: number) => number> {
 let kernelModule: WebAssembly.Module | null = null;
 let exactKernel: Kernel | null = null;
 let operands = new Float32Array(0);
+let operandBytes = new Uint8Array(0);
 
 /** An instance with its own memory, which is empty. */
 export function newKernel(): Kernel {
@@ -27,16 +28,23 @@ export function newKernel(): Kernel {
   return new WebAssembly.Instance(kernelModule).exports as unknown as Kernel;
 }
 
-export function exactDistance(metric: Metric, a: Float32Array, b: Float32Array): number {
+/** The vectors have the same length. Each may be given as the bytes of its float32s. */
+export function exactDistance(metric: Metric, a: Float32Array | Uint8Array, b: Float32Array | Uint8Array): number {
   exactKernel ??= newKernel();
-  const width = a.length + (a.length % 2);
+  const width = Math.ceil(a.byteLength / 8) * 2;
   if (operands.length < 2 * width) {
     exactKernel.memory.grow(Math.ceil(((2 * width - operands.length) * 4) / PAGE_BYTES));
     operands = new Float32Array(exactKernel.memory.buffer);
+    operandBytes = new Uint8Array(operands.buffer);
   }
   operands[width - 1] = 0;
   operands[2 * width - 1] = 0;
-  operands.set(a);
-  operands.set(b, width);
+  setOperand(a, 0);
+  setOperand(b, width);
   return exactKernel[metric](width * 4);
+}
+
+function setOperand(vector: Float32Array | Uint8Array, at: number): void {
+  if (vector instanceof Float32Array) operands.set(vector, at);
+  else operandBytes.set(vector, at * 4);
 }

@@ -116,6 +116,11 @@ export class QuantizedVectors {
     return rowError * (Math.sqrt(this.#doubles[PROBE_AT / 8 + 1]!) + probeError) + probeError * rowLength;
   }
 
+  /** Converts a measured distance to the unit of `exactDistance`. */
+  inUnitOfMetric(distance: number): number {
+    return this.#metric === "cosine" ? distance / 2 : this.#metric === "ip" ? 1 + distance : distance;
+  }
+
   #rowAt(slot: number): number {
     return this.#firstRow + slot * this.#rowBytes;
   }

@@ -21,6 +21,11 @@ export class Shortlist {
     this.#vectors = vectors;
   }
 
+  /** After `end`: every slot that was left out is at least this far away. Infinity if there were fewer than k. */
+  get reach(): number {
+    return this.#bound;
+  }
+
   begin(k: number): void {
     this.#k = k;
     this.#bound = Number.POSITIVE_INFINITY;
@@ -37,6 +42,7 @@ export class Shortlist {
   end(): number[] {
     this.#measure();
     const slots: number[] = [];
+    if (this.#lower.size === this.#k + DOUBTFUL_SLOTS_MAX) this.#bound = Math.min(this.#bound, this.#lower.topPriority);
     for (const lower = this.#lower; lower.size > 0; lower.pop()) {
       if (lower.topPriority <= this.#bound) slots.push(lower.topSlot);
     }

@@ -34,8 +34,18 @@ export interface VectorSearch {
   readonly k: number;
   /** The number of candidates that the search of the graph keeps. More of them give a higher recall. */
   readonly ef: number;
-  /** The keys that may be found: a list without duplicates, or a test of a key that is valid during the call. */
-  readonly among?: Iterable<Uint8Array> | ((key: Uint8Array) => boolean) | undefined;
+  /** Tells whether a key may be found. The key is valid during the call. */
+  readonly among?: ((key: Uint8Array) => boolean) | undefined;
+}
+
+export interface Candidates {
+  /**
+   * At least k keys, or all if there are fewer. The caller ranks them by their exact values. They are views that are
+   * valid until the next change.
+   */
+  readonly keys: readonly Uint8Array[];
+  /** No other vector that the search has met is nearer than this. */
+  readonly reach: number;
 }
 
 interface Sweep {
@@ -169,29 +179,12 @@ export class VectorSet {
     return true;
   }
 
-  /**
-   * The keys of at least k vectors, or of all if there are fewer. The caller ranks them by their exact values. They are
-   * views that are valid until the next change.
-   */
-  search(query: Float32Array, { k, ef, among }: VectorSearch): Uint8Array[] {
+  search(query: Float32Array, { k, ef, among }: VectorSearch): Candidates {
     this.#vectors.probeWith(query);
-    let slots: number[];
-    if (typeof among === "object") slots = this.#searchKeys(k, among);
-    else {
-      const passes = among === undefined ? null : (slot: number) => among(this.#keys.keyOf(slot));
-      slots = this.#searchGraph(k, Math.max(ef, k + 8), passes) ?? this.#searchAll(k, passes);
-    }
-    return slots.map((slot) => this.#keys.keyOf(slot));
-  }
-
-  /** Looking up a key costs as much as measuring its distance, so the graph would not save anything. */
-  #searchKeys(k: number, keys: Iterable<Uint8Array>): number[] {
-    this.#shortlist.begin(k);
-    for (const key of keys) {
-      const slot = this.#keys.find(key);
-      if (slot !== NO_SLOT) this.#shortlist.add(slot);
-    }
-    return this.#shortlist.end();
+    const passes = among === undefined ? null : (slot: number) => among(this.#keys.keyOf(slot));
+    const slots = this.#searchGraph(k, Math.max(ef, k + 8), passes) ?? this.#searchAll(k, passes);
+    const keys = slots.map((slot) => this.#keys.keyOf(slot));
+    return { keys, reach: this.#vectors.inUnitOfMetric(this.#shortlist.reach) };
   }
 
   #searchAll(k: number, passes: SlotTest | null): number[] {

@@ -55,7 +55,11 @@ class Modelled {
           .map((key) => exactDistance(this.set.shape.metric, query, this.model.get(key)!))
           .sort((a, b) => a - b)
           .slice(0, 10);
-      const hits = this.set.search(query, { k: 10, ef: 32, among }).map(text);
+      const { keys: candidates, reach } = this.set.search(query, { k: 10, ef: 32, among });
+      const hits = candidates.map(text);
+      expect(nearest(hits).at(-1) ?? 0).toBeLessThanOrEqual(reach);
+      if (this.set.shape.m === 0)
+        expect(nearest(keys.filter((key) => !hits.includes(key)))[0] ?? reach).toBeGreaterThanOrEqual(reach);
       expect(hits.filter((key) => this.model.has(key) && passes(key))).toEqual([...new Set(hits)]);
       const truth = nearest(keys);
       expect(hits.length).toBeGreaterThanOrEqual(truth.length);
@@ -104,7 +108,7 @@ test.each(METRICS)(`a flat set is exact for %s, at any length and magnitude (see
 test("the sums of the kernel do not overflow with the longest vectors", () => {
   const flat = new Modelled({ metric: "ip", dimensions: 32_768, m: 0 });
   for (const value of [1, -1, 0.5]) flat.put(value, new Float32Array(32_768).fill(value));
-  expect(flat.set.search(flat.model.get("1")!, { k: 1, ef: 1 }).map(text)).toEqual(["1"]);
+  expect(flat.set.search(flat.model.get("1")!, { k: 1, ef: 1 }).keys.map(text)).toEqual(["1"]);
 });
 
 test.each(METRICS)(`a graph finds the nearest by %s, with and without a filter (seed ${seed})`, (metric) => {
@@ -112,7 +116,6 @@ test.each(METRICS)(`a graph finds the nearest by %s, with and without a filter (
   expect(graph.recall()).toBeGreaterThan(0.9);
   const isRare = (key: string) => key.endsWith("07");
   expect(graph.recall((key) => isRare(text(key)), isRare)).toBeGreaterThan(0.9);
-  expect(graph.recall([...graph.model.keys(), "absent07"].filter(isRare).map(utf8), isRare)).toBe(1);
   let tested = 0;
   graph.set.search(graph.vector(), { k: 10, ef: 32, among: () => ++tested > 0 });
   expect(tested).toBeLessThan(300);
@@ -165,7 +168,7 @@ test("a comparison keeps the vectors that are put again, and deletes the others"
   graph.set.doubtAll();
   expect([graph.put(1, graph.model.get("1")), graph.put(2), graph.put("")]).toEqual(["unchanged", "added", "added"]);
   graph.set.deleteDoubted();
-  expect(graph.set.search(graph.vector(), { k: 10, ef: 10 }).map(text).sort()).toEqual(["", "1", "2"]);
+  expect(graph.set.search(graph.vector(), { k: 10, ef: 10 }).keys.map(text).sort()).toEqual(["", "1", "2"]);
 });
 
 test("a set stays within its budget, and uses the room of deleted vectors", () => {

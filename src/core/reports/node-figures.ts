@@ -109,6 +109,7 @@ export type MemoryPurpose =
   | "tableIndexes"
   | "hotKeys"
   | "states"
+  | "vectors"
   | "rings"
   | "clients";
 
@@ -209,6 +210,10 @@ export const STORAGE_FIGURES = [
   "stateBytes",
   "stateKeys",
   "statesRebuilding",
+  "vectorBytes",
+  "vectorCount",
+  "vectorBacklog",
+  "vectorGraphsFull",
 ] as const;
 export type StorageFigure = (typeof STORAGE_FIGURES)[number];
 

@@ -111,8 +111,8 @@ export const SETTINGS = {
     help: "longest wait of a request before it is answered" },
 
   memoryBytes: { type: bytes(128 * MIB, 1024 * GIB).optional(), topic: "machine", live: null, option: "open",
-    help: "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes, logTailBytes and stateBytes " +
-      "unless they are set (default: their own defaults, lowered to fit the limit of a cgroup)" },
+    help: "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes, logTailBytes, stateBytes " +
+      "and vectorBytes unless they are set (default: their own defaults, lowered to fit the limit of a cgroup)" },
   memtableBytes: { type: bytes(64 * KIB, 2 * GIB).default(64 * MIB), topic: "machine", live: null, option: "open",
     help: "one memtable arena" },
   memtableArenas: { type: count(3, 16).default(3), topic: "tuning", live: null, option: "open",
@@ -147,6 +147,8 @@ export const SETTINGS = {
     help: "cache on the main thread for values from tables, for all shards together; 0: none" },
   stateBytes: { type: bytes(0, 64 * GIB).default(GIB), topic: "machine", live: null, option: "open",
     help: "memory for the hashes of state buckets, per shard; it limits their keys, which take 124 bytes each" },
+  vectorBytes: { type: bytes(0, 1024 * GIB).default(2 * GIB), topic: "machine", live: null, option: "open",
+    help: "memory for the graphs of all vector indexes; an index that does not fit is searched without its graph" },
   blockChecks: { type: oneOf("always", "first", "never").default("first"), topic: "tuning", live: null, option: "open",
     help: "when the checksum of a block is verified" },
   tableIo: { type: oneOf("mmap", "direct").default("mmap"), topic: "tuning", live: null, option: "open",

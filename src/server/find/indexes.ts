@@ -28,7 +28,7 @@ export interface IndexStatus {
   readonly keysRead: number;
   readonly shardsReady: number;
   readonly shardCount: number;
-  /** Why the build has failed. */
+  /** Why the build has failed. A ready index has an error while its vectors do not fit into memory. */
   readonly error: string | null;
 }
 
@@ -37,6 +37,7 @@ export interface IndexCheck extends Readonly<AuditCounts> {
   readonly faultyKey: Uint8Array | null;
 }
 
+const FULL = "the vectors do not fit into vectorBytes, so searches read all stored vectors; raise the setting";
 const HIDDEN_REASON = "the stored values break the rule of the unique index";
 
 /**
@@ -143,7 +144,8 @@ function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: 
     const why = shards.find((one) => one.why !== null)?.why ?? null;
     const state = why !== null ? "failed" : shardsReady === queries.length ? "ready" : "building";
     const keysRead = shards.reduce((sum, { keyCount }) => sum + keyCount, 0);
-    const error = why === null || mayKnowKeys ? why : HIDDEN_REASON;
+    const room = shards.some(({ isFull }) => isFull) ? FULL : null;
+    const error = why === null ? room : mayKnowKeys ? why : HIDDEN_REASON;
     const progress = { state, keysRead, shardsReady, shardCount: queries.length, error } as const;
     return { number, status: { name, definition: showDefinition(index), ...progress } };
   });

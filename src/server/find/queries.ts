@@ -53,7 +53,7 @@ export function countFound(asker: Asker, options: unknown, done: Done<Counted>):
 }
 
 /** Needs the right to read some keys of the bucket. */
-function readingTask({ bucket }: Asker, command: string): Task {
+export function readingTask({ bucket }: Asker, command: string): Task {
   return { command, permits: (principal) => principal.readablePrefixes(bucket).length > 0, isAct: false };
 }
 

@@ -96,6 +96,9 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
   ["raft_commit_duration_seconds", "Time from the proposal of an entry to its commit.", (s) => s.commitTimes],
   ["state_keys", "Keys in the tries of the state buckets.", (s) => s.storage.stateKeys],
   ["states_rebuilding", "State buckets that have no root here at present.", (s) => s.storage.statesRebuilding],
+  ["graph_vectors", "Vectors in the graphs of vector indexes.", (s) => s.storage.vectorCount],
+  ["graph_backlog_vectors", "Vectors that are not linked yet, and that every search compares.", (s) => s.storage.vectorBacklog],
+  ["graphs_full", "Vector fields that do not fit into vectorBytes.", (s) => s.storage.vectorGraphsFull],
   ["differing_replicas", "Replicas that differ from others and are not repaired.", (s) => s.differing?.length],
 ];
 

@@ -2,7 +2,7 @@
  * The indexes of a shard: follows their records in the system bucket, applies their commands, judges writes against
  * unique ones, and answers the reads of them. Shard thread.
  */
-import type { IndexAnswers, IndexQuery, Unready } from "../../indexing/index-reads.ts";
+import type { IndexAnswers, IndexQuery, NearestQuery, Unready } from "../../indexing/index-reads.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { unreachable } from "../../core/assert.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
@@ -32,6 +32,8 @@ import { StoreRows } from "./store-rows.ts";
 import { changesOfStep, nextStep } from "./upkeep.ts";
 
 export class ShardIndexes {
+  /** Counts the changes of `live`. */
+  changeCount = 0;
   readonly #context: CommandContext;
   readonly #writes: CompanionWrites;
   readonly #entries: EntryWriter;
@@ -52,10 +54,16 @@ export class ShardIndexes {
     });
   }
 
+  /** The indexes whose entries are kept, by bucket. */
+  get live(): EntryWriter["buckets"] {
+    return this.#entries.buckets;
+  }
+
   learn({ key, value }: SystemChange): void {
     const bucket = bucketOfKey(key);
     if (bucket === null) return;
     const record = decodeIndexes(value);
+    this.changeCount += 1;
     const live = liveIndexes(record);
     const { withUnique } = this.#context.store.settings;
     for (const known of [this.#records, this.#entries.buckets, withUnique]) known.delete(bucket);
@@ -105,7 +113,7 @@ export class ShardIndexes {
   }
 
   /** Throws CORRUPTION. */
-  answer(bucket: number, query: IndexQuery, nowMs: number): IndexAnswers[keyof IndexAnswers] {
+  answer(bucket: number, query: Exclude<IndexQuery, NearestQuery>, nowMs: number): IndexAnswers[keyof IndexAnswers] {
     const record = this.#records.get(bucket) ?? NO_INDEXES;
     const rows = new StoreRows(this.#context.store, bucket, nowMs);
     switch (query.kind) {

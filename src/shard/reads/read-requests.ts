@@ -2,11 +2,13 @@
  * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry,
  * so that it sees no later write. Reads that need several steps take turns in the background. Shard thread.
  */
-import { encodeIndexAnswer } from "../../bridge/index-read-format.ts";
+import { encodeIndexAnswer, type IndexRead } from "../../bridge/index-read-format.ts";
 import type { ReadRequest, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { stampMilliseconds, stampOf } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { NearestQuery } from "../../indexing/index-reads.ts";
+import type { ShardIndex } from "../../indexing/upkeep-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { Gets } from "./gets.ts";
 import { answerPast } from "../past/past-reads.ts";
@@ -16,7 +18,14 @@ import { ScanWalk } from "./scan-walk.ts";
 
 type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
 
+/** The vector indexes of the shard (vectors/shard-vectors.ts). */
+interface Vectors {
+  search(bucket: number, query: NearestQuery, nowMs: number, done: (result: Result) => void): void;
+  isFull(bucket: number, number: number): boolean;
+}
+
 export class ReadRequests {
+  readonly #vectors: Vectors;
   #parts: Recovered;
   readonly #clock: Clock;
   readonly #reply: (reply: ShardReply) => void;
@@ -26,7 +35,8 @@ export class ReadRequests {
   /** Made at its first use, so that an unused shard stays small. */
   #gets: Gets | null = null;
 
-  constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void) {
+  constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void, vectors: Vectors) {
+    this.#vectors = vectors;
     this.#parts = parts;
     this.#clock = clock;
     this.#reply = reply;
@@ -65,17 +75,36 @@ export class ReadRequests {
     const { requestId } = request;
     const { store } = this.#parts;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
-    if (request.type === "read") return this.#run(requestId, () => this.#read(request.read, nowMs));
+    if (request.type === "read") {
+      const { read } = request;
+      return read.type === "index"
+        ? this.#readIndex(requestId, read, nowMs)
+        : this.#run(requestId, () => this.#read(read, nowMs));
+    }
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
     this.#gets.answer(store, request.keys, nowMs, (bytes, isLast) =>
       this.#reply({ type: "values", requestId, bytes, isLast }),
     );
   }
 
-  #read(read: ReadRequest, nowMs: number): Result | ScanWalk {
+  #readIndex(requestId: number, { bucket, query }: IndexRead, nowMs: number): void {
+    if (query.kind === "graph" || query.kind === "walk")
+      return this.#vectors.search(bucket, query, nowMs, (result) =>
+        this.#reply({ type: "readResult", requestId, result }),
+      );
+    this.#run(requestId, () => {
+      const answer = this.#parts.applier.indexes.answer(bucket, query, nowMs);
+      const withRoom = (index: ShardIndex) => ({
+        ...index,
+        isFull: this.#vectors.isFull(bucket, index.definition.number),
+      });
+      return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
+    });
+  }
+
+  #read(read: Exclude<ReadRequest, IndexRead>, nowMs: number): Result | ScanWalk {
     const { store, context, applier } = this.#parts;
     if (read.type === "integrity") return applier.integrity.answer(read);
-    if (read.type === "index") return encodeIndexAnswer(applier.indexes.answer(read.bucket, read.query, nowMs));
     if (read.type !== "past") return answerRead(store, read, nowMs);
     return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }

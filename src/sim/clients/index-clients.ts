@@ -3,6 +3,7 @@
  * spread. The other lies in one shard, and has a unique index from the start and another one at times.
  *
  *   - a query finds each matching document that did not change meanwhile, once and in order, and no outdated one
+ *   - a search for the nearest misses no unchanged document that is nearer than one of its hits
  *   - a unique value never has two owners, and no write or build is refused without a possible duplicate
  *   - `verify` finds no fault, and every build ends
  */
@@ -21,13 +22,22 @@ import {
   type IndexStatus,
   listIndexes,
 } from "../../server/find/indexes.ts";
+import { type Nearest, nearest } from "../../server/find/nearest.ts";
 import { type Counted, countFound, type Found, find } from "../../server/find/queries.ts";
 import type { Asker } from "../../server/find/shard-reads.ts";
 import { type Doc, DocumentHistory, valuesOf } from "../checks/document-history.ts";
 import type { Task } from "../tasks.ts";
 import { type Auditor, asked } from "./auditor.ts";
 import { type DocumentWrite, DocumentWriter } from "./document-writer.ts";
-import { FIELD_SETS, isMatch, PREFIXES, type RandomQuery, randomQuery } from "./random-documents.ts";
+import {
+  distanceOf,
+  FIELD_SETS,
+  isMatch,
+  PREFIXES,
+  type RandomQuery,
+  randomPoint,
+  randomQuery,
+} from "./random-documents.ts";
 
 const [GOODS, PEOPLE] = ["goods", "people"];
 const [WRITER_COUNT, READER_COUNT] = [4, 2];
@@ -72,6 +82,7 @@ export class IndexClients {
     const tasks = [
       ...Array.from({ length: WRITER_COUNT }, writer),
       ...Array.from({ length: READER_COUNT }, () => this.#read()),
+      this.#search(),
     ];
     tasks.push(this.#administer(GOODS), this.#administer(PEOPLE));
     if (auditor.tasks.random.chance(0.5)) tasks.push(this.#empty());
@@ -188,6 +199,32 @@ export class IndexClients {
       if (fault !== null) this.#violations.push(`the query ${JSON.stringify(options)} in ${bucket} ${fault}`);
     }
   }
+
+  /** The shards have so few vectors that every search is exact. */
+  *#search(): Task {
+    const { tasks } = this.#auditor;
+    const { random } = tasks;
+    for (let left = FINAL_QUERY_COUNT; left > 0; left -= Number(tasks.isClosing)) {
+      const [bucket, history] = random.pick([...this.#histories]);
+      const indexes = yield* call<readonly IndexStatus[]>(bucket, listIndexes);
+      const withPoint = isError(indexes)
+        ? []
+        : indexes.filter(({ definition }) => definition.fields.some(({ name }) => name === "point"));
+      const index = random.pickIfAny(withPoint);
+      if (index === undefined) continue;
+      const [prefix, where] = [text(index.definition.prefix[0]!), random.chance(0.3) ? randomQuery(random).where : {}];
+      const search = { vector: randomPoint(random), k: random.pick([1, 1, 3, 20]), where, prefix };
+      const from = this.#auditor.tick();
+      const found = yield* call<Nearest>(bucket, (asker, done) =>
+        nearest(asker, { ...search, field: "point", index: index.name }, done),
+      );
+      if (isError(found)) continue;
+      const to = this.#auditor.tick();
+      const possible = new Map(history.keys.keys().map((key) => [key, history.possible(key, from, to)]));
+      const fault = wrongNearest(search, possible, found);
+      if (fault !== null) this.#violations.push(`the search ${JSON.stringify(search)} in ${bucket} ${fault}`);
+    }
+  }
 }
 
 type Possible = ReadonlyMap<string, ReadonlySet<Doc | null>>;
@@ -221,6 +258,21 @@ function wrongHits(query: RandomQuery, possible: Possible, hits: readonly Hit[])
     if (other === undefined && isMatch(query, key, doc) && !docs.includes(doc!)) return `misses ${key}`;
   const sizes = query.orderBy === undefined ? [] : docs.map(({ size }) => Number(size) * (query.reverse ? -1 : 1));
   return sizes.some((size, at) => size > (sizes[at + 1] ?? size)) ? `is out of order: ${sizes}` : null;
+}
+
+function wrongNearest(
+  search: Pick<RandomQuery, "where" | "prefix"> & { readonly vector: readonly [number, number]; readonly k: number },
+  possible: Possible,
+  { hits }: Nearest,
+): string | null {
+  const query = { ...search, orderBy: undefined, reverse: false };
+  const wrong = hits.find(({ value, distance }) => distanceOf(JSON.parse(text(value)), search.vector) !== distance);
+  if (wrong !== undefined) return `gives ${text(wrong.key)} the wrong distance ${wrong.distance}`;
+  const found = hits.map(({ key, value }) => ({ key: text(key), value: text(value) }));
+  const farthest = hits[search.k - 1]?.distance ?? Infinity;
+  const isDue = (doc: Doc | null): boolean => (distanceOf(doc, search.vector) ?? Infinity) < farthest;
+  const due = [...possible].filter(([key, docs]) => found.some((hit) => hit.key === key) || docs.values().some(isDue));
+  return wrongHits(query, new Map(due), found);
 }
 
 /** Null after an error. */

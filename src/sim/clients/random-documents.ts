@@ -12,13 +12,15 @@ const PADDING_BYTES_MAX = 2000;
 /** Writers often race for an address. A badge is rarely taken, so some builds of its unique index succeed. */
 const [EMAIL_COUNT, BADGE_COUNT] = [60, 120];
 
-export const FIELD_SETS: readonly Readonly<Record<string, string>>[] = [
+export const FIELD_SETS: readonly Readonly<Record<string, unknown>>[] = [
   { color: "string" },
   { size: "number" },
   { tags: "string[]" },
   { color: "string", size: "number" },
   { tags: "string[]", size: "number" },
   { size: "number", color: "string", tags: "string[]" },
+  { color: "string", point: { type: "vector", dimensions: 2, metric: "l2" } },
+  { size: "number", point: { type: "vector", dimensions: 2, metric: "l2", algorithm: "flat" } },
 ];
 
 export interface RandomQuery {
@@ -40,8 +42,20 @@ export function randomDoc(random: Random, id: number): Doc {
     tags: random.chance(0.04) ? many() : Array.from({ length: random.below(4) }, tag),
     email: random.chance(0.7) ? email() : random.pick([undefined, undefined, [email(), email()]]),
     badge: random.chance(0.5) ? random.below(BADGE_COUNT) : undefined,
+    point: random.chance(0.9) ? randomPoint(random) : random.pick([undefined, [1], [1, null]]),
     padding: " ".repeat(random.chance(0.4) ? random.below(PADDING_BYTES_MAX) : 0),
   };
+}
+
+/** Whole numbers make all distances exact. */
+export function randomPoint(random: Random): readonly [number, number] {
+  return [random.between(-99, 99), random.between(-99, 99)];
+}
+
+/** Null if the document has no valid point. */
+export function distanceOf(doc: Doc | null, [x, y]: readonly [number, number]): number | null {
+  const [ownX, ownY] = valuesOf(doc, "point");
+  return typeof ownX === "number" && typeof ownY === "number" ? (ownX - x) ** 2 + (ownY - y) ** 2 : null;
 }
 
 export function randomQuery(random: Random): RandomQuery {
