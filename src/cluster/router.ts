@@ -73,8 +73,12 @@ export class Router implements Keys {
       return ownWaiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
     if (ordering.writeLevel === "all" && bucket.id !== 0 && bucket.settings.consistency === "raft")
       return ownWaiter.resolve(tag, ALL_NEEDS_QUORUM_BUCKET);
-    if (bucket.schema !== null && write.type !== CommandType.transaction && isCheckedLate(bucket, write.type))
-      return this.#writeLocked(ordering, bucket, write, ownWaiter, tag);
+    if (bucket.schema !== null) {
+      if (write.type !== CommandType.transaction && isCheckedLate(bucket, write.type))
+        return this.#writeLocked(ordering, bucket, write, ownWaiter, tag);
+      const refusal = this.dispatcher.schemaRefusal(bucket, write);
+      if (refusal !== null) return ownWaiter.resolve(tag, refusal);
+    }
     if (ordering.keyOrder?.holdsWrites === true)
       return this.#writeLater(ordering, bucket, write.copy(), ownWaiter, tag);
     if (this.keyUse.isOn && write.type !== CommandType.transaction) this.keyUse.count(bucket.name, write.key, true);

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { z } from "zod";
 import { connect, SchemaViolationError } from "../../src/client.ts";
-import { figure, serve } from "./http/served.ts";
+import { asker, basic, figure, serve } from "./http/served.ts";
 
 const served = await serve();
 const client = await connect({ nodes: [served.client] });
@@ -201,4 +201,23 @@ test("check lists the old values, and a migration beside a writer mends them aft
     { age: 899, visits: 0 },
   ]);
   expect(await bucket.ttl("k1899")).toBeGreaterThan(0);
+});
+
+test("changing a schema needs the right admin, checking it the right read, and seeing it any right", async () => {
+  const own = await serve();
+  await using _ = own.database;
+  await own.ask("PUT /v1/buckets/shop");
+  await own.ask("POST /v1/users", { name: "root", password: "root-secret", roles: ["admin", "cluster"] });
+  const login = (name) => asker(own.address, basic(name, `${name}-secret`));
+  const statuses = async (name, grant) => {
+    await login("root")("POST /v1/users", { name, password: `${name}-secret`, grants: [grant] });
+    const ask = async (method, path, body) => (await login(name)(`${method} /v1/buckets/shop/${path}`, body)).status;
+    const add = await ask("POST", "schemas", { schema: true });
+    const check = await ask("POST", "check-schema", { schema: true });
+    return [add, await ask("POST", "disable-schema"), check, await ask("GET", "schemas")];
+  };
+  expect(await statuses("owner", { bucket: "shop", rights: ["admin", "read"] })).toEqual([200, 204, 200, 200]);
+  expect(await statuses("clerk", { bucket: "shop", rights: ["read", "write"] })).toEqual([403, 403, 200, 200]);
+  expect(await statuses("part", { bucket: "shop", prefix: "p", rights: ["read"] })).toEqual([403, 403, 403, 200]);
+  expect(await statuses("other", { bucket: "0", rights: ["admin", "read"] })).toEqual([403, 403, 403, 403]);
 });

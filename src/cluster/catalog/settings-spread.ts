@@ -55,6 +55,12 @@ export class SettingsSpread {
     });
   }
 
+  /** Whether every shard has confirmed the settings that this node knows. If not, they are being sent. */
+  areEverywhere(bucket: BucketRef): boolean {
+    this.ensure(bucket);
+    return this.#latest.get(bucket)?.waiting === null;
+  }
+
   /** Writes to every shard before a compaction, because a history is cut by the time of the last flushed write. */
   advance(buckets: readonly BucketRef[], done: () => void): void {
     const bucket = buckets.find(({ settings }) => settings.historyMs > 0);

@@ -142,6 +142,15 @@ export class Dispatcher implements SystemAccess {
     this.lookUps.ended(operation);
   }
 
+  /**
+   * An emptied bucket has a new id, and its leaders may not have its schema under that id yet. Until they have
+   * confirmed it, this node checks its own writes too.
+   */
+  schemaRefusal(bucket: BucketRef, write: Write): Result | null {
+    if (bucket.schema === null || bucket.id === bucket.seed || this.buckets.settings.areEverywhere(bucket)) return null;
+    return this.#node.lanes[0]!.group.schemas.judgeAll(bucket.schema, write);
+  }
+
   #dispatch(operation: Operation): void {
     const { bucket, shard } = operation;
     if (bucket !== null && this.lookUps.holds(bucket)) {
@@ -160,7 +169,10 @@ export class Dispatcher implements SystemAccess {
     // Only operations on a named bucket wait for a look-up.
     const bucket = operation.bucket!;
     const work = withBucket(operation.work, bucket.id);
-    const refusal = work.kind === "write" ? splitRefusal(this.#node.tokens, bucket, work) : null;
+    const refusal =
+      work.kind === "write"
+        ? (splitRefusal(this.#node.tokens, bucket, work) ?? this.schemaRefusal(bucket, work))
+        : null;
     if (refusal !== null) return waiter.resolve(tag, refusal);
     const key = keyOf(work);
     // The caller of a scan has skipped the other shards, which may have keys now.

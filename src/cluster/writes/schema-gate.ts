@@ -76,7 +76,12 @@ export class SchemaGate {
       if (settings !== null) this.#take(settings.bucket, settings.more.schema);
     }
     const schema = this.#schemas.size === 0 ? undefined : this.#schemas.get(write.bucket);
-    if (schema === undefined || schema.text === null) return null;
+    return schema === undefined ? null : this.judgeAll(schema, write);
+  }
+
+  /** Returns the error that refuses a command or a transaction within one shard, or null. */
+  judgeAll(schema: BucketSchema, write: Command): Result | null {
+    if (schema.text === null) return null;
     for (const { type, key, value } of plainCommands(write)) {
       const origin = valueOrigin(type);
       if (origin === "computed") return OLDER_SCHEMA;
