@@ -69,7 +69,7 @@ function bound(words: string, holds: (value: number, limit: number) => boolean):
     const limit = argumentOf(site, (value): value is number => Number.isFinite(value), "a number");
     if (site.keyword === "multipleOf" && limit <= 0) site.refuse("multipleOf takes a number above 0");
     // Exact division is slower than the other comparisons.
-    const stepCount = site.keyword === "multipleOf" ? 16 : 0;
+    const stepCount = site.keyword === "multipleOf" ? 32 : 0;
     return demand(site, `must be ${words} ${limit}`, (value, run) => {
       run.spend(stepCount);
       return !isNumber(value) || holds(value, limit);

@@ -203,6 +203,16 @@ test("check lists the old values, and a migration beside a writer mends them aft
   expect(await bucket.ttl("k1899")).toBeGreaterThan(0);
 });
 
+test("a check visits every value once, even if each uses up its budget", async () => {
+  await client.buckets.create("costly");
+  const bucket = client.bucket("costly");
+  await bucket.putMany(Array.from({ length: 30 }, (_, i) => [`k${i}`, i]));
+  const twice = (n) => ({ allOf: [0, 1].map(() => ({ $ref: `#/$defs/${n + 1}` })) });
+  const schema = { $defs: { ...Array.from({ length: 30 }, (_, n) => twice(n)), 30: true }, $ref: "#/$defs/0" };
+  const found = await Array.fromAsync(bucket.schemas.check({ schema }));
+  expect([found.length, new Set(found.map(({ key }) => key)).size, found[0].rule]).toEqual([30, 30, "budget"]);
+});
+
 test("changing a schema needs the right admin, checking it the right read, and seeing it any right", async () => {
   const own = await serve();
   await using _ = own.database;

@@ -14,6 +14,7 @@ import { act, describeBucket, need, onBucket } from "../admin/buckets.ts";
 const SCAN = { prefix: EMPTY_BYTES, upper: null, isReverse: false, keysOnly: false };
 /** The values that are checked before other clients get a turn. */
 const PORTION = { entriesMax: 128, bytesMax: 128 * 1024 };
+const PORTION_STEPS = 100_000;
 /** A page ends after the portion that reaches one of these. */
 const PAGE_PORTIONS_MAX = 128;
 const PAGE_VIOLATIONS = 100;
@@ -110,14 +111,18 @@ function* checking(actor: Actor, name: string, schema: Schema, cursor: string, d
   const take = (result: Result): EnvelopeError | null => {
     if (result.kind === "error") return failureOf(result);
     const entries = result.kind === "entries" ? result.entries : [];
-    for (const { key, value } of entries) {
-      const before = schema.stepCount;
+    const before = schema.stepCount;
+    let [count, byteCount] = [0, 0];
+    for (; count < entries.length && schema.stepCount - before < PORTION_STEPS; count++) {
+      const { key, value } = entries[count]!;
       const violation = schema.check(value);
       if (violation !== null) violations.push({ key: key.slice(), ...violation });
-      pace?.shares.charge(pace.tenant, (schema.stepCount - before) / STEPS_PER_MICRO + value.length / BYTES_PER_MICRO);
+      byteCount += value.length;
     }
-    checked += entries.length;
-    if (result.kind === "entries" && result.isCut) after = entries.at(-1)?.key.slice() ?? after;
+    pace?.shares.charge(pace.tenant, (schema.stepCount - before) / STEPS_PER_MICRO + byteCount / BYTES_PER_MICRO);
+    checked += count;
+    if (count < entries.length || (result.kind === "entries" && result.isCut))
+      after = entries[count - 1]?.key.slice() ?? after;
     else [shard, after] = [shard + 1, null];
     return null;
   };
