@@ -5,6 +5,7 @@ export { bytes, type Codec, json, text } from "./client/codec.ts";
 export { connect } from "./client/connect.ts";
 export type * from "./client/database.ts";
 export * from "./client/errors.ts";
+export type * from "./client/find/find-types.ts";
 export { decodeTuple, encodeTuple } from "./client/keys.ts";
 export type { ConnectOptions, TlsOptions } from "./client/settings.ts";
 export type { SchemaIssue, StandardSchema } from "./client/standard-schema.ts";

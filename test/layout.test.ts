@@ -75,7 +75,7 @@ const ARROWS: Record<string, readonly string[]> = {
   overview: ["core"],
   console: ["proofs", "overview", "core"],
   backup: ["record", "core", "env"],
-  cli: ["backup", "proofs", "overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
+  cli: ["indexing", "backup", "proofs", "overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
   // The composition of a node, and its settings.
   node: ["indexing", "core", "env", "record", "log", "storage", "raft", "bridge", "shard", "wire", "cluster", "server"],
   embedded: ["indexing", "core", "env", "record", "wire", "cluster", "server", "client", "node", "backup"],

@@ -1583,6 +1583,515 @@ export declare type Done = Message<"envelopedb.v1.Done"> & {
 export declare const DoneSchema: GenMessage<Done>;
 
 /**
+ * @generated from message envelopedb.v1.IndexField
+ */
+export declare type IndexField = Message<"envelopedb.v1.IndexField"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * string, number, boolean, text or vector.
+   *
+   * @generated from field: string type = 2;
+   */
+  type: string;
+
+  /**
+   * Default: the name, such as address.city.
+   *
+   * @generated from field: optional string path = 3;
+   */
+  path?: string | undefined;
+
+  /**
+   * @generated from field: optional bool case_sensitive = 4;
+   */
+  caseSensitive?: boolean | undefined;
+
+  /**
+   * Splits a string into several values.
+   *
+   * @generated from field: optional string separator = 5;
+   */
+  separator?: string | undefined;
+
+  /**
+   * @generated from field: optional uint32 dimensions = 6;
+   */
+  dimensions?: number | undefined;
+
+  /**
+   * cosine, l2 or ip.
+   *
+   * @generated from field: optional string metric = 7;
+   */
+  metric?: string | undefined;
+
+  /**
+   * hnsw or flat.
+   *
+   * @generated from field: optional string algorithm = 8;
+   */
+  algorithm?: string | undefined;
+
+  /**
+   * @generated from field: optional uint32 m = 9;
+   */
+  m?: number | undefined;
+
+  /**
+   * @generated from field: optional uint32 ef_construction = 10;
+   */
+  efConstruction?: number | undefined;
+
+  /**
+   * @generated from field: optional uint32 ef_search = 11;
+   */
+  efSearch?: number | undefined;
+};
+
+/**
+ * Describes the message envelopedb.v1.IndexField.
+ * Use `create(IndexFieldSchema)` to create a new message.
+ */
+export declare const IndexFieldSchema: GenMessage<IndexField>;
+
+/**
+ * @generated from message envelopedb.v1.CreateIndexRequest
+ */
+export declare type CreateIndexRequest = Message<"envelopedb.v1.CreateIndexRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * @generated from field: repeated envelopedb.v1.IndexField fields = 3;
+   */
+  fields: IndexField[];
+
+  /**
+   * @generated from field: bool unique = 4;
+   */
+  unique: boolean;
+
+  /**
+   * The index covers the keys that begin with one of these. Default: all keys.
+   *
+   * @generated from field: repeated bytes prefixes = 5;
+   */
+  prefixes: Uint8Array[];
+};
+
+/**
+ * Describes the message envelopedb.v1.CreateIndexRequest.
+ * Use `create(CreateIndexRequestSchema)` to create a new message.
+ */
+export declare const CreateIndexRequestSchema: GenMessage<CreateIndexRequest>;
+
+/**
+ * @generated from message envelopedb.v1.IndexRequest
+ */
+export declare type IndexRequest = Message<"envelopedb.v1.IndexRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.IndexRequest.
+ * Use `create(IndexRequestSchema)` to create a new message.
+ */
+export declare const IndexRequestSchema: GenMessage<IndexRequest>;
+
+/**
+ * @generated from message envelopedb.v1.Index
+ */
+export declare type Index = Message<"envelopedb.v1.Index"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: repeated envelopedb.v1.IndexField fields = 2;
+   */
+  fields: IndexField[];
+
+  /**
+   * @generated from field: bool unique = 3;
+   */
+  unique: boolean;
+
+  /**
+   * Each field has entries of its own, as in an index of FT.CREATE.
+   *
+   * @generated from field: bool separate = 4;
+   */
+  separate: boolean;
+
+  /**
+   * @generated from field: repeated bytes prefixes = 5;
+   */
+  prefixes: Uint8Array[];
+
+  /**
+   * building, ready or failed.
+   *
+   * @generated from field: string state = 6;
+   */
+  state: string;
+
+  /**
+   * @generated from field: uint64 keys_read = 7;
+   */
+  keysRead: bigint;
+
+  /**
+   * @generated from field: uint32 shards_ready = 8;
+   */
+  shardsReady: number;
+
+  /**
+   * @generated from field: uint32 shard_count = 9;
+   */
+  shardCount: number;
+
+  /**
+   * Why the build has failed.
+   *
+   * @generated from field: string error = 10;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.Index.
+ * Use `create(IndexSchema)` to create a new message.
+ */
+export declare const IndexSchema: GenMessage<Index>;
+
+/**
+ * @generated from message envelopedb.v1.ListIndexesResponse
+ */
+export declare type ListIndexesResponse = Message<"envelopedb.v1.ListIndexesResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.Index indexes = 1;
+   */
+  indexes: Index[];
+};
+
+/**
+ * Describes the message envelopedb.v1.ListIndexesResponse.
+ * Use `create(ListIndexesResponseSchema)` to create a new message.
+ */
+export declare const ListIndexesResponseSchema: GenMessage<ListIndexesResponse>;
+
+/**
+ * @generated from message envelopedb.v1.IndexReport
+ */
+export declare type IndexReport = Message<"envelopedb.v1.IndexReport"> & {
+  /**
+   * Whether missing, stale and duplicates are all 0.
+   *
+   * @generated from field: bool ok = 1;
+   */
+  ok: boolean;
+
+  /**
+   * @generated from field: uint64 keys = 2;
+   */
+  keys: bigint;
+
+  /**
+   * @generated from field: uint64 documents = 3;
+   */
+  documents: bigint;
+
+  /**
+   * @generated from field: uint64 not_indexed = 4;
+   */
+  notIndexed: bigint;
+
+  /**
+   * @generated from field: uint64 entries = 5;
+   */
+  entries: bigint;
+
+  /**
+   * @generated from field: uint64 missing = 6;
+   */
+  missing: bigint;
+
+  /**
+   * @generated from field: uint64 stale = 7;
+   */
+  stale: bigint;
+
+  /**
+   * @generated from field: uint64 duplicates = 8;
+   */
+  duplicates: bigint;
+
+  /**
+   * @generated from field: optional bytes faulty_key = 9;
+   */
+  faultyKey?: Uint8Array | undefined;
+};
+
+/**
+ * Describes the message envelopedb.v1.IndexReport.
+ * Use `create(IndexReportSchema)` to create a new message.
+ */
+export declare const IndexReportSchema: GenMessage<IndexReport>;
+
+/**
+ * @generated from message envelopedb.v1.FindRequest
+ */
+export declare type FindRequest = Message<"envelopedb.v1.FindRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * A JSON object, such as {"country":"AT","population":{"gte":50000}}.
+   *
+   * @generated from field: string where = 2;
+   */
+  where: string;
+
+  /**
+   * @generated from field: repeated bytes prefixes = 3;
+   */
+  prefixes: Uint8Array[];
+
+  /**
+   * Uses only this index.
+   *
+   * @generated from field: string index = 4;
+   */
+  index: string;
+
+  /**
+   * @generated from field: bool keys_only = 5;
+   */
+  keysOnly: boolean;
+
+  /**
+   * @generated from field: string order_by = 6;
+   */
+  orderBy: string;
+
+  /**
+   * @generated from field: bool reverse = 7;
+   */
+  reverse: boolean;
+
+  /**
+   * Also returns the values that lack the field of order_by, last.
+   *
+   * @generated from field: bool include_missing = 8;
+   */
+  includeMissing: boolean;
+
+  /**
+   * 0: 100.
+   *
+   * @generated from field: uint32 limit = 9;
+   */
+  limit: number;
+
+  /**
+   * The cursor of the previous page.
+   *
+   * @generated from field: string after = 10;
+   */
+  after: string;
+
+  /**
+   * Lets the query read all keys if no index fits.
+   *
+   * @generated from field: bool scan = 11;
+   */
+  scan: boolean;
+};
+
+/**
+ * Describes the message envelopedb.v1.FindRequest.
+ * Use `create(FindRequestSchema)` to create a new message.
+ */
+export declare const FindRequestSchema: GenMessage<FindRequest>;
+
+/**
+ * @generated from message envelopedb.v1.FindResponse
+ */
+export declare type FindResponse = Message<"envelopedb.v1.FindResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.Entry entries = 1;
+   */
+  entries: Entry[];
+
+  /**
+   * Empty on the last page.
+   *
+   * @generated from field: string cursor = 2;
+   */
+  cursor: string;
+
+  /**
+   * Empty if the keys were scanned.
+   *
+   * @generated from field: string index = 3;
+   */
+  index: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.FindResponse.
+ * Use `create(FindResponseSchema)` to create a new message.
+ */
+export declare const FindResponseSchema: GenMessage<FindResponse>;
+
+/**
+ * @generated from message envelopedb.v1.CountResponse
+ */
+export declare type CountResponse = Message<"envelopedb.v1.CountResponse"> & {
+  /**
+   * @generated from field: uint64 count = 1;
+   */
+  count: bigint;
+
+  /**
+   * @generated from field: string index = 2;
+   */
+  index: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.CountResponse.
+ * Use `create(CountResponseSchema)` to create a new message.
+ */
+export declare const CountResponseSchema: GenMessage<CountResponse>;
+
+/**
+ * @generated from message envelopedb.v1.NearestRequest
+ */
+export declare type NearestRequest = Message<"envelopedb.v1.NearestRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * The next four fields are those of FindRequest.
+   *
+   * @generated from field: string where = 2;
+   */
+  where: string;
+
+  /**
+   * @generated from field: repeated bytes prefixes = 3;
+   */
+  prefixes: Uint8Array[];
+
+  /**
+   * @generated from field: string index = 4;
+   */
+  index: string;
+
+  /**
+   * @generated from field: bool keys_only = 5;
+   */
+  keysOnly: boolean;
+
+  /**
+   * @generated from field: string field = 6;
+   */
+  field: string;
+
+  /**
+   * The numbers as float32, little-endian.
+   *
+   * @generated from field: bytes vector = 7;
+   */
+  vector: Uint8Array;
+
+  /**
+   * 0: 10.
+   *
+   * @generated from field: uint32 k = 8;
+   */
+  k: number;
+
+  /**
+   * @generated from field: uint32 ef_search = 9;
+   */
+  efSearch: number;
+};
+
+/**
+ * Describes the message envelopedb.v1.NearestRequest.
+ * Use `create(NearestRequestSchema)` to create a new message.
+ */
+export declare const NearestRequestSchema: GenMessage<NearestRequest>;
+
+/**
+ * @generated from message envelopedb.v1.Neighbour
+ */
+export declare type Neighbour = Message<"envelopedb.v1.Neighbour"> & {
+  /**
+   * @generated from field: envelopedb.v1.Entry entry = 1;
+   */
+  entry?: Entry | undefined;
+
+  /**
+   * @generated from field: double distance = 2;
+   */
+  distance: number;
+};
+
+/**
+ * Describes the message envelopedb.v1.Neighbour.
+ * Use `create(NeighbourSchema)` to create a new message.
+ */
+export declare const NeighbourSchema: GenMessage<Neighbour>;
+
+/**
+ * @generated from message envelopedb.v1.NearestResponse
+ */
+export declare type NearestResponse = Message<"envelopedb.v1.NearestResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.Neighbour hits = 1;
+   */
+  hits: Neighbour[];
+
+  /**
+   * @generated from field: string index = 2;
+   */
+  index: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.NearestResponse.
+ * Use `create(NearestResponseSchema)` to create a new message.
+ */
+export declare const NearestResponseSchema: GenMessage<NearestResponse>;
+
+/**
  * @generated from service envelopedb.v1.Database
  */
 export declare const Database: GenService<{
@@ -1775,6 +2284,72 @@ export declare const Database: GenService<{
     methodKind: "server_streaming";
     input: typeof LedgerRequestSchema;
     output: typeof LedgerBlocksResponseSchema;
+  },
+  /**
+   * Answers at once; ListIndexes shows the progress of the build. An equal index is no error.
+   *
+   * @generated from rpc envelopedb.v1.Database.CreateIndex
+   */
+  createIndex: {
+    methodKind: "unary";
+    input: typeof CreateIndexRequestSchema;
+    output: typeof IndexSchema;
+  },
+  /**
+   * @generated from rpc envelopedb.v1.Database.ListIndexes
+   */
+  listIndexes: {
+    methodKind: "unary";
+    input: typeof BucketRequestSchema;
+    output: typeof ListIndexesResponseSchema;
+  },
+  /**
+   * @generated from rpc envelopedb.v1.Database.DropIndex
+   */
+  dropIndex: {
+    methodKind: "unary";
+    input: typeof IndexRequestSchema;
+    output: typeof DoneSchema;
+  },
+  /**
+   * Compares an index with all values.
+   *
+   * @generated from rpc envelopedb.v1.Database.VerifyIndex
+   */
+  verifyIndex: {
+    methodKind: "unary";
+    input: typeof IndexRequestSchema;
+    output: typeof IndexReportSchema;
+  },
+  /**
+   * One page of the JSON values that match a query.
+   *
+   * @generated from rpc envelopedb.v1.Database.Find
+   */
+  find: {
+    methodKind: "unary";
+    input: typeof FindRequestSchema;
+    output: typeof FindResponseSchema;
+  },
+  /**
+   * The number of all matches, whatever limit and after are.
+   *
+   * @generated from rpc envelopedb.v1.Database.Count
+   */
+  count: {
+    methodKind: "unary";
+    input: typeof FindRequestSchema;
+    output: typeof CountResponseSchema;
+  },
+  /**
+   * The values whose vectors are nearest to a given one, the nearest first.
+   *
+   * @generated from rpc envelopedb.v1.Database.Nearest
+   */
+  nearest: {
+    methodKind: "unary";
+    input: typeof NearestRequestSchema;
+    output: typeof NearestResponseSchema;
   },
   /**
    * @generated from rpc envelopedb.v1.Database.ListBuckets

@@ -46,10 +46,11 @@ import type {
   Written,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
+import { QueriedBucket } from "./find/queried-bucket.ts";
 import { inParallel } from "./in-parallel.ts";
 import { BucketLedger } from "./integrity/ledger.ts";
 import { documentOf, fetchVerified, wantsVerification } from "./integrity/proof-calls.ts";
-import { callResult, type KeyCalls } from "./key-calls.ts";
+import { callResult } from "./key-calls.ts";
 import {
   checkedEntries,
   checkedEntry,
@@ -80,15 +81,7 @@ import { BucketWatcher } from "./watcher.ts";
 
 type ValueReply = Extract<OperationReply, { type: "value" }>;
 
-export class TypedBucket<T> implements Bucket<T> {
-  protected readonly calls: KeyCalls;
-  protected readonly values: Values<T>;
-
-  constructor(calls: KeyCalls, values: Values<T>) {
-    this.calls = calls;
-    this.values = values;
-  }
-
+export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   static valuesOf<T>(bucket: TypedBucket<T>): Values<T> {
     return bucket.values;
   }

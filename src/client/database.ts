@@ -6,19 +6,18 @@
  * may be repeated. A key is text, which is sent as UTF-8, bytes or a tuple. A missing value is `undefined`, never
  * `null`, which is a JSON value. `K` is the type of the keys in results. Runs on Bun, Node and Deno.
  *
- * Length: it is the whole public interface, whose types refer to each other.
+ * Length: it is the public interface, whose types refer to each other.
  */
 import type { SettingOptions, ShownSettings } from "../core/bucket-settings.ts";
 import type { Level } from "../core/levels.ts";
 import type { Head, Proof, Trust, VerifiedHead } from "../proofs/proof.ts";
 import type { Tuple, TuplePart } from "../wire/tuple-format.ts";
 import type { Codec } from "./codec.ts";
+import type { CallOptions, Entry, Key, KeyEntry, Page } from "./entry-types.ts";
 import type { StandardSchema } from "./standard-schema.ts";
+import type { BucketQueries } from "./find/find-types.ts";
 
-export type { Tuple, TuplePart };
-
-/** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
-export type Key = string | Uint8Array | Tuple;
+export type { CallOptions, Entry, Key, KeyEntry, Page, Tuple, TuplePart };
 
 /** The version of a key. Every write of the key creates a greater one, even with the same value. */
 export type Version = bigint;
@@ -36,15 +35,6 @@ export type ToldVersion = Version | void;
  *   { stale: ms }   at most this many milliseconds old, answered by any replica
  */
 export type ReadMode = "linearizable" | "lease" | "follower" | { readonly stale: number };
-
-export interface CallOptions {
-  /** The longest time that the call may take, including retries. Then it rejects with DEADLINE_EXCEEDED. */
-  readonly timeoutMs?: number;
-  /** Cancels the call, which rejects with CANCELLED and has the signal's reason as `cause`. */
-  readonly signal?: AbortSignal;
-  /** A W3C `traceparent`: the node records its work for this call in that trace. */
-  readonly traceparent?: string | undefined;
-}
 
 export type { Level };
 
@@ -93,17 +83,6 @@ export interface PutOptions<T> extends KeyOptions, Condition<T>, Expiry {}
 
 export interface DeleteOptions<T> extends KeyOptions, Condition<T> {}
 
-export interface Entry<T, K = string> {
-  readonly key: K;
-  /** The exact key, which matters if it is not UTF-8. */
-  readonly keyBytes: Uint8Array;
-  readonly value: T;
-  /** Null if the key does not expire. */
-  readonly expiresAt: Date | null;
-}
-
-export type KeyEntry<K = string> = Omit<Entry<never, K>, "value">;
-
 export interface VersionedEntry<T, K = string> extends Entry<T, K> {
   readonly version: Version;
 }
@@ -145,12 +124,6 @@ export interface PageOptions extends Omit<ScanOptions, "versions"> {
   readonly limit?: number;
   /** The `cursor` of the previous page. Null and the empty text mean the first page. */
   readonly after?: string | null | undefined;
-}
-
-export interface Page<Item> {
-  readonly entries: Item[];
-  /** Pass this as `after` for the next page; null on the last one. It is safe in a URL, and does not expire. */
-  readonly cursor: string | null;
 }
 
 /**
@@ -233,7 +206,7 @@ export interface BucketOptions<T, K = string> {
   readonly level?: Level | undefined;
 }
 
-export interface Bucket<T, K = string> extends BucketIntegrity<T, K> {
+export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, K> {
   readonly name: string;
 
   get(key: Key, options?: GetOptions): Promise<T | undefined>;

@@ -4,6 +4,7 @@
  * client have the same classes.
  */
 import { EnvelopeError, type ErrorCode, type Retry } from "../core/errors.ts";
+import { parseIfJson } from "../core/text/exact-json.ts";
 import type { SchemaIssue } from "./standard-schema.ts";
 
 // biome-ignore lint/performance/noBarrelFile: programs catch the class that all others extend
@@ -96,9 +97,23 @@ export class ConflictError extends withCode("CONFLICT") {
 }
 
 /** The write would change, delete or expire a record of a ledger. Nothing was done. */
-export class DuplicateError extends withCode("DUPLICATE") {}
-export class NoIndexError extends withCode("NO_INDEX") {}
 export class AppendOnlyError extends withCode("APPEND_ONLY") {}
+
+/** Another key has the same values in a unique index. Nothing was done. */
+export class DuplicateError extends withCode("DUPLICATE") {
+  /** The name of the index, which is cut after 64 characters, and the names of its fields. */
+  readonly index: string;
+  readonly fields: readonly string[];
+
+  constructor(message: string, retry?: Retry, cause?: unknown) {
+    super(message, retry, cause);
+    const [, fields, index = '""'] = /has the same (.*?) in the unique index ("(?:[^"\\]|\\.)*")/s.exec(message) ?? [];
+    this.index = String(parseIfJson(index));
+    this.fields = fields?.split(", ") ?? [];
+  }
+}
+
+export class NoIndexError extends withCode("NO_INDEX") {}
 /** The JSON Schema that the server has for the bucket refuses a value. Nothing was done. */
 export class SchemaViolationError extends withCode("SCHEMA_VIOLATION") {}
 export class DeadlockError extends withCode("DEADLOCK") {}

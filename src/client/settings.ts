@@ -2,7 +2,7 @@
 import { TIMER_MS_MAX } from "../core/text/units.ts";
 import type { ReadMode, TrustOptions } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
-import { type TrustState, trustStateOf } from "./trust.ts";
+import { type TrustState, trustStateOf } from "./integrity/trust.ts";
 
 export interface TlsOptions {
   /** The trusted certificate authorities, as PEM (default: those of the system). */

@@ -10,6 +10,7 @@ import { BackupsPage } from "./pages/backups.tsx";
 import { BucketsPage } from "./pages/buckets.tsx";
 import { ChartsPage } from "./pages/charts.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
+import { FindPage } from "./pages/find.tsx";
 import { HotKeysPage } from "./pages/hot-keys.tsx";
 import { IntegrityPage } from "./pages/integrity.tsx";
 import { EventsPage, SlowPage } from "./pages/journals.tsx";
@@ -38,6 +39,12 @@ const SECTIONS = {
   ],
   Data: [
     { path: "keys", title: "Keys", Page: KeysPage, icon: "M2 10a3 3 0 1 0 7 0 3 3 0 1 0-7 0M9 10h9v3M14 10v3" },
+    {
+      path: "find",
+      title: "Find",
+      Page: FindPage,
+      icon: "M3 8.5a5.5 5.5 0 1 0 11 0 5.5 5.5 0 1 0-11 0M12.5 12.5L17 17",
+    },
     { path: "hot-keys", title: "Hot keys", Page: HotKeysPage, icon: "M11 2l-7 9h5v7l7-9h-5z" },
     {
       path: "buckets",

@@ -10,6 +10,7 @@ import { BUCKET_ROUTES } from "./http/routes/buckets.ts";
 import { CHANGE_ROUTES } from "./http/routes/changes.ts";
 import { COMPARISON_ROUTES } from "./http/routes/comparisons.ts";
 import { CONSOLE_ROUTES } from "./http/routes/console.ts";
+import { FIND_ROUTES } from "./http/routes/find.ts";
 import { GRPC_HEALTH_ROUTES } from "./http/routes/grpc-health.ts";
 import { HEALTH_ROUTES } from "./http/routes/health.ts";
 import { INTEGRITY_ROUTES } from "./http/routes/integrity.ts";
@@ -26,6 +27,7 @@ export const ROUTES: readonly Route[] = [
   ...SCHEMA_ROUTES,
   ...KEY_ROUTES,
   ...SCAN_ROUTES,
+  ...FIND_ROUTES,
   ...BATCH_ROUTES,
   ...CHANGE_ROUTES,
   ...INTEGRITY_ROUTES,

@@ -302,6 +302,36 @@ const INTEGRITY_REPLIES = {
 
 const violation = struct({ key: bytes, path: words, rule: words, schemaPath: words, message: words });
 
+const index = struct({
+  name: words,
+  /** A JSON object with `fields`, `unique` and `separate`. */
+  definition: words,
+  prefixes: listOf(bytes),
+  state: oneOf(["building", "ready", "failed"]),
+  keysRead: count,
+  shardsReady: count,
+  shardCount: count,
+  error: orNil(words),
+});
+
+const FIND_REPLIES = {
+  indexes: [168, { indexes: listOf(index) }],
+  indexReport: [
+    169,
+    {
+      ...{ keys: count, documents: count, notIndexed: count, entries: count },
+      ...{ missing: count, stale: count, duplicates: count, faultyKey: orNil(bytes) },
+    },
+  ],
+  /** `cursor` is null on the last page, and `index` if the keys were scanned. */
+  found: [170, { entries, cursor: orNil(words), index: orNil(words) }],
+  counted: [171, { count, index: orNil(words) }],
+  neighbours: [
+    172,
+    { hits: listOf(struct({ key: bytes, expiryMs: count, value: bytes, distance: float })), index: words },
+  ],
+} as const;
+
 const REPLIES = {
   /** `version` is the version of the protocol for this connection. */
   welcome: [
@@ -325,6 +355,7 @@ const REPLIES = {
   /** `cursor` is empty after the last page. */
   violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
   ...INTEGRITY_REPLIES,
+  ...FIND_REPLIES,
   ...operationReplies(0),
 } as const;
 
@@ -333,6 +364,7 @@ export type ChangesReply = Extract<BinaryReply, { readonly type: "changes" }>;
 export type IntegrityReply = MessageOf<typeof INTEGRITY_REPLIES>;
 export type LedgerReplyRecord = Unpacked<typeof record>;
 export type LedgerReplyBlock = Unpacked<typeof block>;
+export type ReplyIndex = Unpacked<typeof index>;
 export type BinaryLimits = Unpacked<typeof limits>;
 export type Topology = Unpacked<typeof topology>;
 export type WatchReplyChange = Unpacked<typeof change>;

@@ -24,6 +24,7 @@ import type {
   SettingTexts,
 } from "./binary-messages.ts";
 import { decodeOnce, decodeOperation, encodeOnce, encodeOperation } from "./binary-operation-format.ts";
+import { FIND_REQUESTS } from "./find-request-format.ts";
 import { type PackReader, packArray, packBoolean, packInteger, packText } from "./message-pack.ts";
 import {
   bool,
@@ -348,6 +349,7 @@ const REQUESTS = {
   ...PAST_REQUESTS,
   ...BUCKET_REQUESTS,
   ...INTEGRITY_REQUESTS,
+  ...FIND_REQUESTS,
 } as const;
 
 export type BinaryRequest = MessageOf<typeof REQUESTS>;

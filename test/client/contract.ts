@@ -21,6 +21,7 @@ import {
   TooLargeError,
 } from "../../src/client.ts";
 import { BAD_ARGUMENTS } from "./bad-arguments.ts";
+import { queries } from "./find-contract.ts";
 import { histories, snapshots } from "./past-contract.ts";
 import { ranges } from "./ranges-contract.ts";
 import { writtenVersions } from "./written-versions.ts";
@@ -58,6 +59,7 @@ export function databaseContract(name: string, open: () => Promise<Database>): v
     crowds(newBucket, () => db);
     scans(newBucket, () => db);
     ranges(newBucket, () => db);
+    queries(newBucket, () => db);
     buckets(newBucket, () => db);
     mistakes(newBucket, () => db);
   });

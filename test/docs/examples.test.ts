@@ -17,6 +17,7 @@ const GUIDES = [
   "transactions",
   "security",
   "client",
+  "find",
   "history",
   "changes",
   "embedded",

@@ -48,6 +48,46 @@ await db.close();
 await users.put("ann", 5);
 `;
 
+/** The type of a bucket checks the fields and values of indexes and queries. */
+const QUERIES = `
+import type { Bucket, Database, Tuple } from "envelopedb/client";
+type City = { name: string; kind: "a" | "b"; pop?: number; tags: string[]; at: Date; address: { zip: string } | null; lines: { sku: string; n: number }[]; v: number[]; meta: Record<string, unknown>; ok: boolean; parent?: City };
+export async function f(db: Database) {
+  const c = db.bucket<City>("c");
+  await c.indexes.create("i", { fields: { name: "string", pop: "number", tags: "string[]", at: "string", "address.zip": { type: "string", caseSensitive: false }, "lines.n": "number", v: { type: "vector", dimensions: 3 }, ok: "boolean", "meta.x": "number" } });
+  const p = await c.find({ where: { kind: { in: ["a"], gte: "a0" }, pop: { gte: 5n }, tags: "x", at: { lt: new Date() }, address: null, "lines.sku": "s", "meta.y": 5, "parent.name": "x", $or: [{ ok: true }] }, orderBy: "pop" });
+  const n: string = p.entries[0]!.value.name + p.entries[0]!.key;
+  for await (const e of c.find({ keysOnly: true })) e.key.length;
+  (await c.nearest("v", new Float32Array(3)))[0]!.value.name;
+  // @ts-expect-error the type has no such field or value
+  c.find({ where: { nam: "x" } });
+  // @ts-expect-error the type has no such field or value
+  c.find({ where: { pop: "x" } });
+  // @ts-expect-error the type has no such field or value
+  c.find({ where: { pop: { gte: "x" } } });
+  // @ts-expect-error the type has no such field or value
+  c.find({ where: { kind: "c" } });
+  // @ts-expect-error the type has no such field or value
+  c.find({ where: { "lines.n": "c" } });
+  // @ts-expect-error the type has no such field or value
+  c.find({ orderBy: "nope" });
+  // @ts-expect-error the type has no such field or value
+  c.indexes.create("i", { fields: { name: "number" } });
+  // @ts-expect-error the type has no such field or value
+  c.nearest("w", [1]);
+  const u: Bucket<unknown> = c;
+  const wide: Bucket<{ name: string }> = c;
+  await u.find({ where: { any: { gt: 1 } }, orderBy: "x" });
+  await u.indexes.create("i", { fields: { x: "number", y: { type: "vector", dimensions: 1 } } });
+  await db.bucket<any>("x").find({ where: { a: 1 } });
+  await db.bucket<{ t: "a"; x: number } | { t: "b"; y: string }>("x").find({ where: { t: "a", x: 1, y: "s" } });
+  const t = db.bucket<number, Tuple>("t", { keys: "tuple" });
+  const k: Tuple = (await t.scanPage()).entries[0]!.key;
+  return [n, u, wide, k];
+}
+export const g = <T>(b: Bucket<T>): Bucket<unknown> => b;
+`;
+
 /** `put` gave a `Promise<void>` before it told versions. */
 const PUTS = `
 import type { Bucket, Version } from "envelopedb/client";
@@ -120,6 +160,7 @@ test.each(PROJECTS)(
     const project = temporaryProject({
       "client.ts": CLIENT,
       "puts.ts": PUTS,
+      "queries.ts": QUERIES,
       "client-exports.ts": everyExport("envelopedb/client", "client.d.ts"),
       "embedded.ts": EMBEDDED,
       "embedded-exports.ts": everyExport("envelopedb", "embedded.d.ts"),

@@ -356,6 +356,31 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await expectUsable();
   });
 
+  test("an index is created, and a query pages through its results", async () => {
+    for (let n = 0; n < 30; n++) await ask("SET", `found:${n}`, `{"rank":${n},"id":900719925474099${n % 10}}`);
+    await follow("Find");
+    await page.getByLabel("Bucket").selectOption("0");
+    await click("New index");
+    await page.getByLabel("Name", { exact: true }).fill("byRank");
+    await page.getByLabel("Fields").fill('{"rank": "number"}');
+    await click("Create");
+    await sees("ready", row("byRank"));
+    const find = async (where: string): Promise<void> => {
+      await page.getByLabel("Where").fill(where);
+      await click("Find", "form");
+    };
+    await find('{"rank": {"gte": 2}}');
+    await sees("page 1 · index byRank");
+    await click("Next");
+    await sees("found:29");
+    await expectUsable();
+    await find('{"rank": {"lt": 10}, "id": 9007199254740993}');
+    await sees("found:3");
+    expect(await page.locator("[aria-label=Results] tbody tr").count()).toBe(1);
+    await find('{"id": 1}');
+    await sees(/no index begins with/);
+  });
+
   test("a backup is listed", async () => {
     expect((await runMain(["backup", join(cluster.directory, "backups"), "--target", cluster.targets])).code).toBe(0);
     await follow("Backups");

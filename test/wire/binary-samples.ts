@@ -4,6 +4,7 @@ import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { KeyOperation } from "../../src/wire/binary-messages.ts";
 import type { BinaryReply, Topology } from "../../src/wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";
+import { FIND_REPLIES, FIND_REQUESTS } from "./find-samples.ts";
 import { INTEGRITY_REPLIES, INTEGRITY_REQUESTS } from "./integrity-samples.ts";
 import { PAST_REPLIES, PAST_REQUESTS } from "./past-samples.ts";
 import { SCHEMA_REPLIES, SCHEMA_REQUESTS } from "./schema-samples.ts";
@@ -158,6 +159,7 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   ...PAST_REQUESTS,
   ...SCHEMA_REQUESTS,
   ...INTEGRITY_REQUESTS,
+  ...FIND_REQUESTS,
   {
     type: "setBucket",
     deadlineMs: 0,
@@ -313,6 +315,7 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
   ...PAST_REPLIES,
   ...SCHEMA_REPLIES,
   ...INTEGRITY_REPLIES,
+  ...FIND_REPLIES,
   { type: "session", session: 2 ** 53 - 1 },
   { type: "topology", topology: TOPOLOGY },
   { type: "entries", isCut: true, entries: [{ key: utf8("user:1"), expiryMs: 0, value: utf8("1") }] },

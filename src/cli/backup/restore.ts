@@ -1,7 +1,7 @@
 /**
  * Restores into a running database through ordinary commands, so the numbers of shards and nodes do not matter. Nothing
- * is changed before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings.
- * Users come last.
+ * is changed before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings,
+ * and build its indexes. Users come last.
  */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { settingsWhere } from "../../core/bucket-settings.ts";
@@ -22,6 +22,8 @@ import { bucketOfRow, bucketsIn, isQuorum, type SavedBucket, seedOfSchemaRow } f
 import { addSchemas, applySettings, hasKeys, isLedger, makeEmpty } from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
+import { toolCaller } from "../load/session-writer.ts";
+import { buildIndexes, dropIndexes } from "./restore-indexes.ts";
 
 const WINDOW = 2_048;
 
@@ -41,7 +43,7 @@ export interface Restored {
   readonly access: readonly string[];
   /** How many others exist already, and were left as they are. */
   readonly accessSkipped: number;
-  /** What each quorum bucket holds now, if there are any. */
+  /** What each quorum bucket holds now, and which indexes could not be built. */
   readonly notes?: readonly string[];
 }
 
@@ -56,10 +58,8 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const { buckets, notes } = await planQuorumBuckets(run, point, named);
   await checkFiles(run, point, buckets);
   await refuseFilled(run, buckets, request);
-  await explained(
-    loadAll(run, point, buckets, catalog, isWhole),
-    "The restore is incomplete: run it again with --replace",
-  );
+  const incomplete = "The restore is incomplete: run it again with --replace";
+  notes.push(...(await explained(loadAll(run, point, buckets, catalog, isWhole), incomplete)));
   run.task.progress.finish(run.keys);
   // The first user ends the rights of a connection without a login.
   await run.end();
@@ -144,25 +144,32 @@ async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], requ
   }
 }
 
+/** Returns notes for the user. */
 async function loadAll(
   run: Run,
   point: RestorePoint,
   buckets: readonly SavedBucket[],
   catalog: readonly Row[],
   isWhole: boolean,
-): Promise<void> {
+): Promise<string[]> {
+  const caller = await toolCaller({ ...run.task, ...DEFAULT_TIMES, targets: run.link.targets, bucket: null });
+  await using _caller = { [Symbol.asyncDispose]: () => caller.close() };
+  const notes: string[] = [];
   for (const bucket of buckets) {
     checkInterrupt(run.task.signal);
     await makeEmpty(run.link, bucket);
+    if (NUMBERED_BUCKETS.includes(bucket.name)) await dropIndexes(caller, bucket.name);
     if (bucket.profile.integrity === "ledger") await loadLedger(run, point, bucket);
     else await load(run, bucket.name, point.writes(bucket.id));
     await applySettings(run.link, bucket);
+    notes.push(...(await buildIndexes(caller, run.task, bucket)));
     await addSchemas(run.link, bucket, catalog);
   }
   for (const { name, profile } of isWhole ? buckets : []) {
     const selected = buckets.find((other) => other.name === profile.selects);
     if (selected !== undefined) await run.link.change(null, ["BUCKET", "NUMBER", selected.name, name]);
   }
+  return notes;
 }
 
 async function load(run: Run, bucket: string, writes: AsyncIterable<readonly Row[]>): Promise<void> {

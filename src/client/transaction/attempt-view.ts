@@ -127,7 +127,7 @@ class AttemptCalls extends KeyCalls {
   }
 
   override requirePresent(): void {
-    throw new InvalidArgumentError("a transaction has no verified reads, proofs or lists of records");
+    throw new InvalidArgumentError("a transaction has no queries, verified reads, proofs or lists of records");
   }
 
   override leaderOf(): null {

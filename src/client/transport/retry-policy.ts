@@ -19,14 +19,14 @@ export type Verdict =
   | { readonly kind: "failed"; readonly error: EnvelopeError };
 
 /** These errors are safe to retry, but waiting does not help, so the caller gets them. */
-const FINAL: ReadonlySet<ErrorCode> = new Set(["CONFLICT", "DISKFULL", "QUOTA_EXCEEDED"]);
+const FINAL: ReadonlySet<ErrorCode> = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
 /**
  * Results of the command itself, which are the same for every attempt in a session. All other errors belong to one
  * attempt.
  */
 const OF_COMMAND: ReadonlySet<ErrorCode> = new Set([
   ...(["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"] as const),
-  ...(["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY"] as const),
+  ...(["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"] as const),
 ]);
 /** With these errors the caller's own timeout has passed too. */
 const TOO_LATE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);

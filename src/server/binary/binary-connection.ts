@@ -35,6 +35,7 @@ import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./guard.ts";
 import { bytesIn } from "../port/read-estimate.ts";
 import { failure } from "./replies.ts";
+import type { Pace } from "../port/turn-shares.ts";
 
 const ARGUMENTS_PER_OPERATION = 4;
 /** In microseconds (connection-share.ts). */
@@ -116,7 +117,12 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   get expectedBytes(): number {
-    return this.#output.unsentBytes + this.session.keys.expectedBytes + this.session.integrity.expectedBytes;
+    const { keys, integrity, find } = this.session;
+    return this.#output.unsentBytes + keys.expectedBytes + integrity.expectedBytes + find.expectedBytes;
+  }
+
+  get pace(): Pace {
+    return this.share;
   }
 
   protected get keptBytes(): number {

@@ -25,11 +25,13 @@ import {
   PAST_REQUESTS,
   type RequestOf,
 } from "../../wire/binary-request-format.ts";
+import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
 import { type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWatches } from "./client-watches.ts";
+import { FindRequests } from "./find-requests.ts";
 import { IntegrityRequests } from "./integrity-requests.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { PastRequests } from "./past-requests.ts";
@@ -66,6 +68,7 @@ export class BinarySession {
   readonly #pending: PendingRequests;
   readonly #past: PastRequests;
   readonly integrity: IntegrityRequests;
+  readonly find: FindRequests;
   readonly keys: KeyRequests;
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
@@ -86,6 +89,7 @@ export class BinarySession {
     this.watches = new ClientWatches(parts);
     this.#past = new PastRequests(parts);
     this.integrity = new IntegrityRequests(parts);
+    this.find = new FindRequests(parts);
     this.keys = new KeyRequests(parts);
     this.scans = new ClientScans(parts);
   }
@@ -227,6 +231,7 @@ export class BinarySession {
         if (isIn(BUCKET_REQUESTS, request)) return this.#bucketRequest(id, request, deadlineMs);
         if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
         if (isIn(INTEGRITY_REQUESTS, request)) return this.integrity.handle(id, request, deadlineMs);
+        if (isIn(FIND_REQUESTS, request)) return this.find.handle(id, request, deadlineMs);
         return this.transactions.handle(id, request, deadlineMs);
     }
   }

@@ -7,7 +7,7 @@ import { durabilityText } from "../../core/durability.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
-import type { BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
+import type { BinaryRequest, BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
 import type { RecordedAct } from "../access/audit-log.ts";
 import type { Actor, Done, Task } from "../admin/actor.ts";
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
@@ -26,6 +26,7 @@ import type { Guard } from "./guard.ts";
 import { failure } from "./replies.ts";
 import { NOT_RECORDED } from "../access/audit-log.ts";
 import { addSchema, checkValues, disableSchema, listSchemas } from "../schemas/schemas.ts";
+import type { Pace } from "../port/turn-shares.ts";
 
 /** Only REST sets `ifId`: dropping or emptying is a CONFLICT unless the bucket has this id. */
 export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS> & { readonly ifId?: number };
@@ -34,6 +35,7 @@ export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS> & { readonly
 export interface BucketCall {
   readonly coordinator: Coordinator;
   readonly guard: Guard;
+  readonly pace?: Pace | undefined;
   /** Whether the client has disconnected, or has been told that the deadline has passed. */
   isAnswered(): boolean;
   answer(reply: BinaryReply): void;
@@ -117,7 +119,7 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
 }
 
 /** The audit log names an act as it does for RESP, and any other request by its type. */
-function actorOf({ coordinator, guard, isAnswered, answer }: BucketCall, request: BucketRequest): Actor {
+export function actorOf({ coordinator, guard, isAnswered, answer, pace }: BucketCall, request: BinaryRequest): Actor {
   const bucket = "bucket" in request ? request.bucket : "";
   const actName = ({ command, target }: Task): string => (target === undefined ? command : `${command} ${target}`);
   const textOf = ({ code, message }: ErrorReply): string => `${code} ${message}`;
@@ -126,7 +128,7 @@ function actorOf({ coordinator, guard, isAnswered, answer }: BucketCall, request
     get principal() {
       return guard.principal;
     },
-    pace: null,
+    pace: pace ?? null,
     refuse(task) {
       const { code, message } = guard.refuse(task.isAct ? actName(task) : request.type, bucket);
       return new EnvelopeError(code, message);

@@ -12,6 +12,7 @@ import { type ReplyForm, failure, readRetry } from "./replies.ts";
 import type { CompressionName } from "../../wire/binary-messages.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Guard } from "./guard.ts";
+import type { Pace } from "../port/turn-shares.ts";
 
 /** Deadlines with a smaller distance are handled together. */
 const DEADLINE_GRAIN_MS = 5;
@@ -204,4 +205,6 @@ export interface ReplySink {
   eased(): void;
   /** The client does not read its replies: scans wait for `resume`. */
   readonly isFull: boolean;
+  /** The tenant that pays for the steps of queries; absent inside the process. */
+  readonly pace?: Pace;
 }

@@ -5,6 +5,7 @@
 import { unreachable } from "../../core/assert.ts";
 import type { KeyOperation } from "../../wire/binary-messages.ts";
 import { type BinaryRequest, BUCKET_REQUESTS } from "../../wire/binary-request-format.ts";
+import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
 import { bucketRights, keyRights } from "../access/operation-rights.ts";
 import { INTEGRITY_RIGHTS } from "../integrity/integrity-answers.ts";
@@ -70,8 +71,8 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "trust":
       return true;
     default:
-      // The functions of server/admin/buckets.ts check the rights of these.
-      return isIn(BUCKET_REQUESTS, request) || unreachable(request);
+      // The functions of server/admin/buckets.ts and server/find/ check the rights of these.
+      return isIn(BUCKET_REQUESTS, request) || isIn(FIND_REQUESTS, request) || unreachable(request);
   }
 }
 
@@ -93,5 +94,6 @@ export function mayWrite(request: BinaryRequest): boolean {
   if (request.type === "operation") return isWrite(request.operation);
   if (request.type === "batch") return request.operations.some(isWrite);
   if (request.type === "addSchema" || request.type === "disableSchema") return true;
+  if (request.type === "createIndex" || request.type === "dropIndex") return true;
   return request.type.endsWith("Bucket") && request.type !== "describeBucket";
 }

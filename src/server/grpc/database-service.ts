@@ -21,6 +21,7 @@ import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
 import { documentOf, ledgerOf, pagesOf } from "../http/calls/integrity-calls.ts";
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
+import { entryMessage, findMethods } from "./find-methods.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
 
 /** Set before a method runs. */
@@ -39,8 +40,7 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
 
   async *scan(request, context) {
     for await (const page of scanPages(callerOf(context), { ...request, ...levelOf(request) })) {
-      if (page.length > 0)
-        yield { entries: page.map(({ key, value, expiryMs }) => ({ key, value, expiresAtMs: BigInt(expiryMs) })) };
+      if (page.length > 0) yield { entries: page.map(entryMessage) };
     }
   },
 
@@ -93,6 +93,8 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
       yield { blocks };
     }
   },
+
+  ...findMethods(callerOf),
 
   listBuckets: async (_, context) => ({ buckets: (await listBuckets(callerOf(context))).map(bucketMessage) }),
   getBucket: async ({ bucket, count }, context) =>

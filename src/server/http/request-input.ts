@@ -7,6 +7,7 @@ import type { Exchange } from "./exchange.ts";
 import { badRequest, HttpError } from "./http-reply.ts";
 import { queryPairs } from "./route-table.ts";
 import { isApiPath, RAW_BODY, type Route } from "./route.ts";
+import { parseExact } from "../../core/text/exact-json.ts";
 
 /** For bodies without values. */
 const PLAIN_BODY_BYTES_MAX = 64 * 1024;
@@ -31,7 +32,7 @@ export function queryOf({ path, query: schema }: Route, query: string): { readon
 }
 
 export async function bodyOf(
-  { body: schema, carriesValues, method, access }: Route,
+  { body: schema, carriesValues, exactField, method, access }: Route,
   exchange: Exchange,
 ): Promise<unknown> {
   if (method === "GET") return undefined;
@@ -43,7 +44,7 @@ export async function bodyOf(
   if (bytes.length > 0 && !/^application\/(?:[\w.-]+\+)?json\s*(?:;|$)/i.test(type)) {
     throw new HttpError(415, "INVALID_ARGUMENT", "send the body with Content-Type: application/json");
   }
-  return validated(schema ?? NO_FIELDS, bytes.length === 0 ? {} : parsed(bytes), "field");
+  return validated(schema ?? NO_FIELDS, bytes.length === 0 ? {} : parsed(bytes, exactField), "field");
 }
 
 const NO_FIELDS = z.strictObject({});
@@ -66,11 +67,13 @@ export function tooManyFields(): HttpError {
 }
 
 /** The parser's message is not passed on, because it may quote a password. */
-function parsed(bytes: Uint8Array): unknown {
+function parsed(bytes: Uint8Array, exactField?: string): unknown {
   if (!isUtf8(bytes)) throw badRequest("the body is not UTF-8");
   checkJsonFields(bytes);
   try {
-    return JSON.parse(text(bytes));
+    const body = JSON.parse(text(bytes));
+    if (exactField === undefined || body?.[exactField] === undefined) return body;
+    return { ...body, [exactField]: (parseExact(text(bytes)) as Record<string, unknown>)[exactField] };
   } catch (cause) {
     if (cause instanceof SyntaxError || cause instanceof RangeError) throw badRequest("the body is not valid JSON");
     throw cause;

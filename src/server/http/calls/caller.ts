@@ -164,6 +164,8 @@ export function checkSizes(request: BinaryRequest, keyBytesMax: number): void {
   if (request.type === "scan") {
     for (const key of [request.prefix, request.lower?.key, request.upper?.key]) check("a key", key, keyBytesMax);
   }
+  if ("name" in request) check("the name of an index", request.name, NAME_LENGTH_MAX);
+  if ("prefixes" in request) for (const prefix of request.prefixes) check("a prefix", prefix, keyBytesMax);
   if (request.type === "watch") {
     check("a key", request.key, keyBytesMax);
     check("a token", request.since, TOKEN_LENGTH_MAX);

@@ -25,6 +25,7 @@ import type { TurnTaker } from "../../port/turn-shares.ts";
 import type { Exchange } from "../exchange.ts";
 import { thrown } from "../http-reply.ts";
 import type { LongValues } from "./long-values.ts";
+import type { Pace } from "../../port/turn-shares.ts";
 
 const REQUEST_ID = 1;
 /** Costs in the units of connection-share.ts. */
@@ -150,6 +151,10 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
 
   // ── from the session ──
 
+  get pace(): Pace {
+    return this.#share;
+  }
+
   reply(_id: number, reply: BinaryReply): void {
     if (this.#state === "ended") return;
     const { memory, traffic } = this.#port;
@@ -202,7 +207,8 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     const { readRoom } = this.#exchange.connection.commons;
     const { type } = this.#request;
     // Reads of keys are frequent, so they reserve nothing until a long reply has been seen.
-    const isWalk = type === "scan" ? !this.#request.keysOnly : type === "versions" || type === "ledgerRecords";
+    const isWalk =
+      type === "scan" ? !this.#request.keysOnly : ["versions", "ledgerRecords", "find", "nearest"].includes(type);
     if (!isWalk && (readRoom.expectedBytes === 0 || !bringsValues(this.#request))) return true;
     const leastBytes = isWalk ? Math.min(WALK_BYTES, 2 * this.#port.settings.valueBytesMax) : 0;
     this.#unreserve = readRoom.reserve(leastBytes, () => this.takeTurn());

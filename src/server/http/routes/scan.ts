@@ -1,6 +1,7 @@
 /** The route for scans: one line of JSON for each key. */
 import { z } from "zod";
 import { PARTITION_COUNT } from "../../../core/levels.ts";
+import type { ScanReplyEntry } from "../../../wire/binary-messages.ts";
 import type { Caller } from "../calls/caller.ts";
 import { jsonText, streamedReply } from "../http-reply.ts";
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts";
@@ -9,7 +10,7 @@ import { type ScanOptions, scanPages } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
 
 const LINES_TYPE = "application/x-ndjson";
-const ENTRY = z
+export const ENTRY = z
   .object({ ...bytesFields("key"), ...bytesFields("value"), expiresAtMs: z.int().nullable() })
   .meta({ id: "Entry" });
 
@@ -47,14 +48,12 @@ export const SCAN_ROUTES: readonly Route[] = [
   }),
 ];
 
+export function entryJson({ key, value, expiryMs }: ScanReplyEntry, keysOnly = false): z.infer<typeof ENTRY> {
+  return { ...bytesJson("key", key), ...(keysOnly ? {} : bytesJson("value", value)), expiresAtMs: expiryMs || null };
+}
+
 async function* lines(caller: Caller, options: ScanOptions): AsyncGenerator<string> {
   for await (const entries of scanPages(caller, options)) {
-    let page = "";
-    for (const { key, value, expiryMs } of entries) {
-      const content = options.keysOnly ? {} : bytesJson("value", value);
-      const entry: z.infer<typeof ENTRY> = { ...bytesJson("key", key), ...content, expiresAtMs: expiryMs || null };
-      page += `${jsonText(entry)}\n`;
-    }
-    yield page;
+    yield entries.map((entry) => `${jsonText(entryJson(entry, options.keysOnly))}\n`).join("");
   }
 }

@@ -1,8 +1,8 @@
 /** What a database knows for its verified reads: the trusted keys, and the last verified head of each bucket. */
-import { ProofError, type Trust, type VerifiedHead } from "../proofs/proof.ts";
-import { readTrust } from "../proofs/trust-file.ts";
-import { InvalidArgumentError } from "./errors.ts";
-import type { TrustOptions } from "./database.ts";
+import { ProofError, type Trust, type VerifiedHead } from "../../proofs/proof.ts";
+import { readTrust } from "../../proofs/trust-file.ts";
+import { InvalidArgumentError } from "../errors.ts";
+import type { TrustOptions } from "../database.ts";
 
 export interface TrustState {
   /** "own": an embedded database asks itself at the first verified read. */

@@ -1,0 +1,36 @@
+/** A backup has the definitions of indexes in its catalog, and none of their entries. A restore builds them again. */
+import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import { BucketIndexes } from "../../client/find/bucket-indexes.ts";
+import type { RetryingCaller } from "../../client/transport/retrying-caller.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { outcomeOf } from "../../env/retries.ts";
+import { quoted, showDefinition } from "../../indexing/definition.ts";
+import type { Task } from "./run.ts";
+
+/** An older server, a bucket that is spread now, and values that break a unique index. None goes away in a retry. */
+const LASTING: ReadonlySet<ErrorCode> = new Set(["PROTOCOL", "INVALID_ARGUMENT", "DUPLICATE", "TOO_LARGE"]);
+
+/** A numbered bucket is emptied, not created again, so its indexes would stay. */
+export async function dropIndexes(caller: RetryingCaller, bucket: string): Promise<void> {
+  const indexes = new BucketIndexes(caller, bucket);
+  const present = await outcomeOf(indexes.list());
+  if (!(present instanceof EnvelopeError)) for (const { name } of present) await indexes.drop(name);
+  else if (!LASTING.has(present.code)) throw present;
+}
+
+/** Waits for the builds. Returns a note for each index that this database refuses. */
+export async function buildIndexes(caller: RetryingCaller, task: Task, bucket: SavedBucket): Promise<string[]> {
+  const indexes = new BucketIndexes(caller, bucket.name);
+  const notes: string[] = [];
+  for (const index of bucket.profile.indexes ?? []) {
+    const { prefix: prefixes, ...definition } = showDefinition(index);
+    const subject = `the index ${quoted(index.name)} of bucket ${bucket.name}`;
+    task.progress.note(`building ${subject}`);
+    const given = { options: JSON.stringify(definition), prefixes };
+    const built = await outcomeOf(indexes.createFrom(index.name, given, { signal: task.signal }));
+    if (!(built instanceof EnvelopeError)) continue;
+    if (!LASTING.has(built.code)) throw built;
+    notes.push(`${subject} is NOT restored: ${built.message}`);
+  }
+  return notes;
+}

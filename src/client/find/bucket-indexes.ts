@@ -1,0 +1,76 @@
+/** Implements `Indexes` (find-types.ts). */
+import type { ReplyIndex } from "../../wire/binary-reply-format.ts";
+import { checkedText } from "../codec.ts";
+import type { CallOptions } from "../database.ts";
+import { DuplicateError, NoIndexError, TooLargeError } from "../errors.ts";
+import { checkOptions } from "../known-options.ts";
+import { plainCall, type RetryingCaller } from "../transport/retrying-caller.ts";
+import type { Indexes, IndexInfo, IndexOptions, IndexReport } from "./find-types.ts";
+import { checkedObject, wireOptions } from "./query-json.ts";
+
+const POLL_MS_MAX = 500;
+const VERIFY_MS = 3_600_000;
+
+export class BucketIndexes<T> implements Indexes<T> {
+  readonly #caller: RetryingCaller;
+  readonly #bucket: string;
+
+  constructor(caller: RetryingCaller, bucket: string) {
+    this.#caller = caller;
+    this.#bucket = bucket;
+  }
+
+  async create(name: string, given: IndexOptions<T>): Promise<IndexInfo> {
+    const { wait: _, onProgress: __, ...definition } = checkedObject(given);
+    return this.createFrom(checkedText(name), wireOptions(definition), given);
+  }
+
+  /** `definition` has the form of the wire. */
+  async createFrom(
+    name: string,
+    definition: { readonly options: string; readonly prefixes: readonly Uint8Array[] },
+    options: Omit<IndexOptions<T>, "fields">,
+  ): Promise<IndexInfo> {
+    // An equal definition changes nothing, so the request may be sent again like a read.
+    const call = plainCall("read", { type: "createIndex", bucket: this.#bucket, name, ...definition });
+    let [index] = (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
+    for (let pauseMs = 2; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      if (index === undefined) throw new NoIndexError(`the index ${JSON.stringify(name)} was dropped during its build`);
+      options.onProgress?.(index);
+      if (index.error !== null)
+        throw new (/at most \d+ entries/.test(index.error) ? TooLargeError : DuplicateError)(index.error);
+      if (index.state === "ready" || options.wait === false) return index;
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      index = (await this.#list(options)).find((one) => one.name === name);
+    }
+  }
+
+  async list(options: CallOptions = {}): Promise<readonly IndexInfo[]> {
+    checkOptions("call", options);
+    return this.#list(options);
+  }
+
+  async drop(name: string, options: CallOptions = {}): Promise<void> {
+    checkOptions("call", options);
+    const call = plainCall("admin", { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) });
+    await this.#caller.perform(call, options, ["done"]);
+  }
+
+  async verify(name: string, options: CallOptions = {}): Promise<IndexReport> {
+    checkOptions("call", options);
+    const call = plainCall("read", { type: "verifyIndex", bucket: this.#bucket, name: checkedText(name) });
+    const { type: _, ...report } = await this.#caller.perform(call, { timeoutMs: VERIFY_MS, ...options }, [
+      "indexReport",
+    ]);
+    return { ok: report.missing + report.stale + report.duplicates === 0, ...report };
+  }
+
+  async #list(options: CallOptions): Promise<readonly IndexInfo[]> {
+    const call = plainCall("read", { type: "listIndexes", bucket: this.#bucket });
+    return (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
+  }
+}
+
+function infoOf({ name, definition, prefixes, ...progress }: ReplyIndex): IndexInfo {
+  return { name, ...JSON.parse(definition), prefixes: prefixes.map((prefix) => prefix.slice()), ...progress };
+}

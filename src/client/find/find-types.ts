@@ -1,0 +1,215 @@
+/** The interface of indexes and queries. Types only. Where a bucket has a type, they check names and values by it. */
+import type { CallOptions, Entry, Key, KeyEntry, Page } from "../entry-types.ts";
+
+type Scalar = string | number | bigint | boolean | Date;
+/** A path enters arrays without naming them. */
+type Item<Value> = Value extends readonly (infer Inner)[] ? NonNullable<Inner> : NonNullable<Value>;
+
+/** The paths of the fields of a value, such as "address.city". They are checked down to four levels. */
+export type FieldPath<T, Depth extends unknown[] = []> = unknown extends T
+  ? string
+  : T extends Scalar
+    ? never
+    : Depth["length"] extends 4
+      ? string
+      : {
+          [Name in keyof T & string]:
+            | Name
+            | `${Name}.${FieldPath<unknown extends T[Name] ? unknown : Item<T[Name]>, [...Depth, 0]>}`;
+        }[keyof T & string];
+
+type ValueAt<T, Path> = unknown extends T
+  ? Scalar
+  : T extends unknown
+    ? Path extends keyof T
+      ? unknown extends T[Path]
+        ? Scalar
+        : Item<T[Path]>
+      : Path extends `${infer Name extends keyof T & string}.${infer Rest}`
+        ? ValueAt<unknown extends T[Name] ? unknown : Item<T[Name]>, Rest>
+        : never
+    : never;
+
+/** A bound need not be one of the values of a union, and a number beyond 2^53 is a bigint. */
+type Bound<Value> = Value extends string | Date
+  ? string | Date
+  : Value extends number | bigint
+    ? number | bigint
+    : never;
+
+/** All given operators must hold. In an array, one element that matches is enough. */
+export interface Operators<Value> {
+  readonly eq?: Value | null | undefined;
+  readonly ne?: Value | null | undefined;
+  readonly in?: readonly Value[] | undefined;
+  readonly gt?: Bound<Value> | undefined;
+  readonly gte?: Bound<Value> | undefined;
+  readonly lt?: Bound<Value> | undefined;
+  readonly lte?: Bound<Value> | undefined;
+  readonly startsWith?: (Value extends string ? string : never) | undefined;
+  readonly exists?: boolean | undefined;
+  /** The text has all these words, or has them in this order, in any case. A star at the end completes a word. */
+  readonly words?: (Value extends string ? string : never) | undefined;
+  readonly phrase?: (Value extends string ? string : never) | undefined;
+}
+
+/** A value means equality, and null a missing field. */
+export type FieldCondition<Value> = Value | null | Operators<Value>;
+
+export type Where<T> = unknown extends T
+  ? { readonly [path: string]: unknown }
+  : { readonly [Path in FieldPath<T>]?: FieldCondition<Extract<ValueAt<T, Path>, Scalar>> } & {
+      readonly $and?: readonly Where<T>[];
+      readonly $or?: readonly Where<T>[];
+      readonly $not?: Where<T>;
+    };
+
+export interface FilterOptions<T> extends CallOptions {
+  readonly where?: Where<T> | undefined;
+  /** Finds only keys that begin with this prefix. */
+  readonly prefix?: Key | undefined;
+  /** Uses only the index with this name. */
+  readonly index?: string | undefined;
+  readonly keysOnly?: boolean | undefined;
+}
+
+export interface FindOptions<T> extends FilterOptions<T> {
+  readonly orderBy?: FieldPath<T> | undefined;
+  readonly reverse?: boolean | undefined;
+  /** Also returns the values that lack the field of `orderBy`, at the end. */
+  readonly includeMissing?: boolean | undefined;
+  /** The most entries of the page (default: 100), or of a loop (default: all). */
+  readonly limit?: number | undefined;
+  /** The `cursor` of the previous page. Null and the empty text mean the first page. */
+  readonly after?: string | null | undefined;
+  /** Lets the query read all keys if no index fits. Otherwise it rejects with NO_INDEX. */
+  readonly scan?: boolean | undefined;
+}
+
+export interface FoundPage<Found> extends Page<Found> {
+  /** The index that was used; null if the keys were scanned. */
+  readonly index: string | null;
+}
+
+/** Await it for one page, iterate over it for all entries, or count them. It sends nothing before that. */
+export interface Query<Found> extends Promise<FoundPage<Found>>, AsyncIterable<Found> {
+  /** Counts all matches, whatever `limit` and `after` are. */
+  count(): Promise<number>;
+}
+
+export interface NearestOptions<T> extends FilterOptions<T> {
+  /** The number of hits (default: 10). */
+  readonly k?: number | undefined;
+  /** The candidates that the search considers. More are slower, and miss fewer neighbours. */
+  readonly efSearch?: number | undefined;
+}
+
+/** Smaller is nearer: 1 − cosine, the squared L2 distance, or 1 − inner product. */
+export type Neighbour<Found> = Found & { readonly distance: number };
+
+export interface VectorField {
+  readonly type: "vector";
+  readonly dimensions: number;
+  /** Default: "cosine". "ip" is the inner product. */
+  readonly metric?: "cosine" | "l2" | "ip";
+  /** Default: "hnsw". "flat" compares with every vector. */
+  readonly algorithm?: "hnsw" | "flat";
+  readonly m?: number;
+  readonly efConstruction?: number;
+  readonly efSearch?: number;
+}
+
+type Typed<Name extends string, More = unknown> = Name | `${Name}[]` | ({ readonly type: Name } & More);
+
+/** A date is stored as a string. */
+export type FieldType<Value> = Value extends string | Date
+  ? Typed<"string", { readonly caseSensitive?: boolean; readonly separator?: string }>
+  : Value extends number
+    ? Typed<"number"> | VectorField
+    : Value extends boolean
+      ? Typed<"boolean">
+      : never;
+
+export interface IndexOptions<T> extends CallOptions {
+  /** The fields in the order of the index. A query must restrict the first. */
+  readonly fields: { readonly [Path in FieldPath<T>]?: FieldType<ValueAt<T, Path>> };
+  /** Refuses a write whose fields equal those of another key. The bucket needs the placement "single". */
+  readonly unique?: boolean;
+  /** Covers only the keys that begin with this prefix. */
+  readonly prefix?: Key;
+  /** With false, `create` returns while the index is still being built. */
+  readonly wait?: boolean;
+  /** Called now and then during the wait, and at its end. */
+  readonly onProgress?: (index: IndexInfo) => void;
+}
+
+export interface IndexInfo {
+  readonly name: string;
+  readonly fields: readonly (Partial<Omit<VectorField, "type">> & {
+    readonly name: string;
+    readonly path: string;
+    readonly type: string;
+    readonly caseSensitive?: boolean;
+    readonly separator?: string;
+  })[];
+  readonly unique: boolean;
+  /** Each field has entries of its own, as in an index of FT.CREATE. */
+  readonly separate: boolean;
+  /** The index covers the keys that begin with one of these. */
+  readonly prefixes: readonly Uint8Array[];
+  readonly state: "building" | "ready" | "failed";
+  /** The keys that the build has read so far. */
+  readonly keysRead: number;
+  readonly shardsReady: number;
+  readonly shardCount: number;
+  /** Why the build has failed. */
+  readonly error: string | null;
+}
+
+export interface IndexReport {
+  /** Whether `missing`, `stale` and `duplicates` are all 0. */
+  readonly ok: boolean;
+  /** The keys that the index covers; those with JSON; and those without JSON or without a field in its type. */
+  readonly keys: number;
+  readonly documents: number;
+  readonly notIndexed: number;
+  readonly entries: number;
+  /** Entries that a value should have, and entries that no value should have. */
+  readonly missing: number;
+  readonly stale: number;
+  readonly duplicates: number;
+  /** The first key with a fault. */
+  readonly faultyKey: Uint8Array | null;
+}
+
+export interface Indexes<T> {
+  /**
+   * Creates an index, and waits until it is built; `timeoutMs` applies to each request. An equal index is no error, and
+   * another one of this name is a CONFLICT. Rejects with DUPLICATE if the stored values are not unique.
+   */
+  create(name: string, options: IndexOptions<T>): Promise<IndexInfo>;
+  list(options?: CallOptions): Promise<readonly IndexInfo[]>;
+  /** Rejects with NO_INDEX if it does not exist. */
+  drop(name: string, options?: CallOptions): Promise<void>;
+  /** Compares the index with all values. The default timeout is an hour. */
+  verify(name: string, options?: CallOptions): Promise<IndexReport>;
+}
+
+/** The calls that find JSON values by their content. */
+export interface BucketQueries<T, K = string> {
+  readonly indexes: Indexes<T>;
+  /** Finds values through an index. `timeoutMs` applies to each page. */
+  find(options: FindOptions<T> & { readonly keysOnly: true }): Query<KeyEntry<K>>;
+  find(options: FindOptions<T> & { readonly keysOnly?: false }): Query<Entry<T, K>>;
+  /** Finds the values whose vector in an indexed field is nearest, the nearest first. */
+  nearest(
+    field: FieldPath<T>,
+    vector: ArrayLike<number>,
+    options: NearestOptions<T> & { readonly keysOnly: true },
+  ): Promise<Neighbour<KeyEntry<K>>[]>;
+  nearest(
+    field: FieldPath<T>,
+    vector: ArrayLike<number>,
+    options?: NearestOptions<T> & { readonly keysOnly?: false },
+  ): Promise<Neighbour<Entry<T, K>>[]>;
+}

@@ -1,0 +1,36 @@
+/** Implements `BucketQueries` (find-types.ts), the part of a bucket that finds values by their content. */
+import type { Entry, KeyEntry } from "../database.ts";
+import type { KeyCalls } from "../key-calls.ts";
+import type { Values } from "../values.ts";
+import { BucketIndexes } from "./bucket-indexes.ts";
+import type { BucketQueries, FindOptions, Indexes, Neighbour, Query } from "./find-types.ts";
+import { type AnyFind, BucketQuery, fetchFound, nearest, type StoredPage } from "./queries.ts";
+
+export class QueriedBucket<T> implements BucketQueries<T> {
+  protected readonly calls: KeyCalls;
+  protected readonly values: Values<T>;
+
+  constructor(calls: KeyCalls, values: Values<T>) {
+    this.calls = calls;
+    this.values = values;
+  }
+
+  get indexes(): Indexes<T> {
+    return new BucketIndexes(this.calls.caller, this.calls.bucket);
+  }
+
+  find(options: FindOptions<T> & { readonly keysOnly: true }): Query<KeyEntry>;
+  find(options: FindOptions<T> & { readonly keysOnly?: false }): Query<Entry<T>>;
+  find(options: object): Query<KeyEntry> {
+    return new BucketQuery(this.calls, this.values, options, (page) => this.foundPage(page));
+  }
+
+  /** Every page of a query is fetched here. */
+  protected foundPage(options: AnyFind): Promise<StoredPage> {
+    return fetchFound(this.calls, options);
+  }
+
+  nearest(field: string, vector: ArrayLike<number>, options: object = {}): Promise<Neighbour<Entry<T>>[]> {
+    return nearest(this.calls, this.values, field, vector, options) as Promise<Neighbour<Entry<T>>[]>;
+  }
+}

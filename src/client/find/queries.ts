@@ -1,0 +1,124 @@
+/** Implements `find` and `nearest` (find-types.ts). */
+import type { ScanReplyEntry } from "../../wire/binary-messages.ts";
+import { packVector } from "../../wire/find-request-format.ts";
+import { checkedText } from "../codec.ts";
+import type { KeyEntry } from "../database.ts";
+import { InvalidArgumentError } from "../errors.ts";
+import type { KeyCalls } from "../key-calls.ts";
+import { keyEntry, valueEntry } from "../ranges.ts";
+import { plainCall } from "../transport/retrying-caller.ts";
+import type { Values } from "../values.ts";
+import type { FilterOptions, FindOptions, FoundPage, NearestOptions, Neighbour, Query } from "./find-types.ts";
+import { checkedObject, wireOptions } from "./query-json.ts";
+
+/** A loop may be left early, so its pages begin small and then double. */
+const LOOP_ENTRIES_MIN = 128;
+const LOOP_ENTRIES_MAX = 2048;
+
+/** Its entries own their keys. */
+export type StoredPage = FoundPage<ScanReplyEntry>;
+export type AnyFind = FindOptions<unknown>;
+
+export async function fetchFound(calls: KeyCalls, options: AnyFind): Promise<StoredPage> {
+  const call = plainCall("read", { type: "find", bucket: calls.bucket, ...wireOptions(options) });
+  const { entries, cursor, index } = await calls.caller.perform(call, options, ["found"]);
+  return { entries: entries.map((entry) => ({ ...entry, key: entry.key.slice() })), cursor, index };
+}
+
+export class BucketQuery<T> implements Query<KeyEntry> {
+  readonly [Symbol.toStringTag] = "Query";
+  readonly #calls: KeyCalls;
+  readonly #values: Values<T>;
+  readonly #options: AnyFind;
+  readonly #fetch: (options: AnyFind) => Promise<StoredPage>;
+  #first: Promise<FoundPage<KeyEntry>> | null = null;
+
+  constructor(calls: KeyCalls, values: Values<T>, options: AnyFind, fetch: (options: AnyFind) => Promise<StoredPage>) {
+    this.#calls = calls;
+    this.#values = values;
+    this.#options = options;
+    this.#fetch = fetch;
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: awaiting a query gives its page
+  then<A = FoundPage<KeyEntry>, B = never>(
+    fulfilled?: ((page: FoundPage<KeyEntry>) => A | PromiseLike<A>) | null,
+    rejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.#first ??= this.#page();
+    return this.#first.then(fulfilled, rejected);
+  }
+
+  catch<B = never>(rejected?: ((reason: unknown) => B | PromiseLike<B>) | null): Promise<FoundPage<KeyEntry> | B> {
+    return this.then(null, rejected);
+  }
+
+  finally(run?: (() => void) | null): Promise<FoundPage<KeyEntry>> {
+    return this.then().finally(run);
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<KeyEntry, void, undefined> {
+    const options = this.#checked();
+    let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
+    for (let size = LOOP_ENTRIES_MIN; ; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
+      const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
+      for (const entry of entries) yield entryOf(this.#values, entry, options);
+      left -= entries.length;
+      if (cursor === null || left <= 0) return;
+      after = cursor;
+    }
+  }
+
+  async count(): Promise<number> {
+    const options = { ...this.#checked(), limit: undefined, after: undefined };
+    const call = plainCall("read", { type: "countFound", bucket: this.#calls.bucket, ...wireOptions(options) });
+    return (await this.#calls.caller.perform(call, options, ["counted"])).count;
+  }
+
+  async #page(): Promise<FoundPage<KeyEntry>> {
+    const options = this.#checked();
+    const { entries: stored, cursor, index } = await this.#fetch(options);
+    const entries: KeyEntry[] = [];
+    for (const one of stored) {
+      const entry = entryOf(this.#values, one, options);
+      entries.push(entry instanceof Promise ? await entry : entry);
+    }
+    return { entries, cursor, index };
+  }
+
+  #checked(): AnyFind {
+    this.#calls.requirePresent();
+    const options = checkedObject(this.#options);
+    return options.after === "" ? { ...options, after: null } : options;
+  }
+}
+
+export async function nearest<T>(
+  calls: KeyCalls,
+  values: Values<T>,
+  field: string,
+  vector: ArrayLike<number>,
+  options: NearestOptions<unknown>,
+): Promise<Neighbour<KeyEntry>[]> {
+  calls.requirePresent();
+  const isList = Array.isArray(vector) ? vector.every((one) => typeof one === "number") : ArrayBuffer.isView(vector);
+  if (!isList) throw new InvalidArgumentError("a vector is an array of numbers or a Float32Array");
+  const query = { bucket: calls.bucket, ...wireOptions(checkedObject(options)), field: checkedText(field) };
+  const call = plainCall("read", { type: "nearest", ...query, vector: packVector(vector) });
+  const neighbours: Neighbour<KeyEntry>[] = [];
+  for (const hit of (await calls.caller.perform(call, options, ["neighbours"])).hits)
+    neighbours.push({ ...(await entryOf(values, { ...hit, key: hit.key.slice() }, options)), distance: hit.distance });
+  return neighbours;
+}
+
+function entryOf<T>(
+  values: Values<T>,
+  entry: ScanReplyEntry,
+  options: FilterOptions<unknown>,
+): KeyEntry | Promise<KeyEntry> {
+  if (options.keysOnly === true) return keyEntry(values, entry);
+  const value = values.decode(entry.value, entry.key, entry.isOwned);
+  return value instanceof Promise
+    ? value.then((valid) => valueEntry(values, entry, valid))
+    : valueEntry(values, entry, value);
+}

@@ -1,0 +1,39 @@
+/** Writes queries and definitions of indexes for the wire. The node checks them. */
+import { InvalidArgumentError } from "../errors.ts";
+import type { CallOptions, Key } from "../database.ts";
+import { rangeKey } from "../keys.ts";
+
+/** Deeper than the node allows, so this limit only stops a value that contains itself. */
+const DEPTH_MAX = 100;
+
+export function checkedObject<Options>(options: Options): Options {
+  if (typeof options === "object" && options !== null && !Array.isArray(options)) return options;
+  throw new InvalidArgumentError("options are an object");
+}
+
+/** The fields `options` and `prefixes` of a request. The node refuses unknown options, which could widen a query. */
+export function wireOptions(given: CallOptions & { readonly prefix?: Key | undefined }): {
+  options: string;
+  prefixes: Uint8Array[];
+} {
+  const { prefix } = given;
+  const options = { ...given, timeoutMs: undefined, signal: undefined, traceparent: undefined, prefix: undefined };
+  return { options: jsonOf(options, "", 0), prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
+}
+
+/** JSON.stringify would drop an undefined condition and turn NaN into null, and each would change the query. */
+function jsonOf(value: unknown, place: string, depth: number): string {
+  if (value === null || typeof value === "string" || typeof value === "boolean") return JSON.stringify(value);
+  if (typeof value === "bigint" || Number.isFinite(value)) return String(value);
+  if (typeof value === "number" && !Number.isNaN(value)) return value < 0 ? "-1e9999" : "1e9999";
+  if (value instanceof Date && !Number.isNaN(value.getTime())) return JSON.stringify(value);
+  if (depth > DEPTH_MAX) throw new InvalidArgumentError(`${place.slice(1, 200)}… is nested too deeply`);
+  if (Array.isArray(value)) return `[${Array.from(value, (item, i) => jsonOf(item, `${place}[${i}]`, depth + 1))}]`;
+  if (Object.prototype.toString.call(value) !== "[object Object]") {
+    const hint = value === undefined ? "; write null to find values without it" : ", which JSON cannot hold";
+    throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
+  }
+  const hasConditions = /^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
+  const fields = Object.entries(value as object).filter(([, field]) => hasConditions || field !== undefined);
+  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
+}

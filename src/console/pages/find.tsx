@@ -1,0 +1,209 @@
+/** The indexes of a bucket with the progress of their builds, and a box for queries. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { showCount } from "../../core/text/quantities.ts";
+import { showKey } from "../../core/text/shown-bytes.ts";
+import { go, link, type PageProps } from "../address.ts";
+import { bucketPath, get, listBuckets, request, send, textOfAnswer } from "../api.ts";
+import { bytesOf } from "../key-api.ts";
+import { POLL_MS } from "../live.ts";
+import { Button, Check, Choice, DialogButton, Field, Form, textOf } from "../parts/forms.tsx";
+import { Badge, Bar, BoldName, Card, Name, whenLoaded } from "../parts/layout.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { useLoaded } from "../use-loaded.ts";
+
+const PAGE_ENTRIES = 25;
+const SHOWN_LENGTH_MAX = 300;
+const TONES = { building: "warn", ready: "good", failed: "bad" } as const;
+
+interface Index {
+  readonly name: string;
+  readonly fields: readonly { readonly name: string; readonly type: string }[];
+  readonly unique: boolean;
+  readonly state: keyof typeof TONES;
+  readonly keysRead: number;
+  readonly shardsReady: number;
+  readonly shardCount: number;
+  readonly error: string | null;
+}
+
+type Entry = Readonly<Partial<Record<"key" | "keyBase64" | "value", string>>>;
+
+interface Found {
+  readonly entries: readonly Entry[];
+  readonly cursor: string | null;
+  readonly index: string | null;
+}
+
+interface Query {
+  /** The JSON as it was typed, so that long numbers keep their digits. */
+  readonly where: string;
+  readonly scan: boolean;
+  readonly order: { readonly orderBy: string | undefined; readonly reverse: boolean };
+}
+
+export function FindPage({ query }: PageProps): VNode {
+  return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => {
+    const names = buckets.filter(({ consistency }) => consistency !== "quorum").map(({ name }) => name);
+    const { bucket = names[0] ?? "0" } = query;
+    return (
+      <>
+        <div class="toolbar">
+          <Choice label="Bucket" value={bucket} options={names} onChange={(other) => go("find", { bucket: other })} />
+        </div>
+        <IndexList bucket={bucket} />
+        <QueryBox key={bucket} bucket={bucket} />
+      </>
+    );
+  });
+}
+
+function IndexList({ bucket }: { readonly bucket: string }): VNode {
+  const path = `${bucketPath(bucket)}/indexes`;
+  const loaded = useLoaded(bucket, () => get<{ indexes: Index[] }>(path), { everyMs: POLL_MS });
+  const pathOf = (name: string): string => `${path}/${encodeURIComponent(name)}`;
+  const create = async (form: FormData): Promise<void> => {
+    const fields = JSON.parse(jsonIn(form, "fields"));
+    await send("PUT", pathOf(textOf(form, "name")), { fields, unique: form.has("unique") });
+    loaded.reload();
+  };
+  const drop = (name: string): VNode => (
+    <DialogButton
+      label="Drop"
+      title="Drop the index"
+      tone="danger"
+      submit={() => send("DELETE", pathOf(name)).then(loaded.reload)}
+    >
+      <p>
+        Queries that need <BoldName text={name} /> will fail. The values stay.
+      </p>
+    </DialogButton>
+  );
+  const columns: readonly Column<Index>[] = [
+    ["Name", 9, ({ name }) => <BoldName text={name} />],
+    ["Fields", 16, ({ fields, unique }) => <Name text={fieldsText(fields) + (unique ? " (unique)" : "")} />, "wrap"],
+    ["State", 6, ({ state }) => <Badge tone={TONES[state]}>{state}</Badge>],
+    ["Build", 16, progressOf, "wrap"],
+    ["Actions", 5, ({ name }) => drop(name), "actions"],
+  ];
+  const button = (
+    <DialogButton label="New index" action="Create" tone="primary" submit={create}>
+      <Field label="Name" name="name" required />
+      <Field label="Fields" name="fields" placeholder='{"country": "string", "population": "number"}' required />
+      <Check name="unique" value="Unique" isOn={false} />
+    </DialogButton>
+  );
+  return (
+    <Card title="Indexes" aside={button}>
+      {whenLoaded(loaded, ({ indexes }) => (
+        <Table
+          label="Indexes"
+          columns={columns}
+          rows={indexes}
+          idOf={({ name }) => name}
+          empty="This bucket has no indexes."
+        />
+      ))}
+    </Card>
+  );
+}
+
+function fieldsText(fields: Index["fields"]): string {
+  return fields.map(({ name, type }) => `${name}: ${type}`).join(", ");
+}
+
+function progressOf({ state, keysRead, shardsReady, shardCount, error }: Index): VNode {
+  if (error !== null) return <Name text={error} />;
+  return (
+    <>
+      {showCount(keysRead, "key")} read, {shardsReady} of {showCount(shardCount, "shard")} ready
+      {state === "building" && <Bar share={shardsReady / shardCount} />}
+    </>
+  );
+}
+
+/** The text of a field, after a check that it is JSON. An empty field stands for an empty object. */
+function jsonIn(form: FormData, name: string): string {
+  const text = textOf(form, name).trim() || "{}";
+  try {
+    JSON.parse(text);
+  } catch (cause) {
+    throw new Error(`This is not JSON: ${(cause as Error).message}`);
+  }
+  return text;
+}
+
+function QueryBox({ bucket }: { readonly bucket: string }): VNode {
+  const [query, setQuery] = useState<Query & { readonly run: number }>();
+  const submit = async (form: FormData): Promise<void> => {
+    const order = { orderBy: textOf(form, "orderBy").trim() || undefined, reverse: form.has("reverse") };
+    setQuery({ where: jsonIn(form, "where"), scan: form.has("scan"), order, run: (query?.run ?? 0) + 1 });
+  };
+  const checks = (
+    <>
+      <Check name="reverse" value="Descending" isOn={false} />
+      <Check name="scan" value="Read all keys if no index fits" isOn={false} />
+    </>
+  );
+  return (
+    <>
+      <Card title="Query">
+        <Form action="Find" submit={submit} other={checks}>
+          <Field label="Where" name="where" placeholder='{"country": "AT", "population": {"gte": 50000}}' />
+          <Field label="Order by" name="orderBy" />
+        </Form>
+      </Card>
+      {query && <Results key={query.run} bucket={bucket} query={query} />}
+    </>
+  );
+}
+
+function Results({ bucket, query }: { readonly bucket: string; readonly query: Query }): VNode {
+  const ask = async <Reply,>(route: string, options: object): Promise<Reply> => {
+    const body = `{"where":${query.where},${JSON.stringify({ scan: query.scan, ...options }).slice(1)}`;
+    const headers = { "content-type": "application/json" };
+    return JSON.parse(textOfAnswer(await request("POST", `${bucketPath(bucket)}/${route}`, { body, headers })));
+  };
+  // The cursor of each earlier page.
+  const [passed, setPassed] = useState<readonly string[]>([]);
+  const page = useLoaded(String(passed.length), () =>
+    ask<Found>("find", { ...query.order, limit: PAGE_ENTRIES, after: passed.at(-1) }),
+  );
+  const { cursor = null, index } = page.data ?? {};
+  const columns: readonly Column<Entry>[] = [
+    ["Key", 10, (entry) => keyLink(bucket, entry)],
+    [
+      "Value",
+      36,
+      ({ value = "" }) => (
+        <Name text={value.length > SHOWN_LENGTH_MAX ? `${value.slice(0, SHOWN_LENGTH_MAX)}…` : value} />
+      ),
+      "wrap",
+    ],
+  ];
+  const used = index === null ? "all keys were scanned" : `index ${index}`;
+  return (
+    <Card title="Results" aside={page.data && <Name text={`page ${passed.length + 1} · ${used}`} />}>
+      {whenLoaded(page, ({ entries }) => (
+        <Table label="Results" columns={columns} rows={entries} empty="No value matches." />
+      ))}
+      <div class="row end">
+        <Button disabled={passed.length === 0} onClick={() => setPassed(passed.slice(0, -1))}>
+          Previous
+        </Button>
+        <Button disabled={cursor === null} onClick={() => setPassed([...passed, cursor!])}>
+          Next
+        </Button>
+      </div>
+    </Card>
+  );
+}
+
+function keyLink(bucket: string, entry: Entry): VNode {
+  const key = showKey(bytesOf(entry.key, entry.keyBase64));
+  return (
+    <a class="key-name" href={link("keys", { bucket, key })}>
+      <bdi>{key.trim() === "" ? `“${key}”` : key}</bdi>
+    </a>
+  );
+}

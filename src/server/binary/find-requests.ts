@@ -1,0 +1,140 @@
+/** Passes one client's requests about indexes, and its queries, to server/find/. Main thread only. */
+import { unreachable } from "../../core/assert.ts";
+import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { parseExact } from "../../core/text/exact-json.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import { type FindRequest, unpackVector } from "../../wire/find-request-format.ts";
+import type { Done } from "../admin/actor.ts";
+import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "../find/indexes.ts";
+import { nearest } from "../find/nearest.ts";
+import { countFound, find } from "../find/queries.ts";
+import type { Asker } from "../find/shard-reads.ts";
+import { bytesIn, ReadEstimate } from "../port/read-estimate.ts";
+import { actorOf } from "./bucket-requests.ts";
+import type { SessionParts } from "./pending-requests.ts";
+import { failure, readRetry } from "./replies.ts";
+import { mayWrite } from "./rights.ts";
+
+const OPTIONS_LENGTH_MAX = 1024 * 1024;
+const VECTOR_BYTES_MAX = 64 * 1024;
+
+export class FindRequests {
+  readonly #session: SessionParts;
+  readonly #reads = new ReadEstimate();
+
+  constructor(session: SessionParts) {
+    this.#session = session;
+  }
+
+  /** The expected size of the answers to open requests. */
+  get expectedBytes(): number {
+    return this.#reads.bytes;
+  }
+
+  handle(id: number, request: FindRequest, deadlineMs: number): void {
+    const { coordinator, pending, sink, guard } = this.#session;
+    // The bytes of a request are valid only during this call.
+    const options = caught(() => optionsOf(request));
+    if (options instanceof EnvelopeError) return sink.reply(id, failure(options.code, options.message));
+    const isWrite = mayWrite(request);
+    const answer = (reply: BinaryReply): void => {
+      this.#reads.answered(bytesIn(reply));
+      pending.finish(begun, reply);
+    };
+    const isAnswered = (): boolean => begun.isAnswered;
+    const actor = actorOf({ coordinator, guard, isAnswered, answer, pace: sink.pace }, request);
+    const asker = { actor, bucket: request.bucket, isAbandoned: isAnswered };
+    const begun = pending.beginOther(id, deadlineMs, isWrite);
+    const done: Done<BinaryReply> = (outcome) => {
+      if (!(outcome instanceof EnvelopeError)) return answer(outcome);
+      answer(failure(outcome.code, outcome.message, isWrite ? undefined : readRetry(outcome.code)));
+    };
+    this.#reads.opened();
+    if (isWrite) carryOut(asker, request, options, done);
+    else pending.afterWrites(() => carryOut(asker, request, options, done));
+  }
+}
+
+function carryOut(asker: Asker, request: FindRequest, options: object, done: Done<BinaryReply>): void {
+  const reply =
+    <Value>(shape: (value: Value) => BinaryReply): Done<Value> =>
+    (outcome) =>
+      done(outcome instanceof EnvelopeError ? outcome : shape(outcome));
+  switch (request.type) {
+    case "createIndex":
+      return createIndex(
+        asker,
+        request.name,
+        options,
+        reply((index) => indexesReply([index])),
+      );
+    case "dropIndex":
+      return dropIndex(
+        asker,
+        request.name,
+        reply(() => ({ type: "done", durability: "sync" })),
+      );
+    case "listIndexes":
+      return listIndexes(asker, reply(indexesReply));
+    case "verifyIndex":
+      return checkIndex(
+        asker,
+        request.name,
+        "verify",
+        reply((check) => ({ type: "indexReport", ...check })),
+      );
+    case "find":
+      return find(
+        asker,
+        options,
+        reply((found) => ({ type: "found", ...found })),
+      );
+    case "countFound":
+      return countFound(
+        asker,
+        options,
+        reply((counted) => ({ type: "counted", ...counted })),
+      );
+    case "nearest":
+      return nearest(
+        asker,
+        options,
+        reply(({ hits, index }) => ({ type: "neighbours", hits, index })),
+      );
+    default:
+      unreachable(request);
+  }
+}
+
+/** Throws INVALID_ARGUMENT and TOO_LARGE. */
+function optionsOf(request: FindRequest): object {
+  if (!("options" in request)) return {};
+  const { options, prefixes } = request;
+  if (options.length > OPTIONS_LENGTH_MAX)
+    throw new EnvelopeError("TOO_LARGE", `a query or definition has at most ${OPTIONS_LENGTH_MAX} characters`);
+  const given = {
+    ...parseObject(options, "the options"),
+    ...(prefixes.length > 0 && { prefix: prefixes.map((one) => new Uint8Array(one)) }),
+  };
+  if (request.type !== "nearest") return given;
+  if (request.vector.length > VECTOR_BYTES_MAX) throw invalidArgument("the vector is longer than that of any index");
+  return { ...given, field: request.field, vector: unpackVector(request.vector) };
+}
+
+/** Parses a JSON object, whose numbers keep their digits. Throws INVALID_ARGUMENT. */
+export function parseObject(json: string, what: string): object {
+  try {
+    if (/^\s*\{/.test(json)) return parseExact(json) as object;
+  } catch (cause) {
+    // A text that is nested too deeply overflows the stack.
+    if (!(cause instanceof SyntaxError || cause instanceof RangeError)) throw cause;
+  }
+  throw invalidArgument(`${what} must be a JSON object`);
+}
+
+function indexesReply(all: readonly IndexStatus[]): BinaryReply {
+  const indexes = all.map(({ definition: { prefix, ...definition }, ...status }) => {
+    return { ...status, definition: JSON.stringify(definition), prefixes: prefix };
+  });
+  return { type: "indexes", indexes };
+}

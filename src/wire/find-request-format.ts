@@ -1,0 +1,46 @@
+/**
+ * The rows of binary-request-format.ts for indexes and queries. A vector has its numbers as float32, little-endian.
+ * Runs on Bun, Node and Deno.
+ */
+import { viewOf } from "../core/bytes/bytes.ts";
+import { invalidArgument } from "../core/errors.ts";
+import { bytes, count, FIELDS_MAX, listOf, type MessageOf, text, U32_MAX } from "./pack-fields.ts";
+
+const NUMBER_BYTES = 4;
+const deadlineMs = count;
+const name = text(1024);
+const bucket = name;
+/** The options of a query or an index are a JSON object. The session limits their length, with a clearer error. */
+const OPTIONS = { options: text(U32_MAX), prefixes: listOf(bytes, FIELDS_MAX) };
+
+export const FIND_REQUESTS = {
+  /** `indexes` with this one, whose build continues. An equal index is no error. */
+  createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS }],
+  dropIndex: [58, { deadlineMs, bucket, name }],
+  /** `indexes`. */
+  listIndexes: [59, { deadlineMs, bucket }],
+  /** `indexReport`. */
+  verifyIndex: [60, { deadlineMs, bucket, name }],
+  /** `found`. */
+  find: [61, { deadlineMs, bucket, ...OPTIONS }],
+  /** `counted`. */
+  countFound: [62, { deadlineMs, bucket, ...OPTIONS }],
+  /** `neighbours`. */
+  nearest: [63, { deadlineMs, bucket, field: name, vector: bytes, ...OPTIONS }],
+} as const;
+
+export type FindRequest = MessageOf<typeof FIND_REQUESTS>;
+
+export function packVector(vector: ArrayLike<number>): Uint8Array {
+  const packed = new Uint8Array(vector.length * NUMBER_BYTES);
+  const view = viewOf(packed);
+  for (let i = 0; i < vector.length; i++) view.setFloat32(i * NUMBER_BYTES, Number(vector[i]), true);
+  return packed;
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function unpackVector(packed: Uint8Array): Float32Array {
+  if (packed.length % NUMBER_BYTES !== 0) throw invalidArgument(`a vector has ${NUMBER_BYTES} bytes for each number`);
+  const view = viewOf(packed);
+  return new Float32Array(packed.length / NUMBER_BYTES).map((_, i) => view.getFloat32(i * NUMBER_BYTES, true));
+}

@@ -1,0 +1,147 @@
+/** What every database promises about indexes and queries. */
+import { expect, test } from "bun:test";
+import {
+  ConflictError,
+  type Database,
+  DuplicateError,
+  InvalidArgumentError,
+  NoBucketError,
+  NoIndexError,
+  type Tuple,
+  text,
+} from "../../src/client.ts";
+
+const failure = (call: Promise<unknown>) =>
+  call.then(
+    () => null,
+    (cause) => cause,
+  );
+const keysOf = (entries: readonly { key: unknown }[]) => entries.map(({ key }) => key);
+
+export function queries(newBucket: () => Promise<string>, db: () => Database): void {
+  test("an index is built with progress, and find pages, iterates and counts", async () => {
+    const bucket = db().bucket<{ odd: boolean; n: number }, Tuple>(await newBucket(), { keys: "tuple" });
+    const all = Array.from({ length: 400 }, (_, n) => n);
+    await bucket.putMany(all.map((n) => [[n < 390 ? "a" : "b", n], { odd: n % 2 === 1, n }]));
+    const query = {
+      where: { odd: true, n: { gte: 10, lt: Number.POSITIVE_INFINITY, gt: undefined } },
+      orderBy: "n",
+      reverse: true,
+    } as const;
+    expect(await failure(bucket.find(query))).toBeInstanceOf(NoIndexError);
+    expect(await bucket.find({ ...query, scan: true, limit: 1 })).toMatchObject({
+      index: null,
+      entries: [{ key: ["b", 399] }],
+    });
+
+    const states: string[] = [];
+    const fields = { odd: "boolean", n: "number" } as const;
+    const index = await bucket.indexes.create("by", { fields, onProgress: ({ state }) => states.push(state) });
+    expect([states.at(-1), index.keysRead, index.fields.map(({ name }) => name)]).toEqual(["ready", 400, ["odd", "n"]]);
+    expect(await bucket.indexes.create("by", { fields })).toEqual(index);
+    expect(await bucket.indexes.list()).toEqual([index]);
+    expect(await failure(bucket.indexes.create("by", { fields: { n: "number" } }))).toBeInstanceOf(ConflictError);
+
+    const wanted = all.filter((n) => n % 2 === 1 && n >= 10).reverse();
+    const numbers = (entries) => entries.map(({ value }) => value.n);
+    const first = await bucket.find({ ...query, after: "" });
+    const second = await bucket.find({ ...query, after: first.cursor });
+    expect([numbers([...first.entries, ...second.entries]), second.cursor, first.index]).toEqual([wanted, null, "by"]);
+    expect(numbers(await Array.fromAsync(bucket.find(query)))).toEqual(wanted);
+    expect(numbers(await Array.fromAsync(bucket.find({ ...query, limit: 130 })))).toEqual(wanted.slice(0, 130));
+    expect(await bucket.find({ ...query, limit: 1, after: first.cursor }).count()).toBe(wanted.length);
+    const { entries } = await bucket.find({ ...query, prefix: ["b"], keysOnly: true });
+    expect([keysOf(entries), "value" in entries[0]!]).toEqual([wanted.slice(0, 5).map((n) => ["b", n]), false]);
+
+    expect(await bucket.indexes.verify("by")).toMatchObject({ ok: true, keys: 400, entries: 400 });
+    await bucket.indexes.drop("by");
+    expect(await failure(bucket.indexes.drop("by"))).toBeInstanceOf(NoIndexError);
+  });
+
+  test("a query reaches the node as it was written, or is refused", async () => {
+    const name = await newBucket();
+    const bucket = db().bucket(name);
+    const at = new Date(5);
+    await db()
+      .bucket(name, { codec: text })
+      .putMany([
+        ["a", `{"id":9007199254740993,"__proto__":1,"at":"${at.toJSON()}"}`],
+        ["b", '{"id":9007199254740992}'],
+      ]);
+    const found = async (where) => keysOf((await bucket.find({ where, scan: true })).entries);
+    for (const where of [{ id: 9007199254740993n }, { at }, JSON.parse('{"__proto__":1}')])
+      expect(await found(where)).toEqual(["a"]);
+    const circle = {};
+    circle.$not = circle;
+    for (const where of [
+      { id: undefined },
+      { $or: [{ id: undefined }] },
+      { id: Number.NaN },
+      { id: new Set() },
+      { id: { near: 1 } },
+      circle,
+      "id",
+    ])
+      expect(await failure(found(where))).toBeInstanceOf(InvalidArgumentError);
+    expect((await failure(found({ $or: [{ id: undefined }] }))).message).toStartWith("where.$or[0].id is undefined");
+    for (const options of [undefined, { were: {}, scan: true }, { limit: 0, scan: true }, { after: "x", scan: true }]) {
+      expect(await failure(bucket.find(options))).toBeInstanceOf(InvalidArgumentError);
+      expect(await failure(Array.fromAsync(bucket.find(options)))).toBeInstanceOf(InvalidArgumentError);
+    }
+    expect(await failure(bucket.indexes.create("i", { fields: { id: "number" }, uniqe: true }))).toBeInstanceOf(
+      InvalidArgumentError,
+    );
+    expect(await failure(db().bucket("none").find({ scan: true }))).toBeInstanceOf(NoBucketError);
+    expect(await failure(db().transaction((tx) => tx.bucket(name).find({ scan: true })))).toBeInstanceOf(
+      InvalidArgumentError,
+    );
+  });
+
+  test("of many writers of one unique value one wins, and the others learn index and field", async () => {
+    const name = `${await newBucket()}-single`;
+    await db().buckets.create(name, { placement: "single" });
+    const users = db().bucket<{ email: string }>(name);
+    const definition = { fields: { email: "string" }, unique: true } as const;
+    const named = { index: 'by "mail"', fields: ["email"], retry: "decide" };
+    await users.putMany([
+      ["a", { email: "x" }],
+      ["b", { email: "x" }],
+    ]);
+    expect(await failure(users.indexes.create(named.index, definition))).toMatchObject({
+      name: "DuplicateError",
+      ...named,
+    });
+    await users.delete("b");
+    await users.indexes.create(named.index, definition);
+    const outcomes = await Promise.all(
+      Array.from({ length: 100 }, (_, i) => failure(users.put(`u${i}`, { email: "y" }))),
+    );
+    expect(outcomes.filter((outcome) => outcome instanceof DuplicateError)).toHaveLength(99);
+    expect(keysOf((await users.find({ where: { email: "y" } })).entries)).toEqual([`u${outcomes.indexOf(null)}`]);
+    const writes = [
+      () => users.put("c", { email: "x" }),
+      () => users.putMany([["c", { email: "x" }]]),
+      () => users.update("c", () => ({ email: "x" })),
+      () => users.batch().put("c", { email: "x" }).commit({ atomic: true }),
+      () => db().transaction((tx) => tx.bucket(users).put("c", { email: "x" })),
+    ];
+    for (const write of writes) expect(await failure(write())).toMatchObject(named);
+  });
+
+  test("nearest gives the closest values, also under a filter", async () => {
+    const bucket = db().bucket<{ at: number[]; odd: boolean }>(await newBucket());
+    await bucket.indexes.create("near", { fields: { at: { type: "vector", dimensions: 2, metric: "l2" } } });
+    await bucket.putMany(Array.from({ length: 20 }, (_, n) => [`k${n}`, { at: [n, 0], odd: n % 2 === 1 }]));
+    const hits = await bucket.nearest("at", [4.25, 0], { k: 2 });
+    expect(hits).toMatchObject([
+      { key: "k4", distance: 0.0625, value: { at: [4, 0] } },
+      { key: "k5", distance: 0.5625 },
+    ]);
+    expect(keysOf(await bucket.nearest("at", Float32Array.of(4.25, 0), { k: 2, where: { odd: true } }))).toEqual([
+      "k5",
+      "k3",
+    ]);
+    for (const vector of [[1], [1, Number.NaN], [1, null], "ab", undefined])
+      expect(await failure(bucket.nearest("at", vector))).toBeInstanceOf(InvalidArgumentError);
+  });
+}

@@ -1,0 +1,145 @@
+/** Indexes and queries through REST and gRPC, with rights, and through a backup. */
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { proto } from "../../../lib/vendor/connect.js";
+import { packVector } from "../../../src/wire/find-request-format.ts";
+import { grpcClient } from "../../process/ports/grpc-client.ts";
+import { asker, basic, serve, until } from "./served.ts";
+
+const BUCKET = "/v1/buckets/0";
+const JSON_TYPE = { "content-type": "application/json" };
+const fields = { odd: "boolean", n: "number" };
+const vector = { type: "vector", dimensions: 2, metric: "l2" };
+
+async function filled() {
+  const served = await serve();
+  await served.database
+    .bucket("0")
+    .putMany(Array.from({ length: 10 }, (_, n) => [`k${n}`, { odd: n % 2 === 1, n, at: [n, 0] }]));
+  return { ...served, [Symbol.asyncDispose]: () => served.database.close() };
+}
+
+test("REST creates, lists, verifies and drops indexes, and answers queries", async () => {
+  await using served = await filled();
+  const { ask } = served;
+  const query = { where: { odd: true, n: { gt: 1 } }, orderBy: "n", limit: 3 };
+  expect((await ask(`POST ${BUCKET}/find`, query)).json.error.code).toBe("NO_INDEX");
+  expect((await ask(`PUT ${BUCKET}/indexes/by%2Fn`, { fields })).json).toMatchObject({ name: "by/n", shardCount: 4 });
+  await ask(`PUT ${BUCKET}/indexes/near`, { fields: [{ name: "at", ...vector }], prefix: "k" });
+  await until(async () => (await ask(`GET ${BUCKET}/indexes`)).json.indexes.every(({ state }) => state === "ready"));
+  const { cursor, index } = (await ask(`POST ${BUCKET}/find`, query)).json;
+  expect((await ask(`POST ${BUCKET}/find`, { ...query, after: cursor })).json).toEqual({
+    entries: [{ key: "k9", value: '{"odd":true,"n":9,"at":[9,0]}', expiresAtMs: null }],
+    cursor: null,
+    index,
+  });
+  expect((await ask(`POST ${BUCKET}/count`, { where: query.where })).json).toEqual({ count: 4, index: "by/n" });
+  const near = '{"field":"at","vector":[4.0,1e-30],"k":1,"keysOnly":true,"prefix":"k","where":{"n":{"gt":4.0}}}';
+  expect((await ask(`POST ${BUCKET}/nearest`, near, JSON_TYPE)).json.hits).toEqual([
+    { key: "k5", expiresAtMs: null, distance: 1 },
+  ]);
+
+  const long = `{"odd":true,"n":9007199254740993,"more":"${"x".repeat(300_000)}"}`;
+  await ask(`PUT ${BUCKET}/keys/long`, long);
+  const exact = (n: string) => ask(`POST ${BUCKET}/find`, `{"where":{"odd":true,"n":${n}}}`, JSON_TYPE);
+  expect((await exact("9007199254740993")).json.entries).toMatchObject([{ value: long }]);
+  expect((await exact("9007199254740992")).json.entries).toEqual([]);
+  for (const bad of ['{"near":1}', `${"[".repeat(40_000)}1.0${"]".repeat(40_000)}`])
+    expect((await exact(bad)).status).toBeWithin(400, 414);
+
+  expect((await ask(`POST ${BUCKET}/indexes/by%2Fn/verify`)).json).toMatchObject({ ok: true, entries: 11 });
+  expect((await ask(`DELETE ${BUCKET}/indexes/by%2Fn`)).outcome).toBe("204");
+  expect((await ask(`DELETE ${BUCKET}/indexes/by%2Fn`)).json.error.code).toBe("NO_INDEX");
+});
+
+test("a user finds and counts only the keys of the granted prefix, and changes no index", async () => {
+  await using served = await filled();
+  await served.database.bucket("0").indexes.create("by", { fields });
+  const redis = new Bun.RedisClient(`redis://${served.client}`);
+  await redis.send("USER", "ADD root PASSWORD correct-horse ROLES admin,cluster".split(" "));
+  await redis.send("AUTH", ["root", "correct-horse"]);
+  await redis.send("USER", "ADD ann PASSWORD correct-horse GRANT 0 k3* read".split(" "));
+  redis.close();
+  const ask = asker(served.address, basic("ann", "correct-horse"));
+  expect((await ask(`POST ${BUCKET}/find`, { where: { odd: true } })).json.entries).toMatchObject([{ key: "k3" }]);
+  expect((await ask(`POST ${BUCKET}/count`, { where: { odd: true } })).json.count).toBe(1);
+  expect((await ask(`PUT ${BUCKET}/indexes/other`, { fields })).status).toBe(403);
+  for (const line of [
+    `DELETE ${BUCKET}/indexes/by`,
+    `POST ${BUCKET}/indexes/by/verify`,
+    "POST /v1/buckets/1/find",
+    "GET /v1/buckets/1/indexes",
+  ])
+    expect([line, (await ask(line)).status]).toEqual([line, 403]);
+});
+
+// A node serves the methods of the bundle in lib/, which `bun run build:lib` renews.
+test.skipIf(!("find" in proto.Database.method))("gRPC has the same calls", async () => {
+  await using served = await filled();
+  const client = grpcClient(served.address);
+  using _ = { [Symbol.dispose]: () => client.close() };
+  const bucket = "0";
+  await client.call("CreateIndex", {
+    bucket,
+    name: "by",
+    fields: [
+      { name: "odd", type: "boolean" },
+      { name: "n", type: "number" },
+    ],
+  });
+  await client.call("CreateIndex", { bucket, name: "near", fields: [{ name: "at", ...vector }] });
+  await until(async () =>
+    (await client.call("ListIndexes", { bucket })).indexes.every(({ state }) => state === "ready"),
+  );
+  const query = { bucket, where: '{"odd":true}', orderBy: "n", reverse: true, limit: 4 };
+  const { cursor } = await client.call("Find", query);
+  expect(await client.call("Find", { ...query, after: cursor })).toMatchObject({
+    entries: [{ key: Buffer.from("k1") }],
+    index: "by",
+  });
+  expect(await client.call("Count", query)).toEqual({ count: "5", index: "by" });
+  expect(await client.call("Nearest", { bucket, field: "at", vector: packVector([4.25, 0]), k: 1 })).toMatchObject({
+    hits: [{ entry: { key: Buffer.from("k4") }, distance: 0.0625 }],
+  });
+  expect(await client.call("Nearest", { bucket, field: "at", vector: Buffer.of(1) })).toStartWith("INVALID_ARGUMENT");
+  expect(await client.call("Find", { bucket, where: "{" })).toStartWith("INVALID_ARGUMENT");
+  expect(await client.call("VerifyIndex", { bucket, name: "by" })).toMatchObject({ ok: true, entries: "10" });
+  expect(await client.call("DropIndex", { bucket, name: "by" })).toEqual({});
+});
+
+test("a restore builds the indexes of the backup, and drops those that a replaced bucket had", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "edb-index-backup-"));
+  using _ = { [Symbol.dispose]: () => rmSync(directory, { recursive: true }) };
+  await using source = await filled();
+  await source.database.buckets.create("users", { placement: "single" });
+  const users = source.database.bucket("users");
+  await users.put(["u", 1], { email: "A" });
+  const saved = [
+    await source.database.bucket("0").indexes.create("by", { fields }),
+    await users.indexes.create("mail", {
+      fields: { email: { type: "string", caseSensitive: false } },
+      unique: true,
+      prefix: ["u"],
+    }),
+  ];
+  await source.database.backup(directory);
+  await using target = await filled();
+  const copy = target.database;
+  await copy.bucket("0").indexes.create("by", { fields: { n: "number" } });
+  await Bun.$`${process.execPath} ${join(import.meta.dir, "../../../src/main.ts")} restore ${directory} --replace --target ${target.client}`.quiet();
+  expect([...(await copy.bucket("0").indexes.list()), ...(await copy.bucket("users").indexes.list())]).toEqual(saved);
+  expect(
+    await copy
+      .bucket("0")
+      .find({ where: { odd: true } })
+      .count(),
+  ).toBe(5);
+  expect(
+    await copy
+      .bucket("users")
+      .put(["u", 2], { email: "a" })
+      .catch(({ code }) => code),
+  ).toBe("DUPLICATE");
+}, 30_000);

@@ -1,0 +1,44 @@
+/** The requests and replies of the binary protocol about indexes and queries. */
+import { utf8 } from "../../src/core/bytes/bytes.ts";
+import type { BinaryReply } from "../../src/wire/binary-reply-format.ts";
+import { type FindRequest, packVector } from "../../src/wire/find-request-format.ts";
+
+const IN_BUCKET = { deadlineMs: 250, bucket: "cities" };
+const QUERY = { ...IN_BUCKET, options: '{"where":{"country":"AT"}}', prefixes: [] };
+const ENTRY = { key: utf8("city:1"), expiryMs: 0, value: utf8('{"country":"AT"}') };
+const name = "byCountry";
+const prefixes = [utf8("city:")];
+const definition = '{"fields":[{"name":"country","path":"$.country","type":"string"}],"unique":false,"separate":false}';
+
+export const FIND_REQUESTS: readonly FindRequest[] = [
+  { type: "createIndex", ...IN_BUCKET, name, options: '{"fields":{"country":"string"}}', prefixes },
+  { type: "dropIndex", ...IN_BUCKET, name },
+  { type: "listIndexes", ...IN_BUCKET },
+  { type: "verifyIndex", ...IN_BUCKET, name },
+  { type: "find", ...QUERY },
+  { type: "countFound", ...QUERY },
+  { type: "nearest", ...QUERY, field: "place", vector: packVector([1, -0.5]) },
+];
+
+export const FIND_REPLIES: readonly BinaryReply[] = [
+  {
+    type: "indexes",
+    indexes: [
+      { name, definition, prefixes, state: "building", keysRead: 300, shardsReady: 1, shardCount: 4, error: null },
+    ],
+  },
+  {
+    type: "indexReport",
+    keys: 7,
+    documents: 6,
+    notIndexed: 2,
+    entries: 5,
+    missing: 1,
+    stale: 0,
+    duplicates: 0,
+    faultyKey: ENTRY.key,
+  },
+  { type: "found", entries: [ENTRY], cursor: "YQ", index: name },
+  { type: "counted", count: 70_000, index: null },
+  { type: "neighbours", hits: [{ ...ENTRY, distance: 0.25 }], index: "byPlace" },
+];
