@@ -9,6 +9,7 @@
  * When a tenth of the vectors are deleted, a sweep redirects all links to them, and frees their slots. A flat set has
  * no graph, so its vectors always wait.
  */
+import { Random } from "../core/random.ts";
 import { encodeSaved, type ReadNext, readSavedArrays, readSavedCounts, type VectorShape } from "./graph-format.ts";
 import { Hnsw, type SlotTest } from "./hnsw.ts";
 import { QuantizedVectors } from "./quantized-vectors.ts";
@@ -61,6 +62,7 @@ export class VectorSet {
   readonly #graph: Hnsw | null;
   readonly #keys = new SlotKeys();
   readonly #shortlist: Shortlist;
+  readonly #random = new Random(1);
   #states = new Uint8Array(0);
   /** 1 for each slot that has not been put since `doubtAll`. */
   #doubted = new Uint8Array(0);
@@ -171,8 +173,13 @@ export class VectorSet {
       this.#stepSweep(graph);
       return true;
     }
-    const slot = this.#waiting.pop();
-    if (slot === undefined) return false;
+    const waiting = this.#waiting;
+    if (waiting.length === 0) return false;
+    // Similar vectors often come together, and linking them in that order leaves gaps between their clusters.
+    const at = this.#random.below(waiting.length);
+    const slot = waiting[at]!;
+    waiting[at] = waiting.at(-1)!;
+    waiting.pop();
     if (this.#states[slot] !== State.waiting) return true;
     graph.insert(slot, this.shape.efConstruction);
     this.#states[slot] = State.linked;
@@ -225,7 +232,7 @@ export class VectorSet {
     if (this.#graph === null) this.#free.push(slot);
   }
 
-  /** Derives the lists and the size from the states. Slots with low numbers are taken first. */
+  /** Derives the lists and the size from the states. */
   #listSlots(): void {
     this.#waiting = [];
     this.#free = [];

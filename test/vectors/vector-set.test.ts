@@ -127,6 +127,15 @@ test("points that rounding cannot tell apart are still found", () => {
   expect(graph.fill(3000).recall()).toBeGreaterThan(0.9);
 });
 
+test("vectors that are put in a sorted order are all found", () => {
+  const graph = new Modelled({ dimensions: 1, m: 16, efConstruction: 100 });
+  const keys = Array.from({ length: 1500 }, (_, n) => String(n)).sort();
+  for (const key of keys) graph.put(key, Float32Array.of(Number(key)));
+  const { set, model } = graph.settle();
+  const isFound = (key: string) => set.search(model.get(key)!, { k: 1, ef: 64 }).keys.map(text).includes(key);
+  expect(keys.filter((key) => !isFound(key))).toEqual([]);
+});
+
 test("many copies of one vector do not trap a search", () => {
   const graph = new Modelled({});
   const copy = graph.vector();
