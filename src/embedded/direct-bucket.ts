@@ -6,6 +6,7 @@ import { TypedBucket } from "../client/bucket.ts";
 import { writeAscii } from "../client/codec.ts";
 import type { CallOptions, Entry, Expiry, GetOptions, Key, KeyEntry, ScanOptions } from "../client/database.ts";
 import { keyBytes, wireMode } from "../client/keys.ts";
+import type { AnyFind, StoredPage } from "../client/find/queries.ts";
 import { checkOptions, refuseVerify } from "../client/known-options.ts";
 import { keyEntry, valueEntry } from "../client/ranges.ts";
 import { restOfScan, ScanQueue, scanPages, wireScan } from "../client/scan.ts";
@@ -71,6 +72,16 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
 
   override putMany(entries: Iterable<readonly [Key, T]>, options: CallOptions & Expiry = {}): Promise<void> {
     return putMany(this.calls, this.values, entries, options);
+  }
+
+  /** Options of the call, and prefixes that are tuples, are left to the request. */
+  protected override async foundPage(options: AnyFind): Promise<StoredPage> {
+    const isInOrder = this.#writes.count === 0 && !this.calls.caller.admission.isQueueing;
+    const found = isInOrder && !Array.isArray(options.prefix) ? this.#reader.find(this.#ref, options) : NOT_NOW;
+    if (found === NOT_NOW) return super.foundPage(options);
+    const pause = this.#reader.pauseIfDue();
+    if (pause !== null) await pause;
+    return found;
   }
 
   /** Reads pages directly as long as it can, and requests the rest. */

@@ -20,7 +20,14 @@ import { errorFrom } from "../client/transport/retry-policy.ts";
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realSetImmediate } from "../env/unfaked-timer.ts";
-import { type BucketRef, type DirectMoment, type DirectPage, NOT_NOW, type PageQuery } from "../node/local-reads.ts";
+import {
+  type BucketRef,
+  type DirectMoment,
+  type DirectPage,
+  type Found,
+  NOT_NOW,
+  type PageQuery,
+} from "../node/local-reads.ts";
 import type { NodeCore } from "../node/node-core.ts";
 import { bucketNameProblem } from "../server/binary/bucket-requests.ts";
 import { problemWith } from "../server/binary/key-commands.ts";
@@ -30,6 +37,8 @@ import { classified, GATE_CLOSED, reportDefect } from "./failures.ts";
 const BURST_BYTES = 2 * 1024 * 1024;
 /** The cost of finding a key, expressed in copied bytes. */
 const KEY_COST_BYTES = 1024;
+/** The cost of planning a query, expressed in found keys. */
+const QUERY_COST_KEYS = 16;
 /** Garbage of a read besides its bytes. */
 const KEY_GARBAGE_BYTES = 32;
 
@@ -76,6 +85,21 @@ export class DirectReader {
       if (page === NOT_NOW || !this.#gate.isOpen) return NOT_NOW;
       this.#countRead(entriesMax, page.byteCount);
       return page;
+    } catch (cause) {
+      throw this.#errorFor(cause);
+    }
+  }
+
+  /** Throws CORRUPTION. */
+  find(bucket: BucketRef, options: unknown): Found | typeof NOT_NOW {
+    const { reads } = this.#core;
+    if (reads === null || !this.#isReadable(bucket)) return NOT_NOW;
+    try {
+      const found = reads.find(bucket, options);
+      if (found === NOT_NOW || !this.#gate.isOpen) return NOT_NOW;
+      const byteCount = found.entries.reduce((sum, { value }) => sum + value.length, 0);
+      this.#countRead(QUERY_COST_KEYS + 2 * found.entries.length, byteCount);
+      return found;
     } catch (cause) {
       throw this.#errorFor(cause);
     }

@@ -10,22 +10,32 @@ import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { recoverCommits } from "../cluster/commit/recovery.ts";
 import type { BucketRef } from "../cluster/api/request.ts";
 import { expiryBy } from "../cluster/routing/own-times.ts";
+import { caught, EnvelopeError } from "../core/errors.ts";
 import { TokenTable } from "../core/token-table.ts";
+import { isUnready } from "../indexing/index-reads.ts";
+import { planQuery } from "../indexing/planner.ts";
+import { runQuery, type ShardStep } from "../indexing/query-run.ts";
+import type { QueryAnswer } from "../indexing/query-step.ts";
+import { type Found, foundOf } from "../server/find/queries.ts";
 import {
   DirectMoment,
   type DirectPage,
   type PageQuery,
   presentOf,
+  type ReadableParts,
   type ReadableShard,
   readPage,
+  readQuery,
   readValue,
 } from "../shard/reads/direct-reads.ts";
 
-export type { BucketRef, DirectPage, PageQuery };
+export type { BucketRef, DirectPage, Found, PageQuery };
 
 export { DirectMoment };
 
 export const NOT_NOW = Symbol("not now");
+
+const ALL_KEYS = [""];
 
 export class LocalReads {
   readonly #node: ClusterNode;
@@ -72,18 +82,43 @@ export class LocalReads {
     entriesMax: number,
     moment: DirectMoment | null,
   ): DirectPage | typeof NOT_NOW {
-    const { time, lanes } = this.#node;
+    const { time } = this.#node;
     if (moment?.check(id) === true && !this.isWorking) {
       const pointOf = (shard: number) => moment.points[shard]!;
       return this.#inOwnTime(readPage(moment.shards, id, query, entriesMax, pointOf));
     }
-    if (lanes.some(({ group }) => group.locks.any && group.locks.writersOf(id).length > 0)) return NOT_NOW;
-    const shards = this.#shards.slice(0, lanes.length).map((shard) => shard.currentParts);
-    if (!shards.every((parts) => parts !== null)) return NOT_NOW;
+    const shards = this.#shardsFor(id);
+    if (shards === null) return NOT_NOW;
     const present = shards.map((parts) => presentOf(parts, time));
     const page = readPage(shards, id, query, entriesMax, (shard) => present[shard]!);
     if (page.lastKey !== null) moment?.take(shards, id, present);
     return this.#inOwnTime(page);
+  }
+
+  /**
+   * A page of the best plan, if one step of each shard finds it. A request takes a longer query, and tells what is
+   * wrong with an invalid one. Throws CORRUPTION.
+   */
+  find({ id, shard, indexes }: BucketRef, options: unknown): Found | typeof NOT_NOW {
+    const { time, coordinator } = this.#node;
+    const shards = this.#shardsFor(id);
+    const query = caught(() => planQuery(indexes, options, ALL_KEYS));
+    if (shards === null || query instanceof EnvelopeError) return NOT_NOW;
+    const { plan, index } = query.plans[0]!;
+    const steps = runQuery(plan, shard === null ? shards.map((_, one) => one) : [shard], query);
+    const answers = (steps.next([]).value as readonly ShardStep[]).map(({ shard, step }) =>
+      readQuery(shards[shard]!, id, { ...step, visitsMax: coordinator.indexes.visitsMax }, time),
+    );
+    const next = answers.some(isUnready) ? null : steps.next(answers as QueryAnswer[]);
+    return next?.done === true ? foundOf({ page: next.value, plan, index: index?.name ?? null }, coordinator) : NOT_NOW;
+  }
+
+  /** Null unless all shards show every acknowledged write of the bucket. */
+  #shardsFor(bucket: number): readonly ReadableParts[] | null {
+    const { lanes } = this.#node;
+    if (lanes.some(({ group }) => group.locks.any && group.locks.writersOf(bucket).length > 0)) return null;
+    const shards = lanes.map((_, shard) => this.#shards[shard]!.currentParts);
+    return shards.every((parts) => parts !== null) ? shards : null;
   }
 
   #inOwnTime(page: DirectPage): DirectPage {

@@ -1,6 +1,7 @@
 /** Queries of documents, for all ports. A user finds only the keys that the user may read. Main thread only. */
 import { isUnready, type Unready } from "../../indexing/index-reads.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { cursorAt, planQuery, type Query } from "../../indexing/planner.ts";
@@ -12,7 +13,7 @@ import { type Asker, lookUp, performing, readShards, shardsOf, unreadyError } fr
 
 export interface Found {
   /** They own their bytes. */
-  readonly entries: readonly ScanEntry[];
+  readonly entries: ScanEntry[];
   /** The option `after` of the next page; null if this is the last. */
   readonly cursor: string | null;
   /** Null if the keys were scanned. */
@@ -33,15 +34,13 @@ interface Answered {
 /** One page. indexing/planner.ts checks the options. */
 export function find(asker: Asker, options: unknown, done: Done<Found>): void {
   performing(asker, readingTask(asker, "find"), done, function* (bucket) {
-    const { page, plan, index } = yield* answer(asker, bucket, options, false);
-    const { indexes } = asker.actor.coordinator;
-    const entries = page.hits.map(({ key, value, expiryMs }) => ({
-      key,
-      value,
-      expiryMs: indexes.ownExpiry(expiryMs),
-    }));
-    return { entries, cursor: page.hasMore ? cursorAt(plan, page.hits.at(-1)!.position) : null, index };
+    return foundOf(yield* answer(asker, bucket, options, false), asker.actor.coordinator);
   });
+}
+
+export function foundOf({ page, plan, index }: Answered, { indexes }: Coordinator): Found {
+  const entries = page.hits.map(({ key, value, expiryMs }) => ({ key, value, expiryMs: indexes.ownExpiry(expiryMs) }));
+  return { entries, cursor: page.hasMore ? cursorAt(plan, page.hits.at(-1)!.position) : null, index };
 }
 
 /** Counts the documents that `find` would give on all its pages. */

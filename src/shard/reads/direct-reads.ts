@@ -9,6 +9,8 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { nextRun } from "../../core/key-merge.ts";
 import { MAX_STAMP, stampMilliseconds } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { Unready } from "../../indexing/index-reads.ts";
+import type { QueryAnswer, QueryStep } from "../../indexing/query-step.ts";
 import type { ScanEntry } from "../../record/result.ts";
 import { isVisible } from "../../record/version.ts";
 import { keyRange } from "../store/key-range.ts";
@@ -62,6 +64,16 @@ export function readValue(
     const { kind, expiryMs } = store;
     if (!isVisible(kind, expiryMs, expiryMs === 0 ? 0 : readingMs(parts, clock))) return null;
     return store.valueBytes.slice(store.valueStart, store.valueEnd);
+  } catch (cause) {
+    parts.quarantine.note(cause);
+    throw cause;
+  }
+}
+
+/** One step of a query. Throws CORRUPTION. */
+export function readQuery(parts: ReadableParts, bucket: number, step: QueryStep, clock: Clock): QueryAnswer | Unready {
+  try {
+    return parts.applier.indexes.query(bucket, step, readingMs(parts, clock));
   } catch (cause) {
     parts.quarantine.note(cause);
     throw cause;
