@@ -2092,6 +2092,194 @@ export declare type NearestResponse = Message<"envelopedb.v1.NearestResponse"> &
 export declare const NearestResponseSchema: GenMessage<NearestResponse>;
 
 /**
+ * @generated from message envelopedb.v1.AddSchemaRequest
+ */
+export declare type AddSchemaRequest = Message<"envelopedb.v1.AddSchemaRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * A JSON Schema of draft 2020-12.
+   *
+   * @generated from field: string json = 2;
+   */
+  json: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.AddSchemaRequest.
+ * Use `create(AddSchemaRequestSchema)` to create a new message.
+ */
+export declare const AddSchemaRequestSchema: GenMessage<AddSchemaRequest>;
+
+/**
+ * @generated from message envelopedb.v1.AddSchemaResponse
+ */
+export declare type AddSchemaResponse = Message<"envelopedb.v1.AddSchemaResponse"> & {
+  /**
+   * @generated from field: uint32 version = 1;
+   */
+  version: number;
+};
+
+/**
+ * Describes the message envelopedb.v1.AddSchemaResponse.
+ * Use `create(AddSchemaResponseSchema)` to create a new message.
+ */
+export declare const AddSchemaResponseSchema: GenMessage<AddSchemaResponse>;
+
+/**
+ * @generated from message envelopedb.v1.SchemaVersion
+ */
+export declare type SchemaVersion = Message<"envelopedb.v1.SchemaVersion"> & {
+  /**
+   * @generated from field: uint32 version = 1;
+   */
+  version: number;
+
+  /**
+   * @generated from field: string json = 2;
+   */
+  json: string;
+
+  /**
+   * @generated from field: bool enforced = 3;
+   */
+  enforced: boolean;
+};
+
+/**
+ * Describes the message envelopedb.v1.SchemaVersion.
+ * Use `create(SchemaVersionSchema)` to create a new message.
+ */
+export declare const SchemaVersionSchema: GenMessage<SchemaVersion>;
+
+/**
+ * @generated from message envelopedb.v1.ListSchemasResponse
+ */
+export declare type ListSchemasResponse = Message<"envelopedb.v1.ListSchemasResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.SchemaVersion versions = 1;
+   */
+  versions: SchemaVersion[];
+};
+
+/**
+ * Describes the message envelopedb.v1.ListSchemasResponse.
+ * Use `create(ListSchemasResponseSchema)` to create a new message.
+ */
+export declare const ListSchemasResponseSchema: GenMessage<ListSchemasResponse>;
+
+/**
+ * @generated from message envelopedb.v1.CheckSchemaRequest
+ */
+export declare type CheckSchemaRequest = Message<"envelopedb.v1.CheckSchemaRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * 0 means the newest.
+   *
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * A schema to try instead of a version.
+   *
+   * @generated from field: string json = 3;
+   */
+  json: string;
+
+  /**
+   * Empty for the first page.
+   *
+   * @generated from field: string cursor = 4;
+   */
+  cursor: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.CheckSchemaRequest.
+ * Use `create(CheckSchemaRequestSchema)` to create a new message.
+ */
+export declare const CheckSchemaRequestSchema: GenMessage<CheckSchemaRequest>;
+
+/**
+ * @generated from message envelopedb.v1.SchemaViolation
+ */
+export declare type SchemaViolation = Message<"envelopedb.v1.SchemaViolation"> & {
+  /**
+   * @generated from field: bytes key = 1;
+   */
+  key: Uint8Array;
+
+  /**
+   * The part of the value, such as $.tags[0].
+   *
+   * @generated from field: string path = 2;
+   */
+  path: string;
+
+  /**
+   * The keyword, or json, size or budget if the value could not be checked.
+   *
+   * @generated from field: string rule = 3;
+   */
+  rule: string;
+
+  /**
+   * @generated from field: string schema_path = 4;
+   */
+  schemaPath: string;
+
+  /**
+   * @generated from field: string message = 5;
+   */
+  message: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.SchemaViolation.
+ * Use `create(SchemaViolationSchema)` to create a new message.
+ */
+export declare const SchemaViolationSchema: GenMessage<SchemaViolation>;
+
+/**
+ * @generated from message envelopedb.v1.CheckSchemaResponse
+ */
+export declare type CheckSchemaResponse = Message<"envelopedb.v1.CheckSchemaResponse"> & {
+  /**
+   * @generated from field: repeated envelopedb.v1.SchemaViolation violations = 1;
+   */
+  violations: SchemaViolation[];
+
+  /**
+   * The number of values that this page has checked.
+   *
+   * @generated from field: uint32 checked = 2;
+   */
+  checked: number;
+
+  /**
+   * Empty after the last page.
+   *
+   * @generated from field: string cursor = 3;
+   */
+  cursor: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.CheckSchemaResponse.
+ * Use `create(CheckSchemaResponseSchema)` to create a new message.
+ */
+export declare const CheckSchemaResponseSchema: GenMessage<CheckSchemaResponse>;
+
+/**
  * @generated from service envelopedb.v1.Database
  */
 export declare const Database: GenService<{
@@ -2350,6 +2538,46 @@ export declare const Database: GenService<{
     methodKind: "unary";
     input: typeof NearestRequestSchema;
     output: typeof NearestResponseSchema;
+  },
+  /**
+   * Adds the next version of the bucket's JSON Schema. From then on, a value that it refuses is SCHEMA_VIOLATION.
+   *
+   * @generated from rpc envelopedb.v1.Database.AddSchema
+   */
+  addSchema: {
+    methodKind: "unary";
+    input: typeof AddSchemaRequestSchema;
+    output: typeof AddSchemaResponseSchema;
+  },
+  /**
+   * The versions, oldest first.
+   *
+   * @generated from rpc envelopedb.v1.Database.ListSchemas
+   */
+  listSchemas: {
+    methodKind: "unary";
+    input: typeof BucketRequestSchema;
+    output: typeof ListSchemasResponseSchema;
+  },
+  /**
+   * Lets the bucket accept any value again. The versions stay.
+   *
+   * @generated from rpc envelopedb.v1.Database.DisableSchema
+   */
+  disableSchema: {
+    methodKind: "unary";
+    input: typeof BucketRequestSchema;
+    output: typeof DoneSchema;
+  },
+  /**
+   * One page of the stored values that a schema would refuse.
+   *
+   * @generated from rpc envelopedb.v1.Database.CheckSchema
+   */
+  checkSchema: {
+    methodKind: "unary";
+    input: typeof CheckSchemaRequestSchema;
+    output: typeof CheckSchemaResponseSchema;
   },
   /**
    * @generated from rpc envelopedb.v1.Database.ListBuckets

@@ -1,6 +1,7 @@
 /** A bucket's schema holds for every way to write, on a node with four shards. */
 import { afterAll, expect, test } from "bun:test";
 import { z } from "zod";
+import { proto } from "../../lib/vendor/connect.js";
 import { connect, SchemaViolationError } from "../../src/client.ts";
 import { asker, basic, figure, serve } from "./http/served.ts";
 
@@ -164,6 +165,19 @@ test("RESP and REST manage schemas", async () => {
     expect(await say(`BUCKET SCHEMA ${words}`), words).toStartWith("ERR ");
   await say(`BUCKET SCHEMA PURGE ${name}`);
   expect((await served.ask(`GET ${at}/schemas`)).json).toEqual({ versions: [] });
+});
+
+// The service is served from the bundle in lib/, which `bun run build:lib` renews.
+test.skipIf(!("addSchema" in proto.Database.method))("gRPC manages schemas", async () => {
+  const { name: bucket } = await guarded();
+  const call = async (method, more = {}) =>
+    (await served.ask(`POST /envelopedb.v1.Database/${method}`, { bucket, ...more })).json;
+  expect(await call("AddSchema", { json: " true" })).toEqual({ version: 2 });
+  expect((await call("ListSchemas")).versions[1]).toEqual({ version: 2, json: "true", enforced: true });
+  const violation = { key: btoa("old"), path: "$.age", schemaPath: "#/properties/age/type" };
+  expect(await call("CheckSchema", { version: 1 })).toMatchObject({ checked: 2, violations: [violation] });
+  await call("DisableSchema");
+  expect((await call("ListSchemas")).versions[1]).toEqual({ version: 2, json: "true" });
 });
 
 test("check lists the old values, and a migration beside a writer mends them after an interruption", async () => {

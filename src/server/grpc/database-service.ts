@@ -23,6 +23,7 @@ import { documentOf, ledgerOf, pagesOf } from "../http/calls/integrity-calls.ts"
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
 import { entryMessage, findMethods } from "./find-methods.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
+import { schemaMethods } from "./schema-methods.ts";
 
 /** Set before a method runs. */
 export const CALLER = createContextKey<Caller | null>(null);
@@ -95,6 +96,7 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   },
 
   ...findMethods(callerOf),
+  ...schemaMethods(callerOf),
 
   listBuckets: async (_, context) => ({ buckets: (await listBuckets(callerOf(context))).map(bucketMessage) }),
   getBucket: async ({ bucket, count }, context) =>
