@@ -24,6 +24,7 @@ import { MEMBER_COMMANDS } from "./commands/admin/members.ts";
 import { OBJECT_COMMANDS } from "./commands/keys/objects.ts";
 import { SCAN_COMMANDS } from "./commands/keys/scan.ts";
 import { SCRIPTING_COMMANDS } from "./commands/connection/scripting.ts";
+import { SEARCH_COMMANDS } from "./commands/search/ft.ts";
 import { SENTINEL_COMMANDS } from "./commands/connection/sentinel.ts";
 import { SERVER_COMMANDS } from "./commands/admin/server.ts";
 import { SNAPSHOT_COMMANDS } from "./commands/keys/snapshots.ts";
@@ -58,6 +59,7 @@ const ALL: readonly CommandEntry[] = [
   ...readCommands(COMMANDS_ON_KEYS),
   ...SNAPSHOT_COMMANDS,
   ...INTEGRITY_COMMANDS,
+  ...SEARCH_COMMANDS,
   ...CLIENT_COMMANDS,
   ...PUBSUB_COMMANDS,
   ...COMMAND_COMMANDS,

@@ -30,7 +30,7 @@ export const PLANTED_INDEX_BUGS = {
     "queryStep(new StoreRows(this.#context.store, bucket, step.plan.number === 0 ? nowMs : 0), step)",
   ),
   "an index is used before every shard has it": bug(
-    50,
+    200,
     "server/find/queries",
     "const unready = answers.find(isUnready);\n    if (unready !== undefined) return unready;\n    next = steps.next(answers as readonly QueryAnswer[]);",
     "if (answers.every(isUnready)) return answers[0];\n    next = steps.next(answers.map((one) => (isUnready(one) ? { hits: [], matchCount: 0, reached: null } : one)));",

@@ -1,0 +1,210 @@
+/** The commands of Redis's search, on the indexes of the selected bucket. Main thread only. */
+import { waiterOf } from "../../../cluster/api/request.ts";
+import { NO_BYTES, Write } from "../../../cluster/api/write.ts";
+import { bytesOfString, utf8 } from "../../../core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../../core/errors.ts";
+import { awaited, gather, type Waiting } from "../../../core/waiting.ts";
+import { type IndexDefinition, type IndexField, pathText } from "../../../indexing/definition.ts";
+import { indexNamed } from "../../../indexing/planner.ts";
+import { CommandType, rangeOf } from "../../../record/command-format.ts";
+import { errorAmong, type Result } from "../../../record/result.ts";
+import { Right } from "../../../record/system/access-format.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { failureOf, type Task } from "../../admin/actor.ts";
+import { errorText, LoginActor } from "../../admin/login-actor.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { ANY_RIGHT, onBucket } from "../../command/command-rights.ts";
+import { type CommandEntry, command } from "../../command/command-table.ts";
+import { type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../../command/replies.ts";
+import { SYNTAX } from "../../command/texts.ts";
+import {
+  checkIndex,
+  createIndex,
+  dropIndex,
+  type IndexCheck,
+  type IndexStatus,
+  listIndexes,
+} from "../../find/indexes.ts";
+import { type Found, find } from "../../find/queries.ts";
+import { type Asker, lookUp, performing } from "../../find/shard-reads.ts";
+import { typeName } from "./query-syntax.ts";
+import { parseCreate, parseSearch } from "./search-arguments.ts";
+import { outcomeOf, SearchRun } from "./search.ts";
+
+const DELETED_AT_ONCE = 1024;
+const READS = { rights: ANY_RIGHT, flags: "readonly", exclusive: true, timedAs: "read" } as const;
+const CHANGES = { rights: onBucket("configureBucket"), flags: "write", exclusive: true } as const;
+
+// biome-ignore format: a table
+export const SEARCH_COMMANDS: readonly CommandEntry[] = [
+  command("ft.create <index> ON JSON [PREFIX <count> <prefix> ...] SCHEMA <path> [AS <name>] <type> ...", -5,
+    "Creates an index on fields of JSON values", create, CHANGES),
+  command("ft.search <index> <query> [<option> ...]", -3, "Finds JSON values by an index", search, READS),
+  command("ft.info <index>", 2, "The definition of an index, and the number of its documents", info, READS),
+  command("ft._list", 1, "The names of the indexes in the bucket", list, READS),
+  command("ft.dropindex <index> [DD]", -2, "Drops an index, and with DD its documents", drop, CHANGES),
+];
+
+/** The figures of Redis's own structures. They are 0, and are there because node-redis 4 reads FT.INFO by position. */
+// biome-ignore format: a list
+const SIZES = [
+  "inverted_sz_mb", "vector_index_sz_mb", "total_inverted_index_blocks", "offset_vectors_sz_mb", "doc_table_size_mb",
+  "sortable_values_size_mb", "key_table_size_mb", "records_per_doc_avg", "bytes_per_record_avg", "offsets_per_term_avg",
+  "offset_bits_per_record_avg",
+];
+
+interface Call {
+  readonly asker: Asker;
+  /** Reads the catalog, because another node may just have changed the index. Throws NO_INDEX. */
+  index(name: string): Waiting<IndexDefinition>;
+  /** The size of the values in the reply. */
+  readBytes: number;
+}
+
+/** `texts` replaces the messages of some codes by those of Redis, which programs compare. */
+function answer(
+  client: ConnectedClient,
+  request: RequestArguments,
+  texts: Readonly<Record<string, string>>,
+  work: (call: Call) => Waiting<ReplyValue>,
+): void {
+  const { bucketName: bucket } = client;
+  const asker = { actor: new LoginActor(client, bucket), bucket, isAbandoned: () => client.isGone };
+  const ref = client.coordinator.buckets.ref(bucket);
+  const call: Call = {
+    asker,
+    *index(name) {
+      yield* lookUp(asker, ref);
+      return indexNamed(ref.indexes, name);
+    },
+    readBytes: 0,
+  };
+  const task: Task = { command: request.word(0), permits: (principal) => principal.sees(bucket), isAct: false };
+  const slot = client.defer(true);
+  const done = (outcome: ReplyValue | EnvelopeError): void => {
+    if (outcome instanceof EnvelopeError)
+      client.answer(slot, (to) => to.error(texts[outcome.code] ?? errorText(outcome)));
+    else client.answer(slot, (to) => writeReply(to, outcome), call.readBytes);
+  };
+  performing<ReplyValue>(asker, task, done, () => work(call));
+}
+
+function create(client: ConnectedClient, request: RequestArguments): void {
+  const name = request.text(1);
+  const definition = caught(() => parseCreate(request));
+  if (definition instanceof EnvelopeError) return client.replyError(errorText(definition));
+  answer(client, request, { CONFLICT: "Index already exists" }, function* ({ asker }) {
+    yield* outcomeOf<IndexStatus>((done) => createIndex(asker, name, definition, done, true));
+    return status("OK");
+  });
+}
+
+function search(client: ConnectedClient, request: RequestArguments): void {
+  const name = request.text(1);
+  const given = caught(() => parseSearch(request));
+  if (given instanceof EnvelopeError) return client.replyError(errorText(given));
+  client.share.willRead();
+  answer(client, request, { NO_INDEX: `No such index ${name.slice(0, 128)}` }, function* (call) {
+    const running = new SearchRun(client, call.asker, yield* call.index(name), given);
+    const reply = yield* running.run();
+    call.readBytes = running.byteCount;
+    client.share.hasRead(running.byteCount);
+    return reply;
+  });
+}
+
+function list(client: ConnectedClient, request: RequestArguments): void {
+  answer(client, request, {}, function* ({ asker }) {
+    return setOf((yield* statuses(asker)).map(({ name }) => name));
+  });
+}
+
+/** The documents go first, so that the command can be repeated after a failure. */
+function drop(client: ConnectedClient, request: RequestArguments): void {
+  const name = request.text(1);
+  const deletes = request.count === 3 && request.word(2) === "dd";
+  // redis-py 4 and 5 send an empty argument in place of DD.
+  if (request.count > 3 || (request.count === 3 && !deletes && request.byteCount(2) > 0))
+    return client.replyError(SYNTAX);
+  answer(client, request, { NO_INDEX: "Unknown Index name" }, function* ({ asker, index }) {
+    if (deletes) yield* deleteDocuments(client, asker, yield* index(name));
+    yield* outcomeOf<null>((done) => dropIndex(asker, name, done));
+    return status("OK");
+  });
+}
+
+function* deleteDocuments(client: ConnectedClient, asker: Asker, { name, prefixes }: IndexDefinition): Waiting {
+  const permits: Task["permits"] = (principal) =>
+    prefixes.every((prefix) =>
+      principal.may(Right.admin | Right.read | Right.write, asker.bucket, rangeOf(bytesOfString(prefix))),
+    );
+  let after: string | null = null;
+  do {
+    const options: object = { index: name, scan: true, keysOnly: true, limit: DELETED_AT_ONCE, after };
+    const { entries, cursor } = yield* outcomeOf<Found>((done) => find(asker, options, done));
+    if (!permits(asker.actor.principal)) throw asker.actor.refuse({ command: "ft.dropindex", permits, isAct: false });
+    const remove = (at: number, done: (result: Result) => void): void =>
+      client.writeFor(new Write().set(CommandType.delete, rangeOf(entries[at]!.key), NO_BYTES), waiterOf(done), 0);
+    const error = failureOf(
+      errorAmong(yield* awaited<Result[]>((done) => gather(entries.length, remove, done))) ?? null,
+    );
+    if (error !== null) throw error;
+    after = cursor;
+  } while (after !== null);
+}
+
+function info(client: ConnectedClient, request: RequestArguments): void {
+  const name = request.text(1);
+  answer(client, request, { NO_INDEX: "Unknown index name" }, function* ({ asker, index }) {
+    const { prefixes, fields } = yield* index(name);
+    const { keys, documents, notIndexed } = yield* outcomeOf<IndexCheck>((done) =>
+      checkIndex(asker, name, "count", done),
+    );
+    const { state, keysRead = 0 } = (yield* statuses(asker)).find((one) => one.name === name) ?? {};
+    return {
+      index_name: name,
+      index_options: [],
+      index_definition: { key_type: "JSON", prefixes: prefixes.map(bytesOfString), default_score: double(1) },
+      attributes: fields.map(attributeOf),
+      num_docs: documents,
+      max_doc_id: documents,
+      num_terms: 0,
+      num_records: 0,
+      ...Object.fromEntries(SIZES.map((size) => [size, double(0)])),
+      hash_indexing_failures: notIndexed,
+      indexing: Number(state === "building"),
+      percent_indexed: double(state === "ready" ? 1 : Math.min(0.99, keysRead / (keys + 1))),
+      gc_stats: {},
+      cursor_stats: {},
+      stopwords_list: [],
+    };
+  });
+}
+
+/** RESP2 has the flags of a field after its pairs, and RESP3 in a list of their own. */
+function attributeOf(field: IndexField): ReplyValue {
+  const { name, path, type, folds, separator = "", vector } = field;
+  const pairs: ReplyMap = {
+    identifier: pathText(path),
+    attribute: name,
+    type: typeName(field),
+    ...(type === "string" && { SEPARATOR: separator }),
+    ...(vector && { algorithm: vector.algorithm.toUpperCase(), data_type: "FLOAT32", dim: vector.dimensions }),
+    ...(vector && { distance_metric: vector.metric.toUpperCase() }),
+    ...(vector?.algorithm === "hnsw" && { M: vector.m, ef_construction: vector.efConstruction }),
+  };
+  const flags = type === "string" && !folds ? ["CASESENSITIVE"] : [];
+  return (to) =>
+    writeReply(
+      to,
+      to.version === 2 ? [...(Object.entries(pairs).flat() as ReplyValue[]), ...flags] : { ...pairs, flags },
+    );
+}
+
+function statuses(asker: Asker): Waiting<readonly IndexStatus[]> {
+  return outcomeOf((done) => listIndexes(asker, done));
+}
+
+function double(value: number): ReplyValue {
+  return (to) => (to.version === 2 ? to.bulkText(String(value)) : to.encoded(utf8(`,${value}\r\n`)));
+}

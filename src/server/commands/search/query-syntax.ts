@@ -1,0 +1,321 @@
+/**
+ * Translates a query of FT.SEARCH, in dialect 2 of Redis, into the option `where` (indexing/where.ts).
+ *
+ *   query   any [ => [KNN k @field $vector options…] [ => {$option: value; …} ] ]
+ *   any     all | all | …
+ *   all     one one …
+ *   one     -one   (any)   *   word   word*   "a phrase"   ismissing(@field)   @field >= number
+ *           @field:{tag | tag*}   @field:[low high]   @field|field:one
+ *
+ * `$name` stands for a parameter, whose value is never read as syntax. A refusal names its offset in bytes.
+ */
+import { text, viewOf } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { parseExact } from "../../../core/text/exact-json.ts";
+import { type IndexField, quoted } from "../../../indexing/definition.ts";
+
+const DEPTH_MAX = 64;
+/** The conditions are counted here too, so that a long query is refused before all of it is translated. */
+const CONDITIONS_MAX = 256;
+
+const SPACE = /\s*/y;
+/** Between words, these characters count as spaces. */
+const SEPARATORS = /[\s,.;!?'/&#+^]*/y;
+const NAME = /(?:[^\0-/:-@[-^`{-\x7f\s]|\\.)+/suy;
+const PARAMETER = /\$(\w+)/y;
+const PHRASE = /"((?:[^"\\]|\\.)*)"/sy;
+const TAG = /(?:[^\\|{}*]|\\.)+/sy;
+const OPERAND = /[^\s,;\]})|]+/y;
+const COMPARISON = /==|!=|>=|<=|>|</y;
+const NUMBER = /^([+-]?)(?:(inf(?:inity)?)|(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d{1,4})?)$/i;
+
+const OPERATORS = { "==": "eq", "!=": "ne", ">=": "gte", "<=": "lte", ">": "gt", "<": "lt" } as const;
+const UNSUPPORTED = new Map([
+  ["~", "optional terms are not supported"],
+  ["%", "fuzzy matching is not supported"],
+]);
+
+export type Where = Readonly<Record<string, unknown>>;
+
+export interface QueryContext {
+  readonly fields: readonly IndexField[];
+  /** The fields in which a word without a field is searched. */
+  readonly textFields: readonly IndexField[];
+  readonly parameters: ReadonlyMap<string, Uint8Array>;
+}
+
+export interface Knn {
+  readonly field: string;
+  readonly vector: Float32Array;
+  readonly k: number;
+  efSearch?: number;
+  /** The name of the distance in replies. */
+  distanceName: string;
+}
+
+export interface SearchQuery {
+  readonly where: Where;
+  readonly knn: Knn | null;
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function parseSearchQuery(query: string, context: QueryContext): SearchQuery {
+  return new QueryParser(query, context).query();
+}
+
+/** The type of a field in the words of Redis. */
+export function typeName({ type }: IndexField): string {
+  return type === "number" ? "NUMERIC" : type === "text" || type === "vector" ? type.toUpperCase() : "TAG";
+}
+
+/** The condition for a bound of a range, such as `5`, `(5` or `-inf`; null if the text is none. */
+export function boundOf(bound: string, operator: "gt" | "lt"): Where | null {
+  const isOpen = bound.startsWith("(");
+  const number = numberOf(isOpen ? bound.slice(1) : bound);
+  return number === null ? null : { [isOpen ? operator : `${operator}e`]: number };
+}
+
+class QueryParser {
+  readonly #query: string;
+  readonly #context: QueryContext;
+  #at = 0;
+  /** The start of the last token. */
+  #start = 0;
+  #conditionCount = 0;
+
+  constructor(query: string, context: QueryContext) {
+    this.#query = query;
+    this.#context = context;
+  }
+
+  query(): SearchQuery {
+    const where = this.#any(this.#context.textFields, 0);
+    const knn = this.#takes("=>") ? this.#knn() : null;
+    if (this.#next() !== "") this.#fail("the query should end here");
+    return { where, knn };
+  }
+
+  #any(scope: readonly IndexField[], depth: number): Where {
+    const alternatives: Where[] = [];
+    do {
+      const all: Where[] = [];
+      this.#match(SEPARATORS);
+      do {
+        all.push(this.#one(scope, depth));
+        this.#match(SEPARATORS);
+      } while (!"|)=".includes(this.#next()));
+      alternatives.push(joined("$and", all));
+    } while (this.#takes("|"));
+    return joined("$or", alternatives);
+  }
+
+  #one(scope: readonly IndexField[], depth: number): Where {
+    if (depth > DEPTH_MAX) this.#fail(`the query is nested deeper than ${DEPTH_MAX}`);
+    if (this.#takes("-")) return { $not: this.#one(scope, depth + 1) };
+    if (this.#takes("(")) return this.#closed(this.#any(scope, depth + 1), ")");
+    if (++this.#conditionCount > CONDITIONS_MAX) this.#fail(`the query has more than ${CONDITIONS_MAX} conditions`);
+    if (this.#takes("ismissing(")) return this.#closed({ [this.#field("@").name]: null }, ")");
+    if (this.#next() === "@") return this.#onField(depth);
+    if (this.#takes("*")) {
+      if (/^[\s)|=]?$/.test(this.#query.charAt(this.#at))) return {};
+      this.#fail("a star may only end a word");
+    }
+    const phrase = this.#words();
+    return joined(
+      "$or",
+      scope.map(({ name }) => ({ [name]: { phrase } })),
+    );
+  }
+
+  /** The operand of `phrase`. A space at its end keeps a star that is part of the text from marking a prefix. */
+  #words(): string {
+    const unsupported = this.#query.startsWith("w'", this.#at)
+      ? "patterns are not supported"
+      : UNSUPPORTED.get(this.#next());
+    if (unsupported !== undefined) this.#fail(unsupported);
+    const words = this.#literal(NAME) ?? this.#fail("a word, a field or a bracket is expected");
+    if (this.#query[this.#at] !== "*") return `${words} `;
+    this.#at += 1;
+    return `${words}*`;
+  }
+
+  #onField(depth: number): Where {
+    const start = this.#at;
+    const fields = [this.#field("@")];
+    while (this.#takes("|"))
+      if (fields.push(this.#field("")) > this.#context.fields.length) this.#fail("a field is repeated");
+    const comparison = this.#match(COMPARISON)?.[0] as keyof typeof OPERATORS | undefined;
+    if (comparison === undefined) this.#expect(":");
+    const opening = comparison === undefined ? this.#next() : "[";
+    const expected = opening === "{" ? "TAG" : opening === "[" ? "NUMERIC" : "TEXT";
+    if (this.#query.slice(this.#at, this.#at + 13).toUpperCase() === "[VECTOR_RANGE")
+      this.#fail("VECTOR_RANGE is not supported");
+    const other = fields.find((field) => typeName(field) !== expected);
+    if (other !== undefined)
+      this.#fail(`${quoted(other.name)} is a ${typeName(other)} field, and this needs a ${expected} field`, start);
+    if (expected === "TEXT") return this.#one(fields, depth + 1);
+    let conditions: readonly Where[];
+    if (comparison !== undefined)
+      conditions = [{ [OPERATORS[comparison]]: numberOf(this.#operand()) ?? this.#fail("a number is expected") }];
+    else conditions = expected === "TAG" ? this.#tags() : [this.#range()];
+    return joined(
+      "$or",
+      fields.flatMap(({ name }) => conditions.map((condition) => ({ [name]: condition }))),
+    );
+  }
+
+  #tags(): readonly Where[] {
+    const values: (string | boolean)[] = [];
+    const conditions: Where[] = [];
+    this.#expect("{");
+    do {
+      const tag = this.#literal(TAG) ?? this.#fail("a tag is expected");
+      if (this.#takes("*")) conditions.push({ startsWith: tag });
+      // Redis takes the booleans of JSON as tags.
+      else values.push(tag, ...(/^(true|false)$/i.test(tag) ? [tag.length === 4] : []));
+    } while (this.#takes("|"));
+    return this.#closed(values.length === 0 ? conditions : [{ in: values }, ...conditions], "}");
+  }
+
+  #range(): Where {
+    this.#expect("[");
+    const first = this.#operand();
+    const low = boundOf(first, "gt") ?? this.#fail("a number is expected");
+    this.#takes(",");
+    const high = boundOf(this.#next() === "]" ? first : this.#operand(), "lt") ?? this.#fail("a number is expected");
+    return this.#closed({ ...low, ...high }, "]");
+  }
+
+  #knn(): Knn {
+    if (this.#next() === "{") this.#fail("attributes are supported only after KNN");
+    this.#expect("[");
+    if (this.#operand().toUpperCase() !== "KNN") this.#fail("KNN is expected");
+    const k = this.#count();
+    const { name, vector: terms } = this.#field("@");
+    if (terms === undefined) this.#fail(`${quoted(name)} is no VECTOR field`);
+    const bytes = this.#parameter() ?? this.#fail("the vector is expected as a parameter, such as $vector");
+    const { dimensions } = terms;
+    if (bytes.length !== 4 * dimensions)
+      this.#fail(`the vector has ${bytes.length} bytes, and ${dimensions} numbers of FLOAT32 have ${4 * dimensions}`);
+    const view = viewOf(bytes);
+    const vector = Float32Array.from({ length: dimensions }, (_, i) => view.getFloat32(4 * i, true));
+    const knn: Knn = { field: name, vector, k, distanceName: `__${name}_score` };
+    while (!this.#takes("]")) this.#knnOption(knn, this.#match(NAME)?.[0] ?? this.#fail("] is expected"));
+    if (!this.#takes("=>")) return knn;
+    for (this.#expect("{"); !this.#takes("}"); this.#takes(";"))
+      this.#knnOption(knn, this.#closed(this.#match(PARAMETER)?.[1] ?? this.#fail("$ or } is expected"), ":"));
+    return knn;
+  }
+
+  #knnOption(knn: Knn, name: string): void {
+    const option = name.toUpperCase();
+    if (option === "AS" || option === "YIELD_DISTANCE_AS") knn.distanceName = this.#operand();
+    else if (option === "EF_RUNTIME") knn.efSearch = this.#count();
+    // These only choose how Redis applies a filter.
+    else if (option === "HYBRID_POLICY" || option === "BATCH_SIZE") this.#operand();
+    else this.#fail(`KNN has no option ${quoted(name)}`);
+  }
+
+  #field(mark: string): IndexField {
+    this.#expect(mark);
+    const name = unescaped(this.#match(NAME)?.[0] ?? this.#fail("the name of a field is expected"));
+    return (
+      this.#context.fields.find((field) => field.name === name) ?? this.#fail(`the index has no field ${quoted(name)}`)
+    );
+  }
+
+  #count(): number {
+    const digits = this.#operand();
+    return /^\d{1,9}$/.test(digits) ? Number(digits) : this.#fail("a whole number is expected");
+  }
+
+  /** A number or a name. It may be a parameter, also after a bracket or a sign. */
+  #operand(): string {
+    const operand = this.#match(OPERAND)?.[0] ?? this.#fail("a value is expected");
+    const [, open = "", sign, name] = /^(\(?)([+-]?)\$(\w+)$/.exec(operand) ?? [];
+    if (name === undefined) return operand;
+    const value = text(this.#valueOf(name));
+    return open + (sign !== "-" ? value : value.startsWith("-") ? value.slice(1) : `-${value.replace(/^\+/, "")}`);
+  }
+
+  /** A parameter, a text in quotes, or a text that matches `plain`; null if there is none. */
+  #literal(plain: RegExp): string | null {
+    const parameter = this.#parameter();
+    if (parameter !== null) return text(parameter);
+    if (this.#next() === '"') return unescaped(this.#match(PHRASE)?.[1] ?? this.#fail("the quotes are not closed"));
+    const found = this.#match(plain)?.[0];
+    if (found === undefined) return null;
+    // The backslash of an escaped space is the last character after trimming.
+    const trimmed = found.trimEnd();
+    return unescaped(trimmed.endsWith("\\") ? found.slice(0, trimmed.length + 1) : trimmed);
+  }
+
+  #parameter(): Uint8Array | null {
+    const name = this.#match(PARAMETER)?.[1];
+    return name === undefined ? null : this.#valueOf(name);
+  }
+
+  #valueOf(name: string): Uint8Array {
+    return this.#context.parameters.get(name) ?? this.#fail(`there is no parameter ${quoted(name)}`);
+  }
+
+  /** Skips spaces, and returns the next character; empty at the end. */
+  #next(): string {
+    SPACE.lastIndex = this.#at;
+    SPACE.test(this.#query);
+    this.#start = this.#at = SPACE.lastIndex;
+    return this.#query.charAt(this.#at);
+  }
+
+  #match(pattern: RegExp): RegExpExecArray | null {
+    this.#next();
+    pattern.lastIndex = this.#at;
+    const match = pattern.exec(this.#query);
+    this.#at += match?.[0].length ?? 0;
+    return match;
+  }
+
+  #takes(token: string): boolean {
+    this.#next();
+    const isThere = this.#query.startsWith(token, this.#at);
+    if (isThere) this.#at += token.length;
+    return isThere;
+  }
+
+  #expect(token: string): void {
+    if (!this.#takes(token)) this.#fail(`${token} is expected`);
+  }
+
+  #closed<Value>(value: Value, token: string): Value {
+    this.#expect(token);
+    return value;
+  }
+
+  #fail(why: string, at = this.#start): never {
+    const near = at === this.#query.length ? "the end" : quoted(this.#query.slice(at, at + 16));
+    const offset = Buffer.byteLength(this.#query.slice(0, at));
+    throw new EnvelopeError("INVALID_ARGUMENT", `Syntax error at offset ${offset} near ${near}: ${why}`);
+  }
+}
+
+/** Builders of queries put brackets around each pair, so nested lists of one kind become one list. */
+function joined(kind: "$and" | "$or", parts: readonly Where[]): Where {
+  return parts.length === 1
+    ? parts[0]!
+    : { [kind]: parts.flatMap((part) => (part[kind] as Where[] | undefined) ?? part) };
+}
+
+/** A number that keeps its digits; null if the text is none. */
+function numberOf(given: string): unknown {
+  const match = NUMBER.exec(given);
+  if (match === null) return null;
+  const [, sign, infinity, whole = "", fraction = "", exponent = ""] = match;
+  if (infinity !== undefined) return sign === "-" ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  return parseExact(
+    `${sign === "-" ? sign : ""}${whole.replace(/^0+/, "") || 0}${fraction && `.${fraction}`}${exponent}`,
+  );
+}
+
+function unescaped(escaped: string): string {
+  return escaped.replace(/\\(.)/gs, "$1");
+}

@@ -1,0 +1,210 @@
+/** Runs FT.SEARCH on server/find/, and shapes its reply as Redis does. Main thread only. */
+import { text, utf8 } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import type { PathStep } from "../../../core/text/json-path.ts";
+import { awaited, type Waiting } from "../../../core/waiting.ts";
+import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
+import { sortedBy } from "../../../indexing/filter.ts";
+import { documentOf } from "../../../indexing/json-document.ts";
+import { LIMIT_MAX } from "../../../indexing/planner.ts";
+import { ABOVE_ALL, MISSING } from "../../../indexing/value-format.ts";
+import { OPEN_BRACKET } from "../../../keys/json/json-text.ts";
+import { PathSearch, parseQuery, type Segment } from "../../../keys/json/path-query.ts";
+import type { Done } from "../../admin/actor.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { mapOf, type ReplyValue, writeReply } from "../../command/replies.ts";
+import { type Nearest, nearest } from "../../find/nearest.ts";
+import { type Counted, countFound, type Found, find } from "../../find/queries.ts";
+import type { Asker } from "../../find/shard-reads.ts";
+import { type Knn, parseSearchQuery, typeName, type Where } from "./query-syntax.ts";
+import type { Returned, SearchArguments } from "./search-arguments.ts";
+
+/** A graph answers only after its build. KNN waits so long for that, while other queries read the keys meanwhile. */
+const BUILD_WAIT_MS = 30_000;
+const BUILD_POLL_MS = 10;
+/** The memory of a hit or a field in the reply, apart from its bytes. */
+const ITEM_BYTES = 64;
+const QUOTE = 0x22;
+const ELEMENTS: Segment = { isDeep: false, selectors: [{ kind: "all" }] };
+
+interface Hit {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly distance?: number;
+}
+
+type Column = readonly [name: string, read: (hit: Hit) => Uint8Array | string | undefined];
+
+/** Waits for a function of server/find/, and throws its error. */
+export function* outcomeOf<Value>(start: (done: Done<Value>) => void): Waiting<Value> {
+  const outcome = yield* awaited<Value | EnvelopeError>(start);
+  if (outcome instanceof EnvelopeError) throw outcome;
+  return outcome;
+}
+
+export class SearchRun {
+  /** The size of the reply so far. */
+  byteCount = 0;
+  readonly #client: ConnectedClient;
+  readonly #asker: Asker;
+  readonly #index: IndexDefinition;
+  readonly #given: SearchArguments;
+  readonly #where: Where;
+  readonly #knn: Knn | null;
+  /** Null also if the hits are sorted by their distance. */
+  readonly #sortField: IndexField | null;
+  readonly #columns: readonly Column[];
+  readonly #rows: { readonly id: Uint8Array; readonly content: ReplyValue | undefined }[] = [];
+
+  /** Throws INVALID_ARGUMENT. */
+  constructor(client: ConnectedClient, asker: Asker, index: IndexDefinition, given: SearchArguments) {
+    this.#client = client;
+    this.#asker = asker;
+    this.#index = index;
+    this.#given = given;
+    const { fields } = index;
+    const { sortBy, parameters } = given;
+    const textFields =
+      given.inFields?.map((name) => this.#field(name, "TEXT")) ?? fields.filter(({ type }) => type === "text");
+    const { where, knn } = parseSearchQuery(given.query, { fields, textFields, parameters });
+    const filters = given.filters.map(({ field, range }) => ({ [this.#field(field, "NUMERIC").name]: range }));
+    this.#where = filters.length === 0 ? where : { $and: [where, ...filters] };
+    this.#knn = knn;
+    this.#sortField = sortBy === null || sortBy === knn?.distanceName ? null : this.#field(sortBy, null);
+    const usual = [knn?.distanceName, this.#sortField?.name, "$"].flatMap((name) =>
+      name === undefined ? [] : { source: name, name },
+    );
+    this.#columns = given.hasContent ? (given.returned ?? usual).map((one) => this.#column(one)) : [];
+  }
+
+  *run(): Waiting<ReplyValue> {
+    const total = this.#knn === null ? yield* this.#find() : yield* this.#findNearest(this.#knn);
+    const rows = this.#rows;
+    const flat = (): ReplyValue => [
+      total,
+      ...rows.flatMap(({ id, content }) => (content === undefined ? [id] : [id, content])),
+    ];
+    const results = (): ReplyValue => rows.map(({ id, content }) => ({ id, extra_attributes: content, values: [] }));
+    return (to) =>
+      writeReply(
+        to,
+        to.version === 2
+          ? flat()
+          : { attributes: [], format: "STRING", results: results(), total_results: total, warning: [] },
+      );
+  }
+
+  /** Returns the number of all matches. */
+  *#find(): Waiting<number> {
+    const { offset, count, isDescending, hasContent } = this.#given;
+    const order = this.#sortField && { orderBy: this.#sortField.name, reverse: isDescending, includeMissing: true };
+    const query = { index: this.#index.name, where: this.#where, scan: true };
+    let after: string | null = null;
+    for (let seen = 0; count > 0 && seen < offset + count; ) {
+      const isSkipped = seen < offset;
+      const limit = Math.min(LIMIT_MAX, (isSkipped ? offset : offset + count) - seen);
+      const options: object = { ...query, ...order, limit, after, keysOnly: isSkipped || !hasContent };
+      const page = yield* outcomeOf<Found>((done) => find(this.#asker, options, done));
+      if (!isSkipped) for (const entry of page.entries) this.#add(entry);
+      seen += page.entries.length;
+      after = page.cursor;
+      if (after === null) return seen;
+    }
+    return (yield* outcomeOf<Counted>((done) => countFound(this.#asker, query, done))).count;
+  }
+
+  *#findNearest({ field, vector, k, efSearch }: Knn): Waiting<number> {
+    if (k === 0) return 0;
+    const { offset, count, isDescending } = this.#given;
+    const keysOnly = this.#sortField === null && this.#columns.every(([, read]) => read === distanceOf);
+    const options = { index: this.#index.name, field, vector, k, efSearch, where: this.#where, keysOnly };
+    const { clock } = this.#client.port;
+    const deadlineMs = clock.monotonicMs() + BUILD_WAIT_MS;
+    for (;;) {
+      const found = yield* awaited<Nearest | EnvelopeError>((done) => nearest(this.#asker, options, done));
+      if (!(found instanceof EnvelopeError)) {
+        const sorted = this.#sortField === null ? found.hits : sortedHits(found.hits, this.#sortField, isDescending);
+        for (const hit of (isDescending ? sorted.toReversed() : sorted).slice(offset, offset + count)) this.#add(hit);
+        return sorted.length;
+      }
+      if (found.code !== "UNAVAILABLE" || clock.monotonicMs() > deadlineMs) throw found;
+      yield (resume) => clock.after(BUILD_POLL_MS, resume);
+    }
+  }
+
+  #add(hit: Hit): void {
+    const { outputBytesMax } = this.#client.limits;
+    this.byteCount += ITEM_BYTES + hit.key.length;
+    const fields = this.#columns.map(([name, read]) => {
+      const value = this.byteCount > outputBytesMax ? undefined : read(hit);
+      this.byteCount += ITEM_BYTES + name.length + (value?.length ?? 0);
+      return [name, value] as const;
+    });
+    if (this.byteCount > outputBytesMax)
+      throw new EnvelopeError(
+        "TOO_LARGE",
+        `the reply has more than ${outputBytesMax} bytes; ask for less with LIMIT or RETURN`,
+      );
+    this.#rows.push({ id: hit.key, content: this.#given.hasContent ? mapOf(fields) : undefined });
+  }
+
+  /** A name that is neither a field nor a path gives nothing, as in Redis. */
+  #column({ source, name }: Returned): Column {
+    if (source === this.#knn?.distanceName) return [name, distanceOf];
+    if (source === "$") return [name, ({ value }) => value];
+    const field = this.#index.fields.find((one) => one.name === source && !source.startsWith("$"));
+    if (field !== undefined) return [name, ({ value }) => shown(firstAt(withoutMark(value), field.path))];
+    if (!source.startsWith("$")) return [name, () => undefined];
+    const { segments } = parseQuery(source);
+    return [name, ({ value }) => shown(partsOf(withoutMark(value), segments)[0])];
+  }
+
+  #field(name: string, type: string | null): IndexField {
+    const field = this.#index.fields.find((one) => one.name === name && (type === null || typeName(one) === type));
+    if (field === undefined)
+      throw invalidArgument(`the index has no ${type === null ? "" : `${type} `}field ${quoted(name)}`);
+    return field;
+  }
+}
+
+/** Ascending. Documents without the field are where they come last in the wanted direction. */
+function sortedHits(hits: readonly Hit[], field: IndexField, isDescending: boolean): readonly Hit[] {
+  const order = [{ field, intervals: null, absent: isDescending ? MISSING : ABOVE_ALL }];
+  const placed = hits.map((hit) => ({ hit, place: sortedBy(order, isDescending, documentOf(hit.value)!)! }));
+  return placed.sort((a, b) => Number(a.place > b.place) - Number(a.place < b.place)).map(({ hit }) => hit);
+}
+
+/** Redis shows twelve digits. */
+function distanceOf({ distance }: Hit): string {
+  return String(Number(distance!.toPrecision(12)));
+}
+
+/** The first value at the path of a field. The path enters arrays by itself, as it does in the index. */
+function firstAt(json: Uint8Array, path: readonly PathStep[]): Uint8Array | undefined {
+  const [step, ...rest] = path;
+  if (step === undefined) return json;
+  const isEntering = typeof step === "string" && json[0] === OPEN_BRACKET;
+  for (const part of partsOf(json, isEntering ? [ELEMENTS] : [{ isDeep: false, selectors: [selectorOf(step)] }])) {
+    const found = firstAt(part, isEntering ? path : rest);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+function selectorOf(step: PathStep): Segment["selectors"][number] {
+  return typeof step === "number" ? { kind: "index", index: step } : { kind: "name", name: step, bytes: utf8(step) };
+}
+
+function partsOf(json: Uint8Array, segments: readonly Segment[]): readonly Uint8Array[] {
+  return new PathSearch(json).find(segments).map(({ start, end }) => json.subarray(start, end));
+}
+
+/** An indexed document may begin with a byte order mark. */
+function withoutMark(json: Uint8Array): Uint8Array {
+  return json[0] === 0xef ? json.subarray(3) : json;
+}
+
+/** A string is shown without its quotes. Other parts are copied, so that their documents can be freed. */
+function shown(json: Uint8Array | undefined): Uint8Array | string | undefined {
+  return json?.[0] === QUOTE ? JSON.parse(text(json)) : json?.slice();
+}
