@@ -90,7 +90,8 @@ export class Router implements Keys {
     write.durability = write.once === undefined ? bucket.settings.durability : SYNC;
     const lane = this.#laneOf(bucket, write.key);
     const { shard, locks } = lane.group;
-    const admission = this.#needsDispatcher(bucket) ? null : lane.admissionFor(ordering);
+    const mustWait = this.#needsDispatcher(bucket) || this.dispatcher.buckets.settings.mayLackUnique(bucket);
+    const admission = mustWait ? null : lane.admissionFor(ordering);
     if (admission !== null && !(locks.any && locks.blocks(write, ordering.id)) && !admission.isTooHeavy(write)) {
       const outcome = admission.write(write, waiter, tag);
       if (typeof outcome === "number") return ordering.wrote(shard, outcome, admission.term);

@@ -27,9 +27,16 @@ const UNFINISHED = errorResult(
   "the bucket's settings are stored, but not every shard has confirmed them in time; it is being finished",
 );
 
+const UNCONFIRMED = errorResult(
+  "UNAVAILABLE",
+  "the bucket was emptied, and its shard has not confirmed its unique index yet; nothing was done",
+);
+
 export class SettingsSpread {
   readonly #shards: ShardCommands;
   readonly #latest = new WeakMap<BucketRef, Spreading>();
+  /** The id under which the shard of a single bucket has confirmed its indexes to this node. */
+  readonly #confirmedIds = new WeakMap<BucketRef, number>();
 
   constructor(shards: ShardCommands) {
     this.#shards = shards;
@@ -61,6 +68,26 @@ export class SettingsSpread {
     return this.#latest.get(bucket)?.waiting === null;
   }
 
+  /**
+   * Whether writes must wait for `confirmUnique`. An emptied bucket has a new id, and its shard would accept duplicates
+   * until it has the indexes under that id.
+   */
+  mayLackUnique(bucket: BucketRef): boolean {
+    const { indexes, id, seed } = bucket;
+    if (indexes.length === 0 || id === seed || this.#confirmedIds.get(bucket) === id) return false;
+    return indexes.some(({ isUnique }) => isUnique);
+  }
+
+  /** Sends the settings to the one shard of the bucket, so that a failure of another shard delays nothing. */
+  confirmUnique(bucket: BucketRef, done: Done): void {
+    const { id } = bucket;
+    this.#shards.command(bucket.shard!, CommandType.setBucket, settingsKey(id), encoded(bucket), (result) => {
+      if (result.kind === "error") return done(result.code === "DISKFULL" ? result : UNCONFIRMED);
+      if (bucket.id === id) this.#confirmedIds.set(bucket, id);
+      done(OK);
+    });
+  }
+
   /** Writes to every shard before a compaction, because a history is cut by the time of the last flushed write. */
   advance(buckets: readonly BucketRef[], done: () => void): void {
     const bucket = buckets.find(({ settings }) => settings.historyMs > 0);
@@ -68,12 +95,17 @@ export class SettingsSpread {
     else this.send(bucket, done);
   }
 
-  send({ id, revision, settings, name, shard, indexes, schema }: BucketTerms, done: Done): void {
-    const value = encodeSetBucket(id, revision, settings, { name, shard }, indexes, schema);
+  send(bucket: BucketTerms, done: Done): void {
+    const { id } = bucket;
+    const value = encoded(bucket);
     gather<Result>(
       this.#shards.shardCount,
       (shard, answer) => this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, answer),
       (results) => done(errorAmong(results) === undefined ? OK : UNFINISHED),
     );
   }
+}
+
+function encoded({ id, revision, settings, name, shard, indexes, schema }: BucketTerms): Uint8Array {
+  return encodeSetBucket(id, revision, settings, { name, shard }, indexes, schema);
 }

@@ -5,6 +5,7 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
+import { awaited } from "../../core/waiting.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
 import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { BucketRef } from "../api/request.ts";
@@ -114,6 +115,8 @@ export class Commits {
     for (let tries = 0, fencedIn: number | undefined; !ordering.hasEnded; tries++) {
       const error = (yield this.#lookUps(task, ordering, fencedIn)).find(({ kind }) => kind === "error");
       if (error !== undefined) return error;
+      const refusal = isUnlogged ? null : yield* this.#confirmUnique(task);
+      if (refusal !== null) return refusal;
       if ([...task.buckets].some((name) => node.catalog.ref(name).settings.consistency === "quorum")) return NO_ORDER;
       if (!isUnlogged && writeLevel === "all") return ALL_NEEDS_QUORUM_BUCKET;
       const id = this.#nextId();
@@ -153,6 +156,19 @@ export class Commits {
       reads.push({ shard: fencedIn ?? 0, bucket, ordering, work: { kind: "read", read } });
     }
     return reads;
+  }
+
+  /** Waits until the shards of emptied buckets have their unique indexes. Returns null, or the error. */
+  *#confirmUnique({ buckets }: Task): Steps<Result | null> {
+    const { settings } = this.#dispatcher.buckets;
+    for (const name of buckets) {
+      const bucket = this.#node.catalog.ref(name);
+      while (settings.mayLackUnique(bucket)) {
+        const result = yield* awaited<Result>((done) => settings.confirmUnique(bucket, done));
+        if (result.kind === "error") return result;
+      }
+    }
+    return null;
   }
 
   #nextId(): AttemptId {

@@ -10,9 +10,12 @@
  * so this ends. Writes that this node proposes itself need no count: they are in the shard's log and never submitted
  * again.
  *
+ * Writes also wait here until the shard has the unique indexes of a new id (catalog/settings-spread.ts).
+ *
  * Main thread only.
  */
 import { type Done, errorResult, type Result } from "../../record/result.ts";
+import type { SettingsSpread } from "../catalog/settings-spread.ts";
 import type { BucketRef } from "../api/request.ts";
 import { ABANDONED, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
 
@@ -26,6 +29,7 @@ export interface LookUpEvents {
   ask(name: string, done: Done): void;
   /** The id is known: submit this again with it. */
   resubmit(operation: Operation): void;
+  readonly settings: Pick<SettingsSpread, "mayLackUnique" | "confirmUnique">;
 }
 
 interface LookUp {
@@ -132,7 +136,13 @@ export class BucketLookUps {
     for (const { waiter, tag } of told) waiter.resolve(tag, result);
   }
 
-  #release({ bucket, waiting }: LookUp): void {
+  #release(lookUp: LookUp): void {
+    const { bucket, waiting } = lookUp;
+    const { settings } = this.#events;
+    if (waiting.some(({ work }) => work.kind === "write") && settings.mayLackUnique(bucket)) {
+      lookUp.askedCount = waiting.length;
+      return settings.confirmUnique(bucket, (result) => this.#answered(lookUp, result));
+    }
     this.#lookUps.delete(bucket);
     this.#forget(waiting);
     for (const operation of waiting.sort((a, b) => a.sequence - b.sequence)) {

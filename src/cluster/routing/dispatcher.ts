@@ -69,6 +69,7 @@ export class Dispatcher implements SystemAccess {
     this.lookUps = new BucketLookUps({
       ask: (name, done) => this.buckets.lookUp(name, done),
       resubmit: (operation) => this.#resubmit(operation),
+      settings: this.buckets.settings,
     });
     node.catalog.onNewId = (bucket) => {
       // The settings enter each lane before this node's first write with the new id.
@@ -153,12 +154,13 @@ export class Dispatcher implements SystemAccess {
 
   #dispatch(operation: Operation): void {
     const { bucket, shard } = operation;
-    if (bucket !== null && this.lookUps.holds(bucket)) {
+    const isWrite = operation.work.kind === "write";
+    if (bucket !== null && (this.lookUps.holds(bucket) || (isWrite && this.buckets.settings.mayLackUnique(bucket)))) {
       this.lookUps.add(operation, bucket, 0);
       return;
     }
     if (bucket?.settings.consistency === "quorum") return this.onQuorumBucket(operation, bucket);
-    if (bucket !== null && operation.work.kind === "write" && operation.terms.writeLevel === "all")
+    if (bucket !== null && isWrite && operation.terms.writeLevel === "all")
       return operation.waiter.resolve(operation.tag, ALL_NEEDS_QUORUM_BUCKET);
     this.lookUps.begun(operation);
     this.#node.lanes[shard]!.submit(operation);

@@ -1,0 +1,43 @@
+/** An emptied bucket has a new id. Its unique index must hold even if the settings of that id are lost on their way. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { parseDefinition } from "../../../src/indexing/definition.ts";
+import { CommandType } from "../../../src/record/command-format.ts";
+import { errorResult } from "../../../src/record/result.ts";
+import { readAtOnce, submit, transact, write, writing } from "../../../src/sim/requests.ts";
+import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+
+setDefaultTimeout(30_000);
+
+const put = (key) => writing(CommandType.put, utf8(key), utf8('{"email":"ann"}'));
+const WAYS = {
+  put: (key) => write("b", put(key)),
+  transaction: (key) => transact("b", { conditions: [], operations: [put(key)] }),
+  "two-phase commit": (key) => transact("b", { conditions: [], operations: [put(key), { ...put(key), bucket: "0" }] }),
+};
+
+test.each(Object.keys(WAYS))("a %s waits until the shard of an emptied bucket has its unique index", (way) => {
+  const cluster = new SimulatedCluster(3, { seed: 1 });
+  const names = Object.keys(cluster.nodes);
+  const ask = (name, request) =>
+    cluster.call(name, (node, done) => submit(request, node, (one) => done(one.code ?? "ok")));
+  const index = parseDefinition("email", { fields: { email: "string" }, unique: true });
+  cluster.must("n1", ({ buckets }, waiter) => buckets.create("b", { placement: "single" }, waiter, 0));
+  cluster.call("n1", ({ buckets, indexes }, done) =>
+    indexes.change(buckets.ref("b"), (_, number) => [{ ...index, number }], done),
+  );
+
+  let areLost = true;
+  for (const { coordinator } of cluster.running) {
+    const command = coordinator.dispatcher.command.bind(coordinator.dispatcher);
+    coordinator.dispatcher.command = (shard, type, key, value, done) =>
+      areLost && type === CommandType.setBucket
+        ? done(errorResult("UNKNOWN_OUTCOME", "lost"))
+        : command(shard, type, key, value, done);
+  }
+  ask("n1", ({ buckets }, waiter) => buckets.renew("b", waiter, 0));
+  expect(names.map((name) => ask(name, WAYS[way](name)))).toEqual(["UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE"]);
+  expect(ask("n2", readAtOnce("b", utf8("n1"), "linearizable", false))).toBe("ok");
+  areLost = false;
+  expect(names.map((name) => ask(name, WAYS[way](name)))).toEqual(["ok", "DUPLICATE", "DUPLICATE"]);
+});
