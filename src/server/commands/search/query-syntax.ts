@@ -17,6 +17,8 @@ import { type IndexField, quoted } from "../../../indexing/definition.ts";
 const DEPTH_MAX = 64;
 /** The conditions are counted here too, so that a long query is refused before all of it is translated. */
 const CONDITIONS_MAX = 256;
+/** A parameter counts each time that it is used. */
+const PARAMETER_BYTES_MAX = 256 * 1024;
 
 const SPACE = /\s*/y;
 /** Between words, these characters count as spaces. */
@@ -82,6 +84,7 @@ class QueryParser {
   /** The start of the last token. */
   #start = 0;
   #conditionCount = 0;
+  #parameterBytes = 0;
 
   constructor(query: string, context: QueryContext) {
     this.#query = query;
@@ -113,7 +116,7 @@ class QueryParser {
     if (depth > DEPTH_MAX) this.#fail(`the query is nested deeper than ${DEPTH_MAX}`);
     if (this.#takes("-")) return { $not: this.#one(scope, depth + 1) };
     if (this.#takes("(")) return this.#closed(this.#any(scope, depth + 1), ")");
-    if (++this.#conditionCount > CONDITIONS_MAX) this.#fail(`the query has more than ${CONDITIONS_MAX} conditions`);
+    this.#countCondition();
     if (this.#takes("ismissing(")) return this.#closed({ [this.#field("@").name]: null }, ")");
     if (this.#next() === "@") return this.#onField(depth);
     if (this.#takes("*")) {
@@ -170,9 +173,13 @@ class QueryParser {
     this.#expect("{");
     do {
       const tag = this.#literal(TAG) ?? this.#fail("a tag is expected");
-      if (this.#takes("*")) conditions.push({ startsWith: tag });
-      // Redis takes the booleans of JSON as tags.
-      else values.push(tag, ...(/^(true|false)$/i.test(tag) ? [tag.length === 4] : []));
+      if (this.#takes("*")) {
+        this.#countCondition();
+        conditions.push({ startsWith: tag });
+      } else {
+        // Redis takes the booleans of JSON as tags.
+        values.push(tag, ...(/^(true|false)$/i.test(tag) ? [tag.length === 4] : []));
+      }
     } while (this.#takes("|"));
     return this.#closed(values.length === 0 ? conditions : [{ in: values }, ...conditions], "}");
   }
@@ -256,7 +263,14 @@ class QueryParser {
   }
 
   #valueOf(name: string): Uint8Array {
-    return this.#context.parameters.get(name) ?? this.#fail(`there is no parameter ${quoted(name)}`);
+    const value = this.#context.parameters.get(name) ?? this.#fail(`there is no parameter ${quoted(name)}`);
+    this.#parameterBytes += value.length;
+    if (this.#parameterBytes > PARAMETER_BYTES_MAX) this.#fail(`the parameters exceed ${PARAMETER_BYTES_MAX} bytes`);
+    return value;
+  }
+
+  #countCondition(): void {
+    if (++this.#conditionCount > CONDITIONS_MAX) this.#fail(`the query has more than ${CONDITIONS_MAX} conditions`);
   }
 
   /** Skips spaces, and returns the next character; empty at the end. */

@@ -8,6 +8,8 @@ const ARGUMENTS_MAX = 1024;
 const ARGUMENT_BYTES_MAX = 256 * 1024;
 /** The offset and the count of LIMIT together. */
 const RESULTS_MAX = 1_000_000;
+/** Each is a search through every returned document. */
+const RETURNED_MAX = 64;
 const DEFAULT_COUNT = 10;
 
 /** Options that only tune the storage or the ranking of Redis, with the number of their values. */
@@ -137,6 +139,8 @@ export function parseSearch(request: RequestArguments): SearchArguments {
     else if (![1, 2].includes(words.count("the dialect"))) throw invalidArgument("only DIALECT 2 is supported");
   }
   if (search.offset + search.count > RESULTS_MAX) throw invalidArgument(`LIMIT exceeds maximum of ${RESULTS_MAX}`);
+  if ((search.returned?.length ?? 0) > RETURNED_MAX)
+    throw invalidArgument(`RETURN takes at most ${RETURNED_MAX} fields`);
   search.hasContent &&= search.returned?.length !== 0;
   return search;
 }

@@ -24,6 +24,8 @@ const BUILD_WAIT_MS = 30_000;
 const BUILD_POLL_MS = 10;
 /** The memory of a hit or a field in the reply, apart from its bytes. */
 const ITEM_BYTES = 64;
+/** Other clients get a turn after RETURN has searched through so many bytes. */
+const TURN_BYTES = 2 * 1024 * 1024;
 const QUOTE = 0x22;
 const ELEMENTS: Segment = { isDeep: false, selectors: [{ kind: "all" }] };
 
@@ -105,7 +107,7 @@ export class SearchRun {
       const limit = Math.min(LIMIT_MAX, (isSkipped ? offset : offset + count) - seen);
       const options: object = { ...query, ...order, limit, after, keysOnly: isSkipped || !hasContent };
       const page = yield* outcomeOf<Found>((done) => find(this.#asker, options, done));
-      if (!isSkipped) for (const entry of page.entries) this.#add(entry);
+      if (!isSkipped) yield* this.#addAll(page.entries);
       seen += page.entries.length;
       after = page.cursor;
       if (after === null) return seen;
@@ -124,11 +126,22 @@ export class SearchRun {
       const found = yield* awaited<Nearest | EnvelopeError>((done) => nearest(this.#asker, options, done));
       if (!(found instanceof EnvelopeError)) {
         const sorted = this.#sortField === null ? found.hits : sortedHits(found.hits, this.#sortField, isDescending);
-        for (const hit of (isDescending ? sorted.toReversed() : sorted).slice(offset, offset + count)) this.#add(hit);
+        yield* this.#addAll((isDescending ? sorted.toReversed() : sorted).slice(offset, offset + count));
         return sorted.length;
       }
       if (found.code !== "UNAVAILABLE" || clock.monotonicMs() > deadlineMs) throw found;
       yield (resume) => clock.after(BUILD_POLL_MS, resume);
+    }
+  }
+
+  *#addAll(hits: readonly Hit[]): Waiting {
+    let searchedBytes = 0;
+    for (const hit of hits) {
+      this.#add(hit);
+      searchedBytes += hit.value.length * this.#columns.length;
+      if (searchedBytes < TURN_BYTES) continue;
+      searchedBytes = 0;
+      yield (resume) => this.#client.port.clock.after(0, resume);
     }
   }
 

@@ -140,6 +140,20 @@ describe.each([2, 3])("RESP%d", async (RESP) => {
   });
 });
 
+test("a reply may be longer than a page of the shards, but not than the limit of replies", async () => {
+  const redis = await connect({ database: 5 });
+  const padding = "x".repeat(500_000);
+  await Promise.all(Array.from({ length: 20 }, (_, n) => redis.json.set(`k${n}`, "$", { n, padding })));
+  await redis.ft.create("long", { "$.n": { type: "NUMERIC", AS: "n" } }, { ON: "JSON" });
+  const options = { SORTBY: "n", LIMIT: { from: 2, size: 17 } };
+  const { total, documents } = await redis.ft.search("long", "@n:[0 +inf]", options);
+  expect([total, documents.map(({ value }) => value.n)]).toEqual([20, Array.from({ length: 17 }, (_, n) => n + 2)]);
+  const many = (count) => redis.ft.search("long", "*", { ...options, RETURN: Array(count).fill("$") });
+  await expect(many(64)).rejects.toThrow("the reply has more than");
+  await expect(many(65)).rejects.toThrow("at most 64 fields");
+  redis.destroy();
+});
+
 test("a user finds only readable keys, and DD needs the right to write them", async () => {
   const own = await serve();
   await using _database = own.database;

@@ -17,6 +17,7 @@ const TAGS = ["a", "ab", "a b", "x-y@z.at", "a|b}*", "ü\\", "$n", " a "];
 const WORDS = ["red", "reds", "shoe", "größe"];
 const parameters = new Map([
   ["n", utf8("2")],
+  ["long", new Uint8Array(100_000)],
   ["v", new Uint8Array(Float32Array.of(1, -2).buffer)],
   ...TAGS.map((tag, at) => [`t${at}`, utf8(tag)]),
 ]);
@@ -120,6 +121,8 @@ test.each([
   ["@v:[VECTOR_RANGE 1 $v]", "VECTOR_RANGE is not supported"],
   ["*=>[KNN 1 @v $n]", "the vector has 1 bytes, and 2 numbers of FLOAT32 have 8"],
   ["(".repeat(100_000), "nested deeper than 64"],
+  [`@tag:{${"a*|".repeat(300)}a}`, "more than 256 conditions"],
+  ["@tag:{$long|$long|$long}", "the parameters exceed"],
   ["a ".repeat(100_000), "more than 256 conditions"],
 ])("a refusal names its place and cause: %#", (query, message) => {
   expect(() => parse(query)).toThrow(message);
