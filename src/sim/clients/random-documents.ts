@@ -7,10 +7,10 @@ const COLORS = ["blue", "green", "red"];
 const SIZE_COUNT = 8;
 const TAG_COUNT = 6;
 /** So many entries fill a good part of a memtable, and more than 256 make a document wide. */
-const MANY_TAGS = [100, 200, 300];
+const MANY_TAGS = [100, 250, 250, 300];
 const PADDING_BYTES_MAX = 2000;
 /** Writers often race for an address. A badge is rarely taken, so some builds of its unique index succeed. */
-const [EMAIL_COUNT, BADGE_COUNT] = [60, 120];
+const [EMAIL_COUNT, BADGE_COUNT] = [60, 50];
 
 export const FIELD_SETS: readonly Readonly<Record<string, unknown>>[] = [
   { color: "string" },
@@ -39,7 +39,7 @@ export function randomDoc(random: Random, id: number): Doc {
     id,
     color: random.chance(0.9) ? random.pick(COLORS) : random.pick([7, null, undefined]),
     size: random.chance(0.9) ? random.below(SIZE_COUNT) : undefined,
-    tags: random.chance(0.04) ? many() : Array.from({ length: random.below(4) }, tag),
+    tags: random.chance(0.12) ? many() : Array.from({ length: random.below(4) }, tag),
     email: random.chance(0.7) ? email() : random.pick([undefined, undefined, [email(), email()]]),
     badge: random.chance(0.5) ? random.below(BADGE_COUNT) : undefined,
     point: random.chance(0.9) ? randomPoint(random) : random.pick([undefined, [1], [1, null]]),
