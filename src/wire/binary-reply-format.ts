@@ -57,7 +57,7 @@ const CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVA
 
 const words = text(TEXT_BYTES_MAX);
 const durability = oneOf(["sync", "interval", "os"]);
-/** `decide` is sent as `safe`, because older clients know only these three. The error code distinguishes them. */
+/** Older clients know only these. `decide` is sent as `safe`; for DUPLICATE, which they would repeat, as `never`. */
 const retries = oneOf(["safe", "unknown", "never"]);
 
 type PackedReply<Type> = Packed<Extract<OperationReply, { readonly type: Type }>>;
@@ -105,11 +105,16 @@ const VALUE: PackedReply<"value"> = {
 const errorFields = struct({ code: words, message: words, retry: retries });
 const ERROR: Packed<ErrorReply> = {
   write: (into, { code, message, retry }) =>
-    errorFields.write(into, { code, message, retry: retry === "decide" ? "safe" : retry }),
+    errorFields.write(into, {
+      code,
+      message,
+      retry: retry !== "decide" ? retry : code === "DUPLICATE" ? "never" : "safe",
+    }),
   read(from) {
     const { code, message, retry } = errorFields.read(from);
     if (!isErrorCode(code)) return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
-    return { type: "error", code, message, retry: retry === "safe" && retryOf(code) === "decide" ? "decide" : retry };
+    const isDecide = retryOf(code) === "decide" && retry === (code === "DUPLICATE" ? "never" : "safe");
+    return { type: "error", code, message, retry: isDecide ? "decide" : retry };
   },
 };
 

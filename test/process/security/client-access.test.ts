@@ -96,6 +96,15 @@ test("a user comes in with the right password, and nobody without", async () => 
   expect(await db.bucket("orders").get("a")).toBe(1);
 });
 
+test("a URL brings TLS and the login, and a refusal does not show the password", async () => {
+  const tls = { ca: read("ours", "ca.pem"), cert: read("ours", "app.pem"), key: read("ours", "app-key.pem") };
+  const urlWith = (password: string) => `envelopedbs://${ANN.user}:${encodeURIComponent(password)}@${cluster.targets}`;
+  await using db = await connect(urlWith(ANN.password), { tls });
+  expect(await db.bucket("orders").has("none")).toBe(false);
+  const error = await connect(urlWith("guessed/word"), { tls }).catch((cause) => cause);
+  expect([error.code, error.message.includes("guessed")]).toEqual(["BAD_CREDENTIALS", false]);
+});
+
 test("a reader that writes, a bucket by guess, an act: each is refused, and the call says so", async () => {
   const db = await connected(ANN);
   const orders = db.bucket("orders");
