@@ -92,8 +92,9 @@ test("a refused script does not fail the scripts that were committed with it", a
   const { name } = await guarded();
   const others = Array.from({ length: 8 }, () => new Bun.RedisClient(`redis://${served.client}`));
   await Promise.all(others.map((other) => other.send("USE", [name])));
-  const script = "return redis.call('set', KEYS[1], ARGV[1])";
-  const runs = others.map((other, i) => other.send("EVAL", [script, "1", `k${i}`, i === 3 ? BAD : GOOD]));
+  // Scripts with the same first key share a commit.
+  const script = "return redis.call('set', KEYS[2], ARGV[1])";
+  const runs = others.map((other, i) => other.send("EVAL", [script, "2", "a", `k${i}`, i === 3 ? BAD : GOOD]));
   const outcomes = await Promise.allSettled(runs);
   expect(outcomes.flatMap(({ status }, i) => (status === "rejected" ? [i] : []))).toEqual([3]);
   for (const other of others) other.close();

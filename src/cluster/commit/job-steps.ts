@@ -95,10 +95,10 @@ export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan
     const { found, writes } = plan.parts[part]!;
     const breaksLedger =
       ref.settings.integrity === "ledger" && !isAddition(found[position]!.kind !== "nil", value === null, expiryMs);
+    let refusal: Result | null = breaksLedger ? APPEND_ONLY : null;
     // A new expiry leaves the value as it was stored, perhaps before the schema.
-    const schema = ref.schema === null || valueOrigin(cause) === "none" ? null : ref.schema;
-    const gate = node.lanes[planned.shard]!.group.schemas;
-    const refusal = breaksLedger ? APPEND_ONLY : schema && value && gate.judge(schema, key, value);
+    if (ref.schema && value !== null && valueOrigin(cause) !== "none")
+      refusal ??= node.lanes[planned.shard]!.group.schemas.judge(ref.schema, key, value);
     if (refusal !== null) {
       for (const other of plan.parts) other.writes.length = 0;
       return refusal;
