@@ -2,13 +2,16 @@
  * Reads of a shard's indexes. A query travels as JSON. Its result is `bytes` with a MessagePack value of the type in
  * `IndexAnswers`, or an error. Any thread.
  */
-import { decode, encode } from "@msgpack/msgpack";
+import { Decoder, Encoder } from "@msgpack/msgpack";
 import { text } from "../core/bytes/bytes.ts";
 import type { Field } from "../core/bytes/message-fields.ts";
 import { parseIfJson } from "../core/text/exact-json.ts";
 import { isRecord } from "../indexing/definition.ts";
 import type { IndexAnswer, IndexAnswers, IndexQuery } from "../indexing/index-reads.ts";
 import { type ErrorResult, errorResult, type Result } from "../record/result.ts";
+
+const ENCODER = new Encoder();
+const DECODER = new Decoder();
 
 export interface IndexRead {
   readonly type: "index";
@@ -27,12 +30,12 @@ export const INDEX_QUERY: Field<IndexQuery> = {
 };
 
 export function encodeIndexAnswer(answer: IndexAnswers[keyof IndexAnswers]): Result {
-  return { kind: "bytes", bytes: encode(answer) };
+  return { kind: "bytes", bytes: ENCODER.encode(answer) };
 }
 
 /** The answer owns its bytes. */
 export function decodeIndexAnswer<Query extends IndexQuery>(result: Result): IndexAnswer<Query> | ErrorResult {
   if (result.kind === "error") return result;
   if (result.kind !== "bytes") return errorResult("PROTOCOL", `a read of indexes was answered with ${result.kind}`);
-  return decode(new Uint8Array(result.bytes)) as IndexAnswer<Query>;
+  return DECODER.decode(new Uint8Array(result.bytes)) as IndexAnswer<Query>;
 }

@@ -2,7 +2,6 @@
  * The rows of binary-request-format.ts for indexes and queries. A vector has its numbers as float32, little-endian.
  * Runs on Bun, Node and Deno.
  */
-import { viewOf } from "../core/bytes/bytes.ts";
 import { invalidArgument } from "../core/errors.ts";
 import { bytes, count, FIELDS_MAX, listOf, type MessageOf, text, U32_MAX } from "./pack-fields.ts";
 
@@ -32,15 +31,12 @@ export const FIND_REQUESTS = {
 export type FindRequest = MessageOf<typeof FIND_REQUESTS>;
 
 export function packVector(vector: ArrayLike<number>): Uint8Array {
-  const packed = new Uint8Array(vector.length * NUMBER_BYTES);
-  const view = viewOf(packed);
-  for (let i = 0; i < vector.length; i++) view.setFloat32(i * NUMBER_BYTES, Number(vector[i]), true);
-  return packed;
+  // All supported processors are little-endian.
+  return new Uint8Array(new Float32Array(vector).buffer);
 }
 
 /** Throws INVALID_ARGUMENT. */
 export function unpackVector(packed: Uint8Array): Float32Array {
   if (packed.length % NUMBER_BYTES !== 0) throw invalidArgument(`a vector has ${NUMBER_BYTES} bytes for each number`);
-  const view = viewOf(packed);
-  return new Float32Array(packed.length / NUMBER_BYTES).map((_, i) => view.getFloat32(i * NUMBER_BYTES, true));
+  return new Float32Array(new Uint8Array(packed).buffer);
 }

@@ -18,6 +18,7 @@ import {
   isWide,
   type Part,
   partsOf,
+  VECTOR,
 } from "../../indexing/entry-format.ts";
 import { type Document, documentOf } from "../../indexing/json-document.ts";
 import type { Version } from "../../indexing/rows.ts";
@@ -75,13 +76,16 @@ export class EntryWriter implements Companion {
     const changes: EntryChange[] = [];
     const key = byteString(version.keyBytes);
     if (!indexes.some(({ definition }) => covers(definition.prefixes, key))) return changes;
-    const before = { key, document: this.#previous(version) };
+    const previous = this.#previous(version);
+    const before = { key, document: previous === "damaged" ? null : previous };
     const hasSameExpiry = before.document !== null && this.#context.store.expiryMs === version.expiryMs;
     const after = { key, document: documentIn(version) };
     for (const { definition, state } of indexes) {
       for (const part of partsOf(definition)) {
         const added = entriesOf(part, after);
-        const old = entriesOf(part, before);
+        // The entry of a vector does not depend on the old value, so it is never left behind.
+        const isBlind = previous === "damaged" && part.fields[0]!.type === "vector";
+        const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : entriesOf(part, before);
         // During a build, the old value may have no entries yet.
         const kept = hasSameExpiry && state !== "building" ? old : [];
         for (const { key } of old)
@@ -93,14 +97,14 @@ export class EntryWriter implements Companion {
   }
 
   /** The entries of an expired value have expired too. Damage leaves stale entries, which queries pass over. */
-  #previous({ bucket, keyBytes }: ShardVersion): Document | null {
+  #previous({ bucket, keyBytes }: ShardVersion): Document | null | "damaged" {
     const { store } = this.#context;
     try {
       if (!this.#context.isPresentAt(keyBytes, bucket)) return null;
       return documentOf(store.valueBytes.subarray(store.valueStart, store.valueEnd));
     } catch (cause) {
       this.#writes.damaged(bucket, cause);
-      return null;
+      return "damaged";
     }
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Ranks candidates by their exact vectors, and keeps the k best that pass the filter. A graph or an entry only points
- * to a candidate: its present value decides. The value is read only if the vector is near enough. Shard thread.
+ * Ranks candidates by their exact vectors, and keeps the k best that pass the filter. The graph only points to a
+ * candidate: its present entry decides. Its value is read only if it is needed and the vector is near enough.
+ * Shard thread.
  */
 import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { covers, type IndexField } from "../../indexing/definition.ts";
@@ -62,12 +63,13 @@ export class Ranking {
 
   #consider(rows: Rows, found: { key: string; entryKey: Uint8Array; entry: Version }, budget: Budget): void {
     const { key, entryKey, entry } = found;
-    const { filter, prefixes } = this.#terms;
+    const { filter, prefixes, keysOnly } = this.#terms;
     const { metric } = this.#field.vector!;
     const { stampHigh, stampLow } = entry;
     const distance = exactDistance(metric, this.vector, entry.value);
     budget.read(entry);
     if (distance > this.#distanceMax || !covers(prefixes, key)) return;
+    if (filter === null && keysOnly) return this.#keep([distance, key, EMPTY_BYTES, entry.expiryMs]);
     const version = rows.get("values", entryKey, KEY_START);
     if (version === null) return;
     // The version that has written the entry has this vector.
@@ -81,7 +83,7 @@ export class Ranking {
       if (floats === null) return;
       if (floats !== undefined) present = exactDistance(metric, this.vector, floats);
     }
-    this.#keep([present, key, this.#terms.keysOnly ? EMPTY_BYTES : version.value.slice(), version.expiryMs]);
+    this.#keep([present, key, keysOnly ? EMPTY_BYTES : version.value.slice(), version.expiryMs]);
   }
 
   #keep(hit: NearHit): void {

@@ -10,7 +10,7 @@ import { encodeUpkeep, indexesKey } from "../../../src/indexing/upkeep-format.ts
 import { CommandType } from "../../../src/record/command-format.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { repair, Replica, Replicas } from "../repair/replicas.ts";
-import { BUCKET, command, put } from "../shard-harness.ts";
+import { BUCKET, command, put, testOptions } from "../shard-harness.ts";
 
 const INDEX = {
   ...parseDefinition("near", { fields: { v: { type: "vector", dimensions: 1, metric: "l2" } } }),
@@ -110,6 +110,19 @@ test("damaged entries keep the graph from answering until they are repaired", ()
   while (broken.quarantined > 0) expect(repair(whole, broken)).toBe("repaired");
   broken.settle();
   expect([figure(broken, "vectorCount"), nearestTo(broken, 150)]).toEqual([200, "k150"]);
+});
+
+test("overwriting a value that is damaged removes its vector", () => {
+  using shard = new Replica({ tree: { ...testOptions("").tree, level0Tables: 8 } });
+  shard.run(at("gone", 1), at("kept", 5));
+  shard.maintain("flush");
+  shard.run(...CREATE);
+  shard.maintain("flush");
+  shard.damage(/\.sst$/, 0, 0.15);
+  shard.reopen();
+  shard.run(put("gone", "{}"));
+  shard.settle();
+  expect([shard.quarantined, figure(shard, "vectorCount")]).toEqual([1, 1]);
 });
 
 test("expired vectors leave the graph without a search", () => {
