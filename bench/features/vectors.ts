@@ -134,7 +134,7 @@ const printRow = printTable(
 );
 let set!: VectorSet;
 const buildSeconds = secondsOf(() => {
-  set = filled(shape.m, base);
+  if (values.parts !== "nearest") set = filled(shape.m, base);
 });
 const truth = await truthOf(base);
 

@@ -23,6 +23,7 @@ const GUIDES = [
   "embedded",
   "proofs",
   "schemas",
+  "vectors",
   "quorum-buckets",
 ];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];

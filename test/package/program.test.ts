@@ -1,7 +1,8 @@
 /** The compiled program in an empty folder, without node_modules: a node with threads, a cluster, the command line. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { connect } from "../../src/client.ts";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
 
@@ -37,7 +38,7 @@ async function stopped(child) {
   expect(await child.exited).toBe(0);
 }
 
-test("a node has shards and compactors on threads of their own", async () => {
+test("a node has shards, compactors and graphs of vectors on threads of their own", async () => {
   const base = await freeBasePort();
   const addresses = ["--client", "--peer", "--http"].flatMap((flag, i) => [flag, `127.0.0.1:${base + i * 100}`]);
   const node = start(["node", "--data", "one", ...addresses, "--shards", "2", "--workers", "2", "--compactors", "1"]);
@@ -48,6 +49,16 @@ test("a node has shards and compactors on threads of their own", async () => {
   const call = { method: "POST", headers: { "content-type": "application/json" }, body: '{"bucket":"0","key":"YQ=="}' };
   const got = await fetch(`http://127.0.0.1:${base + 200}/envelopedb.v1.Database/Get`, call);
   expect(await got.json()).toMatchObject({ value: btoa("1") });
+  const names = () =>
+    readdirSync(`/proc/${node.pid}/task`).map((id) => readFileSync(`/proc/${node.pid}/task/${id}/comm`, "utf8"));
+  const workerCount = () => names().filter((name) => name.startsWith("Worker")).length;
+  const before = workerCount();
+  const db = await connect({ nodes: [`127.0.0.1:${base}`] });
+  await db.bucket("0").indexes.create("near", { fields: { v: { type: "vector", dimensions: 2 } } });
+  await db.bucket("0").put("b", { v: [0, 3] });
+  expect(await db.bucket("0").nearest("v", [0, 1])).toMatchObject([{ key: "b", distance: 0 }]);
+  expect(workerCount()).toBeGreaterThan(before);
+  await db.close();
   await stopped(node);
 }, 60_000);
 
