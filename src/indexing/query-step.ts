@@ -7,7 +7,7 @@ import { covers } from "./definition.ts";
 import { HAS_WIDE, HEAD_BYTES, isOnlyEntry, keyStartOf } from "./entry-format.ts";
 import { comesBefore, type Filter, matches, type OrderField, sortedBy } from "./filter.ts";
 import { documentOf } from "./json-document.ts";
-import { Budget, type Range, type Rows, type Version, walkStep } from "./rows.ts";
+import { Budget, type QueriedRows, type Range, type Version, type Walk, walkStep } from "./rows.ts";
 
 /** A step ends when its hits have so many bytes. */
 const HIT_BYTES_MAX = 512 * 1024;
@@ -60,42 +60,93 @@ export interface QueryAnswer {
   readonly hasWide: boolean;
 }
 
-export function queryStep(rows: Rows, step: QueryStep): QueryAnswer {
-  const { plan, after, before, limit, keysOnly } = step;
-  const { head, ranges, isReverse, sorted } = plan;
-  const budget = new Budget(step.visitsMax);
-  const hits: Hit[] = [];
-  let [matchCount, byteCount] = [0, 0];
-  const take = (position: string | null, key: string, { value, expiryMs }: Version): void => {
-    if (position === null || (after !== null && !comesBefore(after, position, isReverse))) return;
-    if (before !== null && !comesBefore(position, before, isReverse)) return;
-    matchCount += 1;
+/** An entry whose key the query may return. */
+interface Candidate extends Pick<Version, "stampHigh" | "stampLow"> {
+  readonly entryKey: string;
+  readonly key: string;
+  readonly isOnly: boolean;
+}
+
+export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
+  const { head, ranges, isReverse, sorted } = step.plan;
+  const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
+  const found = new StepHits(step);
+  const reached =
+    head === ""
+      ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found)
+      : walkEntries(rows, { space: "entries", ranges, isReverse, from }, step, found);
+  const hasWide = head !== "" && step.from === null && rows.get("entries", bytesOfString(head + HAS_WIDE), 0) !== null;
+  const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
+  return { hits, matchCount: found.matchCount, reached, hasWide };
+}
+
+/** The hits of a step. When there are enough, it uses up the step's budget. */
+class StepHits {
+  readonly hits: Hit[] = [];
+  readonly budget: Budget;
+  matchCount = 0;
+  readonly #step: QueryStep;
+  #byteCount = 0;
+
+  constructor(step: QueryStep) {
+    this.#step = step;
+    this.budget = new Budget(step.visitsMax);
+  }
+
+  /** The hit keeps the key and the value. */
+  add(position: string, key: Uint8Array, value: Uint8Array, expiryMs: number): void {
+    const { plan, after, before, limit, keysOnly } = this.#step;
+    if (after !== null && !comesBefore(after, position, plan.isReverse)) return;
+    if (before !== null && !comesBefore(position, before, plan.isReverse)) return;
+    this.matchCount += 1;
     if (limit === 0) return;
-    hits.push({ position, key: bytesOfString(key), value: keysOnly ? EMPTY_BYTES : value.slice(), expiryMs });
-    byteCount += key.length + (keysOnly ? 0 : value.length);
-    if (byteCount > HIT_BYTES_MAX || (sorted === null && hits.length === limit)) budget.left = 0;
-  };
-  const visitValue = (key: string, version: Version): void => {
-    budget.read(version);
-    take(positionOf(plan, key, version.value, null), key, version);
-  };
-  const visitEntry = (entryKey: string, entry: Version, entryBytes: Uint8Array): void => {
-    const keyStart = keyStartOf(entry.value);
-    const isOnly = isOnlyEntry(entry.value);
-    const key = entryKey.slice(keyStart);
-    const version = covers(plan.prefixes, key) ? rows.get("values", entryBytes, keyStart) : null;
-    if (version === null) return;
-    budget.read(version);
+    this.hits.push({ position, key, value: keysOnly ? EMPTY_BYTES : value, expiryMs });
+    this.#byteCount += key.length + (keysOnly ? 0 : value.length);
+    if (this.#byteCount > HIT_BYTES_MAX || (plan.sorted === null && this.hits.length === limit)) this.budget.left = 0;
+  }
+}
+
+function walkValues(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits): string | null {
+  return walkStep(rows, walk, found.budget, (key, version) => {
+    found.budget.read(version);
+    const position = positionOf(plan, key, version.value, null);
+    if (position !== null) found.add(position, bytesOfString(key), version.value.slice(), version.expiryMs);
+  });
+}
+
+/** Collects entries, and then looks up their values together. */
+function walkEntries(
+  rows: QueriedRows,
+  walk: Walk,
+  { plan, from, limit, visitsMax }: QueryStep,
+  found: StepHits,
+): string | null {
+  const { sorted, isExact, prefixes } = plan;
+  const mayEndSoon = sorted === null && limit > 0 && from === null;
+  const wantedCount = mayEndSoon ? (isExact ? limit : 4 * limit) : Number.POSITIVE_INFINITY;
+  const budget = new Budget(visitsMax / 2);
+  const candidates: Candidate[] = [];
+  const keys: Uint8Array[] = [];
+  const reached = walkStep(rows, walk, budget, (entryKey, { value, stampHigh, stampLow }) => {
+    const key = entryKey.slice(keyStartOf(value));
+    if (!covers(prefixes, key)) return;
+    candidates.push({ entryKey, key, isOnly: isOnlyEntry(value), stampHigh, stampLow });
+    if (keys.push(bytesOfString(key)) === wantedCount) budget.left = 0;
+  });
+  const versions = rows.values(keys);
+  for (let at = 0; at < candidates.length; at++) {
+    const { entryKey, key, isOnly, stampHigh, stampLow } = candidates[at]!;
+    const version = versions.next().value;
+    if (!version) continue;
+    found.budget.read(version);
     const met = entryKey.slice(HEAD_BYTES);
     // This version has written the entry, so its value need not be parsed.
-    const isProven = isOnly && version.stampHigh === entry.stampHigh && version.stampLow === entry.stampLow;
-    take(isProven && plan.isExact && sorted === null ? met : positionOf(plan, key, version.value, met), key, version);
-  };
-  const from = step.from ?? (sorted === null && after !== null ? head + after : null);
-  const walk = { space: head === "" ? "values" : "entries", ranges, isReverse, from } as const;
-  const reached = walkStep(rows, walk, budget, head === "" ? visitValue : visitEntry);
-  const hasWide = head !== "" && step.from === null && rows.get("entries", bytesOfString(head + HAS_WIDE), 0) !== null;
-  return { hits: sorted === null ? hits : sortHits(hits, isReverse).slice(0, limit), matchCount, reached, hasWide };
+    const isProven = isOnly && version.stampHigh === stampHigh && version.stampLow === stampLow;
+    const position = isProven && isExact && sorted === null ? met : positionOf(plan, key, version.value, met);
+    if (position !== null) found.add(position, keys[at]!, version.value, version.expiryMs);
+    if (found.budget.left <= 0) return entryKey;
+  }
+  return reached;
 }
 
 export function sortHits(hits: Hit[], isReverse: boolean): Hit[] {

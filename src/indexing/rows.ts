@@ -11,7 +11,7 @@ export interface Range {
   readonly high: string;
 }
 
-/** A version that is neither removed nor expired. It is valid until the next `get`, or the next move of its walk. */
+/** A version that is neither removed nor expired. In a walk it is valid until the next move or look-up. */
 export interface Version {
   readonly value: Uint8Array;
   readonly expiryMs: number;
@@ -33,6 +33,11 @@ export interface Rows {
     isReverse: boolean,
     visit: (key: Uint8Array, version: Version | null) => boolean,
   ): boolean;
+}
+
+export interface QueriedRows extends Rows {
+  /** Looks up keys of the bucket together, which is faster. Each version owns its value. Throws CORRUPTION. */
+  values(keys: readonly Uint8Array[]): Iterator<Version | null, void>;
 }
 
 export const PASSED_PER_VISIT = 16;

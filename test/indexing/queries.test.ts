@@ -49,6 +49,10 @@ class MemoryRows {
     return this.spaces[space].get(byteString(key, start)) ?? null;
   }
 
+  values(keys) {
+    return keys.values().map((key) => this.get("values", key, 0));
+  }
+
   walk(space, { low, high }, isReverse, visit): boolean {
     const keys = [...this.spaces[space].keys()].filter((key) => key >= low && (high === "" || key < high)).sort();
     return (isReverse ? keys.reverse() : keys).every((key) => visit(bytesOfString(key), this.spaces[space].get(key)));

@@ -3,14 +3,27 @@ import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { MAX_STAMP } from "../../core/stamp.ts";
-import { PASSED_PER_VISIT, type Range, type Rows, type Space, type Version } from "../../indexing/rows.ts";
-import { isVisible } from "../../record/version.ts";
+import {
+  PASSED_PER_VISIT,
+  type QueriedRows,
+  type Range,
+  type Rows,
+  type Space,
+  type Version,
+} from "../../indexing/rows.ts";
+import { isVisible, VersionKind } from "../../record/version.ts";
+import { type BatchedKey, LookUpBatch } from "../../storage/look-up-batch.ts";
 import { ShardIterator } from "../reads/shard-iterator.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 const NOTHING = (): void => undefined;
 
-export class StoreRows implements Rows {
+const BATCH_KEYS_MAX = 64;
+/** One of each for the thread. */
+const BATCH = new LookUpBatch();
+const HASHES = new Uint32Array(BATCH_KEYS_MAX);
+
+export class StoreRows implements QueriedRows {
   readonly #store: VersionStore;
   readonly #bucket: number;
   readonly #nowMs: number;
@@ -30,6 +43,26 @@ export class StoreRows implements Rows {
     return { value: store.valueBytes.subarray(store.valueStart, store.valueEnd), expiryMs, stampHigh, stampLow };
   }
 
+  *values(keys: readonly Uint8Array[]): Generator<Version | null, void> {
+    const store = this.#store;
+    const bucket = this.#bucket;
+    for (let first = 0; first < keys.length; first += BATCH_KEYS_MAX) {
+      const some = keys.slice(first, first + BATCH_KEYS_MAX);
+      const batched = this.#searchTables(some);
+      for (let at = 0; at < some.length; at++) {
+        const key = some[at]!;
+        const { isComplete = false, lookUp } = batched[at] ?? {};
+        const isKnown = isComplete && lookUp!.found?.kind !== VersionKind.pointer;
+        const found = isKnown ? lookUp!.found : store.find(bucket, key, 0, key.length, HASHES[at]!) ? store : null;
+        if (found === null || !isVisible(found.kind, found.expiryMs, this.#nowMs)) yield null;
+        else {
+          const { expiryMs, stampHigh, stampLow } = found;
+          yield { value: found.valueBytes.slice(found.valueStart, found.valueEnd), expiryMs, stampHigh, stampLow };
+        }
+      }
+    }
+  }
+
   walk(space: Space, { low, high }: Range, isReverse: boolean, visit: Parameters<Rows["walk"]>[3]): boolean {
     const bounds = { low: bytesOfString(low), high: high === "" ? null : bytesOfString(high) };
     const range = { bucket: this.#idOf(space), prefix: EMPTY_BYTES, ...bounds };
@@ -44,6 +77,23 @@ export class StoreRows implements Rows {
       else iterator.next();
     }
     return true;
+  }
+
+  /** Null for a key that needs a single look-up. */
+  #searchTables(keys: readonly Uint8Array[]): readonly (BatchedKey | null)[] {
+    const { memtables, tree, undecided } = this.#store;
+    const bucket = this.#bucket;
+    for (let at = 0; at < keys.length; at++) HASHES[at] = murmur3(keys[at]!, 0, keys[at]!.length, bucket);
+    memtables.warm(HASHES, keys.length);
+    if (undecided.any || tree.tableCount === 0) return [];
+    BATCH.clear();
+    const batched = keys.map((key, at) =>
+      memtables.find(bucket, key, 0, key.length, HASHES[at]!) === null
+        ? BATCH.add(bucket, key, 0, key.length, HASHES[at]!)
+        : null,
+    );
+    tree.findMany(BATCH);
+    return batched;
   }
 
   #idOf(space: Space): number {
