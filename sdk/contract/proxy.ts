@@ -1,0 +1,92 @@
+/**
+ * Stands between a driver and all nodes of a cluster. It replaces the addresses in topologies with its own, so that a
+ * driver that discovers the other nodes stays behind it. A scenario can see, change and drop frames.
+ */
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { decode, encode } from "@msgpack/msgpack";
+
+export const FRAME = { operation: 3, commit: 21, watch: 33, welcome: 129, topology: 141, document: 161 };
+const HEADER_BYTES = 16;
+const PREAMBLE_BYTES = 4;
+
+export interface Request {
+  readonly node: number;
+  readonly type: number;
+  readonly body: unknown[];
+}
+
+/** "hold" drops the reply, "cut" closes the connection instead, and an array replaces the body. */
+type Fate = "pass" | "hold" | "cut" | unknown[];
+
+export class ClusterProxy implements Disposable {
+  readonly addresses: string[] = [];
+  readonly requests: Request[] = [];
+  onReply: (request: Request, type: number, body: unknown[]) => Fate = () => "pass";
+  readonly #ports: readonly number[];
+  readonly #servers: Server[] = [];
+  readonly #sockets = new Set<Socket>();
+
+  private constructor(ports: readonly number[]) {
+    this.#ports = ports;
+  }
+
+  static async open(ports: readonly number[]): Promise<ClusterProxy> {
+    const proxy = new ClusterProxy(ports);
+    for (const node of ports.keys()) {
+      const server = createServer((socket) => proxy.#serve(socket, node));
+      await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+      proxy.#servers.push(server);
+      proxy.addresses.push(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+    }
+    return proxy;
+  }
+
+  [Symbol.dispose](): void {
+    for (const server of this.#servers) server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #serve(client: Socket, node: number): void {
+    const upstream = connect(this.#ports[node]!, "127.0.0.1");
+    const cut = () => [client, upstream].map((socket) => socket.destroy());
+    for (const socket of [client, upstream]) this.#sockets.add(socket.setNoDelay().on("error", cut).on("close", cut));
+    const asked = new Map<number, Request>();
+    onFrames(client, PREAMBLE_BYTES, (id, type, body) => {
+      asked.set(id, { node, type, body });
+      this.requests.push({ node, type, body });
+    });
+    client.on("data", (data) => upstream.write(data));
+    onFrames(upstream, 0, (id, type, body, frame) => {
+      const request = asked.get(id);
+      let fate = id === 0 || request === undefined ? "pass" : this.onReply(request, type, body);
+      if (fate === "pass" && (type === FRAME.welcome || type === FRAME.topology)) {
+        for (const member of (type === FRAME.welcome ? body[5] : body)[3])
+          member[1] = this.addresses[this.#ports.indexOf(Number(member[1].split(":")[1]))] ?? "";
+        fate = body;
+      }
+      if (fate === "cut") cut();
+      else if (fate !== "hold" && !client.destroyed) client.write(fate === "pass" ? frame : withBody(frame, fate));
+    });
+  }
+}
+
+function onFrames(socket: Socket, skipped: number, handle: (id, type, body, frame: Buffer) => void): void {
+  let held = Buffer.alloc(0);
+  let at = skipped;
+  socket.on("data", (data: Buffer) => {
+    held = Buffer.concat([held, data]);
+    while (held.length >= at + HEADER_BYTES && held.length >= at + held.readUInt32LE(at)) {
+      const frame = held.subarray(at, at + held.readUInt32LE(at));
+      held = held.subarray(at + frame.length);
+      at = 0;
+      handle(frame.readUInt32LE(12), frame[8], decode(frame.subarray(HEADER_BYTES)), frame);
+    }
+  });
+}
+
+function withBody(old: Buffer, body: unknown): Buffer {
+  const frame = Buffer.concat([old.subarray(0, HEADER_BYTES), encode(body)]);
+  frame.writeUInt32LE(frame.length, 0);
+  frame.writeUInt32LE(Bun.hash.crc32(frame.subarray(8)), 4);
+  return frame;
+}

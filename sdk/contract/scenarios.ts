@@ -1,0 +1,242 @@
+/** The parts of the contract that need more than a sequence of calls: a proxy, killed nodes, or much data. */
+import assert from "node:assert/strict";
+import { connect } from "../../src/client.ts";
+import { ClusterProxy, FRAME } from "./proxy.ts";
+import { PATIENT_MS, type Stage } from "./stage.ts";
+
+/** Sends a step with the test's client and bucket, checks its `ok` or `error`, and returns the actual `ok`. */
+export type Call = (op: string, fields?: Record<string, unknown>) => Promise<never>;
+
+export interface Scenario {
+  readonly name: string;
+  readonly settings?: Record<string, string>;
+  /** It kills nodes, so it runs after the tests that need the leaders to stay. */
+  readonly kills?: true;
+  run(call: Call, stage: Stage, bucket: string): Promise<void>;
+}
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
+const sorted = (numbers: number[]): number[] => numbers.toSorted((a, b) => a - b);
+const textOf = (bytes: unknown): string => Buffer.from(bytes as Uint8Array).toString();
+
+/** Connects the test's client again, to one node behind a new proxy. */
+async function behindProxy(call: Call, stage: Stage): Promise<ClusterProxy> {
+  const proxy = await ClusterProxy.open(stage.cluster.clientPorts);
+  await call("close");
+  await call("connect", { nodes: proxy.addresses.slice(0, 1), trust: "$trust", timeoutMs: PATIENT_MS });
+  return proxy;
+}
+
+/** Closes the connection instead of delivering the next reply to a request of this type. */
+function cutOnce(proxy: ClusterProxy, type: number): void {
+  proxy.onReply = (request) => {
+    if (request.type !== type) return "pass";
+    proxy.onReply = () => "pass";
+    return "cut";
+  };
+}
+
+/** Replaces each proof with the result of `lie`. */
+function lieWith(proxy: ClusterProxy, lie: (proof) => unknown): void {
+  proxy.onReply = (_, type, [json]) =>
+    type === FRAME.document ? [Buffer.from(JSON.stringify(lie(JSON.parse(textOf(json)))))] : "pass";
+}
+
+const PROOF = ["PROOF", "never"];
+const flipped = (hash: string): string => (hash[0] === "A" ? "B" : "A") + hash.slice(1);
+const LIES = [
+  (proof) => ({ ...proof, value: btoa("666") }),
+  (proof) => ({ ...proof, value: null }),
+  (proof) => ({ ...proof, path: proof.path.map((hash) => hash && flipped(hash)) }),
+  (proof) => ({ ...proof, path: proof.path.slice(1) }),
+  (proof) => ({ ...proof, path: 7 }),
+  // One signature is too few, also if it stands there twice.
+  (proof) => ({ ...proof, note: proof.note.replace(/(\n— .*\n)[\s\S]*/, "$1") }),
+  (proof) => ({ ...proof, note: proof.note.replace(/\n(— .*\n)[\s\S]*/, "\n$1$1") }),
+  (proof) => ({ ...proof, note: proof.note.replace(/(— \S+ .{20})(.)/g, (_, head, one) => head + flipped(one)) }),
+  () => ({}),
+];
+
+function verifiedReads(integrity: string): Scenario {
+  return {
+    name: `a verified read of a ${integrity} refuses every lie of a proxy`,
+    settings: { integrity },
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage);
+      const twin = await stage.newBucket({ integrity });
+      for (const n of upTo(5)) for (const name of [bucket, twin]) await stage.db.bucket(name).put(`k${n}`, n);
+      let old = null;
+      lieWith(proxy, (proof) => (old = proof));
+      await call("get", { key: "k1", verify: true, ok: { value: 1 } });
+      await call("put", { key: "k6", value: 6 });
+      proxy.onReply = () => "pass";
+      await call("get", { key: "k6", verify: true, ok: { value: 6 } });
+      // These proofs are valid, but old, of another key, and of another bucket.
+      const others = [old, await stage.db.bucket(bucket).prove("k2"), await stage.db.bucket(twin).prove("k1")];
+      for (const lie of [...LIES, ...others.map((proof) => () => proof)]) {
+        lieWith(proxy, lie);
+        await call("get", { key: "k1", verify: true, error: PROOF, lie: String(lie) });
+      }
+      proxy.onReply = () => "pass";
+      await call("get", { key: "k1", verify: true, ok: { value: 1 } });
+      await stage.db.buckets.drop(bucket, { force: true });
+      await stage.db.buckets.create(bucket, { integrity });
+      for (const n of upTo(7)) await stage.db.bucket(bucket).put(`k${n}`, -n);
+      await call("get", { key: "k1", verify: true, error: PROOF });
+      await call("close");
+    },
+  };
+}
+
+export const SCENARIOS: readonly Scenario[] = [
+  {
+    name: "a client that knows one node sends each key to its leader",
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage);
+      await using model = await connect({ nodes: proxy.addresses });
+      const keys = upTo(12).flatMap((n) => [`key-${n}`, `é{tag${n}}x`, `{}${"k".repeat(n)}`]);
+      const routesOf = async (put: (key: string) => PromiseLike<unknown>) => {
+        proxy.requests.length = 0;
+        for (const key of keys) await put(key);
+        return proxy.requests.filter(({ type }) => type === FRAME.operation).map(({ node }) => node);
+      };
+      // A client may learn the routes in the background, and the leaders of a new cluster still move.
+      for (let round = 1; ; round++) {
+        const actual = await routesOf((key) => call("put", { key, value: 1 }));
+        const expected = await routesOf((key) => model.bucket(bucket).put(key, 1));
+        if (new Set(expected).size > 1 && Bun.deepEquals(actual, expected)) break;
+        assert(round < 30, `the keys went to the nodes ${actual}, and their leaders are ${expected}`);
+        await Bun.sleep(round * 50);
+      }
+      await call("close");
+    },
+  },
+  {
+    name: "a write and a commit whose replies are lost are executed once",
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage);
+      cutOnce(proxy, FRAME.operation);
+      await call("increment", { key: "n", by: "1", ok: "1" });
+      cutOnce(proxy, FRAME.operation);
+      await call("put", { key: "new", value: 1, ifAbsent: true });
+      cutOnce(proxy, FRAME.commit);
+      const steps = [{ op: "increment", bucket, key: "n", by: "1" }];
+      await call("transaction", { steps, ok: { attempts: 1, results: ["2"] } });
+      cutOnce(proxy, FRAME.operation);
+      await call("get", { key: "n", ok: { value: 2 } });
+      await call("close");
+    },
+  },
+  {
+    name: "a write to a quorum bucket whose reply is lost has an unknown outcome",
+    settings: { consistency: "quorum" },
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      await call("put", { key: "k", value: 1, level: "all" });
+      assert.equal(proxy.requests.findLast(({ type }) => type === FRAME.operation)?.body[7], "all");
+      cutOnce(proxy, FRAME.operation);
+      await call("put", { key: "k", value: 2, error: ["UNKNOWN_OUTCOME", "unknown"] });
+      cutOnce(proxy, FRAME.operation);
+      await call("get", { key: "k", ok: { value: 2 } });
+      await call("close");
+    },
+  },
+  {
+    name: "a timeout is safe for a read and unknown for a write",
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      await call("put", { key: "k", value: 1 });
+      proxy.onReply = ({ type }) => (type === FRAME.operation ? "hold" : "pass");
+      await call("get", { key: "k", timeoutMs: 300, error: ["DEADLINE_EXCEEDED", "safe"] });
+      await call("put", { key: "k", value: 2, timeoutMs: 500, error: ["DEADLINE_EXCEEDED", "unknown"] });
+      proxy.onReply = () => "pass";
+      await call("get", { key: "k", ok: { value: "$_" } });
+      await call("close");
+    },
+  },
+  verifiedReads("ledger"),
+  verifiedReads("state"),
+  {
+    name: "scans, queries and watches continue over many pages",
+    settings: { changes: "1h" },
+    async run(call, stage, bucket) {
+      const all = upTo(3_000).map((n) => ({ key: `k${10_000 + n}`, value: { n, text: "x".repeat(500) } }));
+      await call("watch", { watch: "w", prefix: "k" });
+      await stage.db.bucket(bucket).putMany(all.map(({ key, value }) => [key, value]));
+      await call("scan", { ok: all });
+      // A connection has at most 16 scans, so a scan that is left must be cancelled.
+      for (const _ of upTo(20)) await call("scan", { take: 1, ok: all.slice(0, 1) });
+      await call("getMany", { list: all.map(({ key }) => key), ok: all.map(({ value }) => ({ value })) });
+      await call("transaction", { steps: [{ op: "scan", bucket }], ok: { results: [all] } });
+      await call("createIndex", { name: "n", fields: [["n", "number"]] });
+      await call("find", { where: { n: { gt: 2_000 } }, ok: all.slice(2_000) });
+      const events: { value: { n: number } }[] = await call("next", { watch: "w", count: all.length });
+      assert.deepEqual(sorted(events.map(({ value }) => value.n)), upTo(all.length));
+      // Each of these changes is a page of its own, so the watch needs more credits.
+      for (const n of upTo(80)) {
+        await stage.db.bucket(bucket).put("k", n);
+        await call("next", { watch: "w", count: 1, ok: [{ value: n }] });
+      }
+      await call("unwatch", { watch: "w" });
+      const value = "0123456789".repeat(300_000);
+      await call("put", { key: "large", value });
+      await call("get", { key: "large", ok: { value } });
+    },
+  },
+  {
+    name: "transactions of 8 tasks on one key lose no update",
+    async run(call) {
+      const counts = await call("countUp", { key: "n", tasks: 8, times: 10, transactional: true });
+      assert.deepEqual(sorted(counts), upTo(80));
+    },
+  },
+  {
+    name: "a watch resumes after its node is killed",
+    settings: { changes: "1h" },
+    kills: true,
+    async run(call, stage, bucket) {
+      using proxy = await behindProxy(call, stage);
+      const write = async (values: number[]) => {
+        for (const value of values) await stage.db.bucket(bucket).put("k", value);
+      };
+      await call("watch", { watch: "w", key: "k" });
+      await write([1, 2, 3]);
+      await call("next", { watch: "w", count: 2, ok: [{ value: 1 }, { value: 2 }] });
+      const { node } = proxy.requests.findLast(({ type }) => type === FRAME.watch)!;
+      await stage.cluster.kill(node);
+      try {
+        await write([4, 5]);
+        await call("next", { watch: "w", count: 3, ok: [{ value: 3 }, { value: 4 }, { value: 5 }] });
+      } finally {
+        await stage.cluster.restart(node);
+      }
+      await call("unwatch", { watch: "w" });
+      await call("close");
+    },
+  },
+  {
+    name: "20 tasks count to exactly 10,000 through two leader kills",
+    settings: { placement: "single" },
+    kills: true,
+    async run(call, { cluster, db }, bucket) {
+      const { shard } = (await db.buckets.list()).find(({ name }) => name === bucket)!;
+      const counts: number[] = [];
+      for (const before of [0, 5_000]) {
+        const leader = await cluster.leader(shard);
+        let isCounting = true;
+        const counting = call("countUp", { key: "n", tasks: 20, times: 250 }).finally(() => (isCounting = false));
+        const killing = async () => {
+          while (isCounting && ((await db.bucket<number>(bucket).get("n")) ?? 0) < before + 500) await Bun.sleep(2);
+          assert(isCounting, "the count ended before the kill");
+          await cluster.kill(leader);
+          await cluster.leader(shard).finally(() => cluster.restart(leader));
+        };
+        for (const result of await Promise.allSettled([counting, killing()]))
+          if (result.status === "rejected") throw result.reason;
+        counts.push(...((await counting) as number[]));
+      }
+      assert.deepEqual(sorted(counts), upTo(10_000));
+      await call("get", { key: "n", ok: { value: 10_000 } });
+    },
+  },
+];
