@@ -1,6 +1,7 @@
 /**
  * An embedded bucket with an index beside `bun:sqlite` with an index on the same JSON field. Both sync each batch, and
- * both decode the values of their hits. The figures are medians of alternating rounds.
+ * both decode the values of their hits. The figures are medians of alternating rounds. The first queries start the
+ * compactions that the load has deferred, so queries are measured both at once and after those have ended.
  *
  *   bun bench/features/indexes.ts [--records 100000,1000000] [--rounds 7]
  */
@@ -73,6 +74,14 @@ async function rate(count: number, work: () => Promise<void>): Promise<number> {
   return (1000 * count) / (performance.now() - beganMs);
 }
 
+async function untilIdle(): Promise<void> {
+  for (let micros = Number.POSITIVE_INFINITY; micros > 50_000; ) {
+    const before = process.cpuUsage();
+    await Bun.sleep(1500);
+    micros = process.cpuUsage(before).user;
+  }
+}
+
 const printRow = printTable("work                    ", "records", "EnvelopeDB", "bun:sqlite", "ratio");
 for (const count of values.records.split(",").map(Number)) {
   const directory = mkdtempSync(`${tmpdir()}/envelopedb-bench-`);
@@ -91,16 +100,16 @@ for (const count of values.records.split(",").map(Number)) {
     });
   });
   const random = new Random(1);
-  const queries = await takeTurns([ours, theirs], rounds + 2, (store) =>
+  const query = (store: Store): Promise<number> =>
     rate(QUERIES, async () => {
       for (let n = 0; n < QUERIES; n++)
         if ((await store.find(`customer:${random.below(customers)}`)).length !== HITS) throw new Error("wrong hits");
-    }),
-  );
+    });
+  const first = await takeTurns([ours, theirs], 3, query);
+  await untilIdle();
+  const later = await takeTurns([ours, theirs], rounds, query);
   const print = (work: string, [own, other]: number[]): void => printRow(work, count, own!, other!, own! / other!);
   print(`puts in batches of ${BATCH}`, puts.map(median));
-  print(
-    `queries with ${HITS} hits`,
-    queries.map((all) => median(all.slice(2))),
-  );
+  print("queries after the load", first.map(median));
+  print("queries after compaction", later.map(median));
 }

@@ -1,27 +1,125 @@
-/** The functions that all ports call for indexes and queries, on a node with four shards. */
-import { expect, spyOn, test } from "bun:test";
-import { NodeCoordinator } from "../../src/cluster/node-coordinator.ts";
-import { ANYBODY } from "../../src/server/access/principal.ts";
-import { checkIndex, createIndex, dropIndex, listIndexes } from "../../src/server/find/indexes.ts";
-import { countFound, find } from "../../src/server/find/queries.ts";
-import { serve } from "./http/served.ts";
+/** Indexes follow every kind of write on a node with four shards, and unique ones refuse every kind of duplicate. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { DuplicateError, open } from "../../src/embedded.ts";
+import { cli } from "../cli/import/served-database.ts";
+import { temporaryDirectory } from "../cli/run-main.ts";
+import { RespPeer } from "../cluster/changes/resp-peer.ts";
+import { tamper } from "../process/compare/tampering.ts";
+import { figure, type Served, serve, until } from "./http/served.ts";
 
-test("an index is built on stored values, answers queries, and is dropped", async () => {
-  using keysOf = spyOn(NodeCoordinator.prototype, "keysOf");
-  await using database = (await serve()).database;
-  await Promise.all(Array.from({ length: 300 }, (_, n) => database.bucket("0").put(`k${n}`, { odd: n % 2 === 1, n })));
-  const record = (_, next) => next({ begin() {}, end() {} });
-  const actor = { coordinator: keysOf.mock.contexts[0], principal: ANYBODY, pace: null, record, outcomeOf: String };
-  const asker = { actor, bucket: "0", isAbandoned: () => false };
-  const call = (work, ...given) => new Promise((done) => work(asker, ...given, done));
+const REFUSAL = 'DUPLICATE another key has the same mail in the unique index "by"; nothing was done';
 
-  await call(createIndex, "by", { fields: { odd: "boolean", n: "number" } });
-  while ((await call(listIndexes))[0].state === "building") await Bun.sleep(5);
-  expect(await call(checkIndex, "by", "verify")).toMatchObject({ entries: 300, missing: 0, stale: 0 });
-  const query = { where: { odd: true, n: { gte: 100 } }, orderBy: "n", limit: 2 };
-  const second = await call(find, { ...query, after: (await call(find, query)).cursor });
-  expect(second.entries.map(({ key }) => Buffer.from(key).toString())).toEqual(["k105", "k107"]);
-  expect(await call(countFound, query)).toEqual({ count: 100, index: "by" });
-  await call(dropIndex, "by");
-  expect((await call(find, query)).code).toBe("NO_INDEX");
+let served: Served;
+let resp: RespPeer;
+
+beforeAll(async () => {
+  served = await serve();
+  resp = new RespPeer(Number(served.client.split(":")[1]));
+});
+afterAll(async () => {
+  resp[Symbol.dispose]();
+  await served.database.close();
+});
+
+async function indexed(name: string, unique = false) {
+  await served.database.buckets.create(name, { placement: unique ? "single" : "spread" });
+  const bucket = served.database.bucket(name);
+  await bucket.indexes.create("by", { fields: { mail: "string" }, unique });
+  await resp.ask(`USE ${name}`);
+  return bucket;
+}
+
+async function keysWith(bucket, mail): Promise<string> {
+  return (await bucket.find({ where: { mail } })).entries.map(({ key }) => key).join(" ");
+}
+
+const json = (mail: string) => JSON.stringify({ mail });
+
+test("entries follow commands that compute, move, copy and expire values", async () => {
+  const bucket = await indexed("commands");
+  await resp.ask(`MSET a ${json("x")} b ${json("x")} c ${json("x")} d ${json("x")} e {"mail":`, 'APPEND e "x"}');
+  await resp.ask("RENAME a f", "COPY b g", "SETRANGE c 9 y", "DEL d", "EXPIRE b 1000", "PEXPIRE g 1");
+  await Bun.sleep(5);
+  expect([await keysWith(bucket, "x"), await keysWith(bucket, "y")]).toEqual(["b e f", "c"]);
+  expect(await bucket.indexes.verify("by")).toMatchObject({ ok: true, entries: 4 });
+  await resp.ask("FLUSHDB", `SET h ${json("x")}`);
+  expect(await keysWith(bucket, "x")).toBe("h");
+});
+
+test("a value with very many elements is found in its place, and a unique index refuses it", async () => {
+  const bucket = await indexed("wide");
+  const mail = Array.from({ length: 300 }, (_, n) => `m${n}`);
+  await bucket.putMany(Object.entries({ a: { mail: "m0" }, wide: { mail }, z: { mail: "n" } }));
+  expect(await keysWith(bucket, { gte: "m" })).toBe("a wide z");
+  expect(await keysWith(bucket, "m299")).toBe("wide");
+  expect((await (await indexed("narrow", true)).put("wide", { mail }).catch((error) => error)).code).toBe("TOO_LARGE");
+});
+
+test("no command, transaction or script makes a duplicate, and a swap is none", async () => {
+  const bucket = await indexed("users", true);
+  await resp.ask(`MSET a ${json("x")} b ${json("y")} none {} other {}`);
+  const script = "redis.call('set',KEYS[1],ARGV[1])";
+  const refused = [`SET c ${json("x")}`, "COPY a c", "SETRANGE b 9 x", `MSET c ${json("z")} d ${json("z")}`];
+  for (const line of [...refused, `EVAL ${script} 1 c ${json("x")}`]) expect(await resp.ask(line)).toBe(REFUSAL);
+  expect(await resp.ask("MULTI", "DEL b", `SET c ${json("x")}`, "EXEC")).toBe(REFUSAL);
+  resp.send(...["z", "x", "w"].map((mail) => `EVAL ${script} 1 key-${mail} ${json(mail)}`));
+  expect(await resp.take(3)).toEqual(["nil", REFUSAL, "nil"]);
+  expect(await resp.ask(`MSET a ${json("y")} b ${json("x")}`)).toBe("OK");
+  expect(await resp.ask("RENAME a renamed")).toBe("OK");
+  await resp.ask("PEXPIRE b 1");
+  await Bun.sleep(5);
+  await bucket.put("heir", { mail: "x" });
+  expect(await keysWith(bucket, { gte: "" })).toBe("key-w heir renamed key-z");
+});
+
+test("of transactions over two buckets and plain puts, one gets a unique value", async () => {
+  const users = await indexed("racing", true);
+  for (let round = 0; round < 10; round++) {
+    const value = { mail: `m${round}` };
+    const transact = (n: number) =>
+      served.database.transaction(async (t) => {
+        await t.bucket("racing").put(`${round}/${n}`, value);
+        await t.bucket("0").put(`${round}/${n}`, 1);
+      });
+    const put = (n: number) => Bun.sleep(round % 4).then(() => users.put(`${round}/${n}`, value));
+    const outcomes = await Promise.allSettled([0, 1, 2, 3, 4, 5].map((n) => (n < 4 ? transact(n) : put(n))));
+    expect(outcomes.filter(({ reason }) => reason instanceof DuplicateError)).toHaveLength(5);
+    expect(await served.database.bucket("0").count({ prefix: `${round}/` })).toBeLessThan(2);
+  }
+  expect(await users.indexes.verify("by")).toMatchObject({ ok: true, entries: 10 });
+});
+
+test("stored duplicates fail a build, which can begin again", async () => {
+  await served.database.buckets.create("late", { placement: "single" });
+  const bucket = served.database.bucket("late");
+  const create = () => bucket.indexes.create("by", { fields: { mail: "string" }, unique: true });
+  await bucket.putMany(Array.from({ length: 3000 }, (_, n) => [`k${n}`, { mail: `m${n % 2999}` }]));
+  expect((await create().catch((error) => error)).message).toEndWith("k2999 and k0");
+  await bucket.put("more", { mail: "m1" });
+  await Promise.all([bucket.delete("more"), bucket.delete("k0")]);
+  expect(await create()).toMatchObject({ state: "ready", keysRead: 2999 });
+  await until(async () => (await figure(served, "index_builds_unfinished")) === 0);
+});
+
+test("verify compares the tables of a stopped database, which keep no entry of a dropped index", async () => {
+  using directory = temporaryDirectory();
+  {
+    await using database = await open({ path: directory.path, compression: "none" });
+    const bucket = database.bucket("0");
+    await bucket.putMany(Object.entries({ a: { mail: "first", gone: "dropped" }, b: { mail: "second", n: 7 } }));
+    await bucket.indexes.create("gone", { fields: { gone: "string" } });
+    await bucket.indexes.create("by", { fields: { mail: "string" } });
+    await bucket.indexes.drop("gone");
+    const ports = await database.serve({ client: "127.0.0.1:0" });
+    await until(async () => (await figure(ports, "index_builds_unfinished")) === 0);
+    using peer = new RespPeer(Number(ports.client.split(":")[1]));
+    expect(await peer.ask("FLUSH", "MERGE")).toBe("OK");
+  }
+  expect(await cli("verify", directory.path)).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("2 entries match"),
+  });
+  expect(() => tamper(directory.path, "0dropped")).toThrow("no file");
+  tamper(directory.path, '"second","n"', 1);
+  expect(await cli("verify", directory.path)).toMatchObject({ code: 1, out: expect.stringContaining("1 are stale") });
 });
