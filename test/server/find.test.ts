@@ -1,8 +1,7 @@
 /** Indexes follow every kind of write on a node with four shards, and unique ones refuse every kind of duplicate. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { DuplicateError, open } from "../../src/embedded.ts";
-import { cli } from "../cli/import/served-database.ts";
-import { temporaryDirectory } from "../cli/run-main.ts";
+import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { tamper } from "../process/compare/tampering.ts";
 import { figure, type Served, serve, until } from "./http/served.ts";
@@ -115,11 +114,11 @@ test("verify compares the tables of a stopped database, which keep no entry of a
     using peer = new RespPeer(Number(ports.client.split(":")[1]));
     expect(await peer.ask("FLUSH", "MERGE")).toBe("OK");
   }
-  expect(await cli("verify", directory.path)).toMatchObject({
+  expect(await runMain(["verify", directory.path])).toMatchObject({
     code: 0,
     out: expect.stringContaining("2 entries match"),
   });
   expect(() => tamper(directory.path, "0dropped")).toThrow("no file");
   tamper(directory.path, '"second","n"', 1);
-  expect(await cli("verify", directory.path)).toMatchObject({ code: 1, out: expect.stringContaining("1 are stale") });
+  expect(await runMain(["verify", directory.path])).toMatchObject({ code: 1, out: expect.stringContaining("1 are stale") });
 });

@@ -169,7 +169,7 @@ test("RESP and REST manage schemas", async () => {
 });
 
 // The service is served from the bundle in lib/, which `bun run build:lib` renews.
-test.skipIf(!("addSchema" in proto.Database.method))("gRPC manages schemas", async () => {
+test("gRPC manages schemas", async () => {
   const { name: bucket } = await guarded();
   const call = async (method, more = {}) =>
     (await served.ask(`POST /envelopedb.v1.Database/${method}`, { bucket, ...more })).json;

@@ -76,7 +76,7 @@ test("a user finds and counts only the keys of the granted prefix, and changes n
 });
 
 // A node serves the methods of the bundle in lib/, which `bun run build:lib` renews.
-test.skipIf(!("find" in proto.Database.method))("gRPC has the same calls", async () => {
+test("gRPC has the same calls", async () => {
   await using served = await filled();
   const client = grpcClient(served.address);
   using _ = { [Symbol.dispose]: () => client.close() };
