@@ -199,6 +199,37 @@ type SettingOptions<IsChangeable extends boolean> = {
 declare const LEVELS: readonly ["quorum", "one", "local_quorum", "all"];
 type Level = (typeof LEVELS)[number];
 
+type TuplePart = string | number | bigint | boolean | Uint8Array;
+/** Parts of different types sort in the order bytes, string, bigint, number, boolean. So 1 and 1n are two keys. */
+type Tuple = readonly TuplePart[];
+
+/** The types that database.ts shares with the interface of queries (find/find-types.ts). */
+
+/** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
+type Key = string | Uint8Array | Tuple;
+interface CallOptions {
+    /** The longest time that the call may take, including retries. Then it rejects with DEADLINE_EXCEEDED. */
+    readonly timeoutMs?: number;
+    /** Cancels the call, which rejects with CANCELLED and has the signal's reason as `cause`. */
+    readonly signal?: AbortSignal;
+    /** A W3C `traceparent`: the node records its work for this call in that trace. */
+    readonly traceparent?: string | undefined;
+}
+interface Entry<T, K = string> {
+    readonly key: K;
+    /** The exact key, which matters if it is not UTF-8. */
+    readonly keyBytes: Uint8Array;
+    readonly value: T;
+    /** Null if the key does not expire. */
+    readonly expiresAt: Date | null;
+}
+type KeyEntry<K = string> = Omit<Entry<never, K>, "value">;
+interface Page<Item> {
+    readonly entries: Item[];
+    /** Pass this as `after` for the next page; null on the last one. It is safe in a URL, and does not expire. */
+    readonly cursor: string | null;
+}
+
 /**
  * The part of the Standard Schema interface (standardschema.dev, version 1) that the client uses. Validators like zod,
  * valibot and arktype implement it. Types only.
@@ -227,18 +258,195 @@ interface SchemaIssue {
     })[] | undefined;
 }
 
+/** The interface of indexes and queries. Types only. Where a bucket has a type, they check names and values by it. */
+
+type Scalar = string | number | bigint | boolean | Date;
+/** A path enters arrays without naming them. */
+type Item<Value> = Value extends readonly (infer Inner)[] ? NonNullable<Inner> : NonNullable<Value>;
+/** The paths of the fields of a value, such as "address.city". They are checked down to four levels. */
+type FieldPath<T, Depth extends unknown[] = []> = unknown extends T ? string : T extends Scalar ? never : Depth["length"] extends 4 ? string : {
+    [Name in keyof T & string]: Name | `${Name}.${FieldPath<unknown extends T[Name] ? unknown : Item<T[Name]>, [...Depth, 0]>}`;
+}[keyof T & string];
+type ValueAt<T, Path> = unknown extends T ? Scalar : T extends unknown ? Path extends keyof T ? unknown extends T[Path] ? Scalar : Item<T[Path]> : Path extends `${infer Name extends keyof T & string}.${infer Rest}` ? ValueAt<unknown extends T[Name] ? unknown : Item<T[Name]>, Rest> : never : never;
+/** A bound need not be one of the values of a union, and a number beyond 2^53 is a bigint. */
+type Bound<Value> = Value extends string | Date ? string | Date : Value extends number | bigint ? number | bigint : never;
+/** All given operators must hold. In an array, one element that matches is enough. */
+interface Operators<Value> {
+    readonly eq?: Value | null | undefined;
+    readonly ne?: Value | null | undefined;
+    readonly in?: readonly Value[] | undefined;
+    readonly gt?: Bound<Value> | undefined;
+    readonly gte?: Bound<Value> | undefined;
+    readonly lt?: Bound<Value> | undefined;
+    readonly lte?: Bound<Value> | undefined;
+    readonly startsWith?: (Value extends string ? string : never) | undefined;
+    readonly exists?: boolean | undefined;
+    /** The text has all these words, or has them in this order, in any case. A star at the end completes a word. */
+    readonly words?: (Value extends string ? string : never) | undefined;
+    readonly phrase?: (Value extends string ? string : never) | undefined;
+}
+/** A value means equality, and null a missing field. */
+type FieldCondition<Value> = Value | null | Operators<Value>;
+type Where<T> = unknown extends T ? {
+    readonly [path: string]: unknown;
+} : {
+    readonly [Path in FieldPath<T>]?: FieldCondition<Extract<ValueAt<T, Path>, Scalar>>;
+} & {
+    readonly $and?: readonly Where<T>[];
+    readonly $or?: readonly Where<T>[];
+    readonly $not?: Where<T>;
+};
+interface FilterOptions<T> extends CallOptions {
+    readonly where?: Where<T> | undefined;
+    /** Finds only keys that begin with this prefix. */
+    readonly prefix?: Key | undefined;
+    /** Uses only the index with this name. */
+    readonly index?: string | undefined;
+    readonly keysOnly?: boolean | undefined;
+}
+interface FindOptions<T> extends FilterOptions<T> {
+    readonly orderBy?: FieldPath<T> | undefined;
+    readonly reverse?: boolean | undefined;
+    /** Also returns the values that lack the field of `orderBy`, at the end. */
+    readonly includeMissing?: boolean | undefined;
+    /** The most entries of the page (default: 100), or of a loop (default: all). */
+    readonly limit?: number | undefined;
+    /** The `cursor` of the previous page. Null and the empty text mean the first page. */
+    readonly after?: string | null | undefined;
+    /** Lets the query read all keys if no index fits. Otherwise it rejects with NO_INDEX. */
+    readonly scan?: boolean | undefined;
+}
+interface FoundPage<Found> extends Page<Found> {
+    /** The index that was used; null if the keys were scanned. */
+    readonly index: string | null;
+}
+/** Await it for one page, iterate over it for all entries, or count them. It sends nothing before that. */
+interface Query<Found> extends Promise<FoundPage<Found>>, AsyncIterable<Found> {
+    /** Counts all matches, whatever `limit` and `after` are. */
+    count(): Promise<number>;
+}
+interface NearestOptions<T> extends FilterOptions<T> {
+    /** The number of hits (default: 10). */
+    readonly k?: number | undefined;
+    /** The candidates that the search considers. More are slower, and miss fewer neighbours. */
+    readonly efSearch?: number | undefined;
+}
+/** Smaller is nearer: 1 − cosine, the squared L2 distance, or 1 − inner product. */
+type Neighbour<Found> = Found & {
+    readonly distance: number;
+};
+interface VectorField {
+    readonly type: "vector";
+    readonly dimensions: number;
+    /** Default: "cosine". "ip" is the inner product. */
+    readonly metric?: "cosine" | "l2" | "ip";
+    /** Default: "hnsw". "flat" compares with every vector. */
+    readonly algorithm?: "hnsw" | "flat";
+    readonly m?: number;
+    readonly efConstruction?: number;
+    readonly efSearch?: number;
+}
+type Typed<Name extends string, More = unknown> = Name | `${Name}[]` | ({
+    readonly type: Name;
+} & More);
+/** A date is stored as a string. */
+type FieldType<Value> = Value extends string | Date ? Typed<"string", {
+    readonly caseSensitive?: boolean;
+    readonly separator?: string;
+}> : Value extends number ? Typed<"number"> | VectorField : Value extends boolean ? Typed<"boolean"> : never;
+interface IndexOptions<T> extends CallOptions {
+    /** The fields in the order of the index. A query must restrict the first. */
+    readonly fields: {
+        readonly [Path in FieldPath<T>]?: FieldType<ValueAt<T, Path>>;
+    };
+    /** Refuses a write whose fields equal those of another key. The bucket needs the placement "single". */
+    readonly unique?: boolean;
+    /** Covers only the keys that begin with this prefix. */
+    readonly prefix?: Key;
+    /** With false, `create` returns while the index is still being built. */
+    readonly wait?: boolean;
+    /** Called now and then during the wait, and at its end. */
+    readonly onProgress?: (index: IndexInfo) => void;
+}
+interface IndexInfo {
+    readonly name: string;
+    readonly fields: readonly (Partial<Omit<VectorField, "type">> & {
+        readonly name: string;
+        readonly path: string;
+        readonly type: string;
+        readonly caseSensitive?: boolean;
+        readonly separator?: string;
+    })[];
+    readonly unique: boolean;
+    /** Each field has entries of its own, as in an index of FT.CREATE. */
+    readonly separate: boolean;
+    /** The index covers the keys that begin with one of these. */
+    readonly prefixes: readonly Uint8Array[];
+    readonly state: "building" | "ready" | "failed";
+    /** The keys that the build has read so far. */
+    readonly keysRead: number;
+    readonly shardsReady: number;
+    readonly shardCount: number;
+    /** Why the build has failed. */
+    readonly error: string | null;
+}
+interface IndexReport {
+    /** Whether `missing`, `stale` and `duplicates` are all 0. */
+    readonly ok: boolean;
+    /** The keys that the index covers; those with JSON; and those without JSON or without a field in its type. */
+    readonly keys: number;
+    readonly documents: number;
+    readonly notIndexed: number;
+    readonly entries: number;
+    /** Entries that a value should have, and entries that no value should have. */
+    readonly missing: number;
+    readonly stale: number;
+    readonly duplicates: number;
+    /** The first key with a fault. */
+    readonly faultyKey: Uint8Array | null;
+}
+interface Indexes<T> {
+    /**
+     * Creates an index, and waits until it is built; `timeoutMs` applies to each request. An equal index is no error, and
+     * another one of this name is a CONFLICT. Rejects with DUPLICATE if the stored values are not unique.
+     */
+    create(name: string, options: IndexOptions<T>): Promise<IndexInfo>;
+    list(options?: CallOptions): Promise<readonly IndexInfo[]>;
+    /** Rejects with NO_INDEX if it does not exist. */
+    drop(name: string, options?: CallOptions): Promise<void>;
+    /** Compares the index with all values. The default timeout is an hour. */
+    verify(name: string, options?: CallOptions): Promise<IndexReport>;
+}
+/** The calls that find JSON values by their content. */
+interface BucketQueries<T, K = string> {
+    readonly indexes: Indexes<T>;
+    /** Finds values through an index. `timeoutMs` applies to each page. */
+    find(options: FindOptions<T> & {
+        readonly keysOnly: true;
+    }): Query<KeyEntry<K>>;
+    find(options: FindOptions<T> & {
+        readonly keysOnly?: false;
+    }): Query<Entry<T, K>>;
+    /** Finds the values whose vector in an indexed field is nearest, the nearest first. */
+    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options: NearestOptions<T> & {
+        readonly keysOnly: true;
+    }): Promise<Neighbour<KeyEntry<K>>[]>;
+    nearest(field: FieldPath<T>, vector: ArrayLike<number>, options?: NearestOptions<T> & {
+        readonly keysOnly?: false;
+    }): Promise<Neighbour<Entry<T, K>>[]>;
+}
+
 /**
  * The interface of a database, the same over the network (`connect`) and inside the process. Types only; bucket.ts and
  * channel-database.ts implement it.
  *
  * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call
- * may be repeated. A key is text, which is sent as UTF-8, or bytes. A missing value is `undefined`, never `null`, which
- * is a JSON value. Runs on Bun, Node and Deno.
+ * may be repeated. A key is text, which is sent as UTF-8, bytes or a tuple. A missing value is `undefined`, never
+ * `null`, which is a JSON value. `K` is the type of the keys in results. Runs on Bun, Node and Deno.
  *
- * Length: it is the whole public interface, whose types refer to each other.
+ * Length: it is the public interface, whose types refer to each other.
  */
 
-type Key = string | Uint8Array;
 /** The version of a key. Every write of the key creates a greater one, even with the same value. */
 type Version = bigint;
 /** The result of `put`: the new version, or void if the cluster does not report versions. */
@@ -254,14 +462,6 @@ type ToldVersion = Version | void;
 type ReadMode = "linearizable" | "lease" | "follower" | {
     readonly stale: number;
 };
-interface CallOptions {
-    /** The longest time that the call may take, including retries. Then it rejects with DEADLINE_EXCEEDED. */
-    readonly timeoutMs?: number;
-    /** Cancels the call, which rejects with CANCELLED and has the signal's reason as `cause`. */
-    readonly signal?: AbortSignal;
-    /** A W3C `traceparent`: the node records its work for this call in that trace. */
-    readonly traceparent?: string | undefined;
-}
 
 interface KeyOptions extends CallOptions {
     /**
@@ -303,16 +503,7 @@ interface PutOptions<T> extends KeyOptions, Condition<T>, Expiry {
 }
 interface DeleteOptions<T> extends KeyOptions, Condition<T> {
 }
-interface Entry<T> {
-    readonly key: string;
-    /** The exact key, which matters if it is not UTF-8. */
-    readonly keyBytes: Uint8Array;
-    readonly value: T;
-    /** Null if the key does not expire. */
-    readonly expiresAt: Date | null;
-}
-type KeyEntry = Omit<Entry<never>, "value">;
-interface VersionedEntry<T> extends Entry<T> {
+interface VersionedEntry<T, K = string> extends Entry<T, K> {
     readonly version: Version;
 }
 interface Versioned<T> {
@@ -328,7 +519,7 @@ interface Metadata {
 interface ScanOptions extends KeyOptions {
     /** Returns only the keys of this partition of a quorum bucket, from 0 to 63, so that workers can share a scan. */
     readonly partition?: number | undefined;
-    /** Returns only keys that begin with this prefix. */
+    /** Returns only keys that begin with this prefix. A tuple matches whole parts. */
     readonly prefix?: Key;
     /** The lower bound of the keys, inclusive. */
     readonly start?: Key;
@@ -343,6 +534,12 @@ interface ScanOptions extends KeyOptions {
      * cannot be combined with `keysOnly`.
      */
     readonly versions?: boolean;
+}
+interface PageOptions extends Omit<ScanOptions, "versions"> {
+    /** The most entries of the page (default: 100). */
+    readonly limit?: number;
+    /** The `cursor` of the previous page. Null and the empty text mean the first page. */
+    readonly after?: string | null | undefined;
 }
 /**
  * The promise that `put` returns. It resolves to the version that was written.
@@ -406,7 +603,12 @@ interface Batch<T> {
      */
     commit(options?: CommitOptions): Promise<readonly StepResult[]>;
 }
-interface BucketOptions<T> {
+interface BucketOptions<T, K = string> {
+    /**
+     * Gives the `key` of entries and events as a tuple; a key that is not one is then an error. Name the type of the keys
+     * with it: `db.bucket<Order, Tuple>("orders", { keys: "tuple" })`.
+     */
+    readonly keys?: K extends Tuple ? "tuple" : never;
     /** Converts values to bytes and back: `json()` (the default), `text`, `bytes`, or a codec of your own. */
     readonly codec?: Codec<T>;
     /** Checks values before they are written and after they are read: zod, valibot, arktype, or any Standard Schema. */
@@ -416,7 +618,7 @@ interface BucketOptions<T> {
     /** The default level of the reads and writes of this handle. */
     readonly level?: Level | undefined;
 }
-interface Bucket<T> extends BucketIntegrity<T> {
+interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, K> {
     readonly name: string;
     get(key: Key, options?: GetOptions): Promise<T | undefined>;
     /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
@@ -466,6 +668,15 @@ interface Bucket<T> extends BucketIntegrity<T> {
     increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
     increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
     /**
+     * Sets one field of a JSON value atomically, and keeps the expiry and the bytes of all other fields. The path is
+     * written as for `path`. Returns false if the key or the field's parent object is absent. The server's schema checks
+     * the result, but the bucket's option `schema` does not.
+     */
+    setPath(key: Key, path: string, value: unknown, options?: KeyOptions): Promise<boolean>;
+    readonly schemas: Schemas<K>;
+    /** Rewrites all values with a function, and keeps their expiry. It never overwrites a write of another client. */
+    migrate<Old = unknown>(change: Migration<T, Old, K>, options?: MigrateOptions): Promise<MigrationProgress>;
+    /**
      * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
      * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
      * linearizable.
@@ -476,16 +687,16 @@ interface Bucket<T> extends BucketIntegrity<T> {
      * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
      * failovers and lost connections. The bucket needs the setting `changes`.
      */
-    watch(target: WatchTarget, options?: WatchOptions): Watcher<T>;
+    watch(target: WatchTarget, options?: WatchOptions): Watcher<T, K>;
     /** Returns the bucket as it was at a past time, without sending a request. Needs the bucket setting `history`. */
-    at(time: PastTime): PastBucket<T>;
+    at(time: PastTime): PastBucket<T, K>;
     /** Lists the retained versions of a key, newest first. Needs the bucket setting `history`. */
     versions(key: Key, options?: VersionsOptions): AsyncIterableIterator<KeyVersion<T>>;
     /**
      * Lists the keys whose value or expiry differs between two moments, in key order. `to` defaults to now. Needs the
      * bucket setting `history`.
      */
-    changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T>>;
+    changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T, K>>;
     /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
     expire(key: Key, when: number | Date, options?: KeyOptions): Promise<boolean>;
     /** Removes the expiry. Returns false if the key does not exist or has no expiry. */
@@ -501,13 +712,22 @@ interface Bucket<T> extends BucketIntegrity<T> {
      */
     scan(options: ScanOptions & {
         readonly keysOnly: true;
-    }): AsyncIterableIterator<KeyEntry>;
+    }): AsyncIterableIterator<KeyEntry<K>>;
     scan(options: ScanOptions & {
         readonly versions: true;
-    }): AsyncIterableIterator<VersionedEntry<T>>;
+    }): AsyncIterableIterator<VersionedEntry<T, K>>;
     scan(options?: ScanOptions & {
         readonly keysOnly?: false;
-    }): AsyncIterableIterator<Entry<T>>;
+    }): AsyncIterableIterator<Entry<T, K>>;
+    /** Returns one page of a scan, and a cursor with which any client can fetch the next one later. */
+    scanPage(options: PageOptions & {
+        readonly keysOnly: true;
+    }): Promise<Page<KeyEntry<K>>>;
+    scanPage(options?: PageOptions & {
+        readonly keysOnly?: false;
+    }): Promise<Page<Entry<T, K>>>;
+    /** Counts the keys of the bucket, or those of a prefix or range. The node walks over them, and sends the number. */
+    count(options?: CountOptions): Promise<number>;
 }
 type WatchTarget = Key | {
     readonly prefix: Key;
@@ -519,7 +739,7 @@ interface WatchOptions extends CallOptions {
     /** Whether events include the key's previous value (default: false). */
     readonly previous?: boolean;
 }
-type WatchEvent<T> = KeyEntry & {
+type WatchEvent<T, K = string> = KeyEntry<K> & {
     readonly previous: T | undefined;
     readonly version: bigint;
     /** Pass this as `since` to resume after this event. */
@@ -531,7 +751,7 @@ type WatchEvent<T> = KeyEntry & {
     readonly type: "delete" | "expire";
     readonly value: undefined;
 });
-interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
+interface Watcher<T, K = string> extends AsyncIterableIterator<WatchEvent<T, K>> {
     /** Resolves to the first token once the watch has begun. The watch misses no write that is sent after that. */
     readonly ready: Promise<string>;
     /** Pass this as `since` to resume after the last returned event. It also advances while the loop waits. */
@@ -540,17 +760,17 @@ interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
+interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist" | "count" | "scanPage">, Pick<Bucket<T, K>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "setPath" | "call"> {
     /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
     add(key: Key, value: T): Promise<unknown>;
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
     /** Each page includes the writes that the transaction had made when the page was fetched. */
     scan(options: TransactionScanOptions & {
         readonly keysOnly: true;
-    }): AsyncIterableIterator<KeyEntry>;
+    }): AsyncIterableIterator<KeyEntry<K>>;
     scan(options?: TransactionScanOptions & {
         readonly keysOnly?: false;
-    }): AsyncIterableIterator<Entry<T>>;
+    }): AsyncIterableIterator<Entry<T, K>>;
 }
 type TransactionScanOptions = Pick<ScanOptions, "prefix" | "start" | "end" | "reverse" | "limit">;
 interface LockOptions {
@@ -565,7 +785,7 @@ interface Transaction {
     /** 1 in the first run of the function, 2 in its first repetition, and so on. */
     readonly attempt: number;
     /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
-    bucket<T = unknown>(bucket: string | Bucket<T>, options?: Omit<BucketOptions<T>, "read" | "level">): TransactionBucket<T>;
+    bucket<T = unknown, K = string>(bucket: string | Bucket<T, K>, options?: Omit<BucketOptions<T, K>, "read" | "level">): TransactionBucket<T, K>;
     /**
      * Waits for locks on the keys, and holds them until the transaction ends. Lock contended keys before you read them,
      * so that the function need not run again.
@@ -576,9 +796,9 @@ interface Transaction {
  * A moment of a history: a date, milliseconds since 1970, or a version. A time includes all writes of its millisecond.
  */
 type PastTime = Date | number | Version;
-type CountOptions = CallOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
+type CountOptions = KeyOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
 /** A bucket at one moment. Expiry is judged as of that moment. Every call may reject with HISTORY_GONE. */
-interface PastBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan"> {
+interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan" | "scanPage"> {
     count(options?: CountOptions): Promise<number>;
 }
 /**
@@ -589,7 +809,7 @@ interface Snapshot extends AsyncDisposable {
     /** The snapshot shows exactly the writes up to and including this version. */
     readonly version: Version;
     readonly time: Date;
-    bucket<T = unknown>(name: string, options?: BucketOptions<T>): PastBucket<T>;
+    bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): PastBucket<T, K>;
     /** Releases the snapshot. It never rejects: if no node answers, the snapshot ends when its lease expires. */
     close(): Promise<void>;
 }
@@ -608,9 +828,9 @@ interface KeyVersion<T> {
     readonly expiresAt: Date | null;
 }
 /** A key that differs between two moments. */
-interface Difference<T> {
+interface Difference<T, K = string> {
     readonly type: "added" | "changed" | "deleted";
-    readonly key: string;
+    readonly key: K;
     readonly keyBytes: Uint8Array;
     /** The values at the two moments; undefined where the key did not exist. */
     readonly before: T | undefined;
@@ -655,7 +875,7 @@ interface Buckets {
 }
 interface Database extends AsyncDisposable, DatabaseIntegrity {
     /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
-    bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
+    bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): Bucket<T, K>;
     readonly buckets: Buckets;
     /** Takes a snapshot that includes every write acknowledged so far. Close it, or declare it with `await using`. */
     snapshot(options?: CallOptions): Promise<Snapshot>;
@@ -701,13 +921,13 @@ interface VerifyOptions extends CallOptions {
 interface GetOptions extends ReadOptions, VerifyOptions {
 }
 /** The calls of a bucket that was created with `integrity`. */
-interface BucketIntegrity<T> {
+interface BucketIntegrity<T, K = string> {
     /**
      * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
      * exists. The record is added once, even if the request has to be sent again.
      */
     add(key: Key, value: T, options?: CallOptions): Promise<number>;
-    readonly ledger: Ledger<T>;
+    readonly ledger: Ledger<T, K>;
     /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
     root(options?: VerifyOptions): Promise<Head>;
     /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
@@ -725,11 +945,11 @@ interface DatabaseIntegrity {
     readonly heads: Map<string, VerifiedHead>;
 }
 /** The contents of a ledger, as a node reports them without proofs. Hashes are SHA-256 in base64. */
-interface Ledger<T> {
+interface Ledger<T, K = string> {
     info(options?: CallOptions): Promise<LedgerInfo>;
     /** Returns undefined until the block is complete. */
     block(number: number, options?: CallOptions): Promise<LedgerBlock | undefined>;
-    records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T>>;
+    records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T, K>>;
     /** Lists complete blocks. */
     blocks(options?: LedgerOptions): AsyncIterableIterator<LedgerBlock>;
 }
@@ -752,11 +972,11 @@ interface LedgerInfo {
     /** The present origin, then those that a restored ledger had before. */
     readonly origins: readonly string[];
 }
-interface LedgerRecord<T> {
+interface LedgerRecord<T, K = string> {
     readonly number: number;
     /** The leader's clock at the write. It need not rise from one record to the next. */
     readonly time: Date;
-    readonly key: string;
+    readonly key: K;
     readonly keyBytes: Uint8Array;
     readonly value: T;
     readonly valueHash: string;
@@ -772,6 +992,66 @@ interface LedgerBlock {
     /** The root of the ledger up to the end of this block. */
     readonly root: string;
     readonly hash: string;
+}
+/** A JSON Schema of draft 2020-12, such as the result of zod's `toJSONSchema`. */
+type JsonSchema = object | boolean;
+interface SchemaVersion {
+    readonly version: number;
+    readonly schema: JsonSchema;
+    /** True for the newest version, unless it is disabled. */
+    readonly enforced: boolean;
+}
+/** The first reason why a schema refuses a stored value. */
+interface SchemaViolation<K = string> {
+    readonly key: K;
+    readonly keyBytes: Uint8Array;
+    /** The part of the value, such as `$.tags[0]`. */
+    readonly path: string;
+    /** The keyword, or `json`, `size` or `budget` if the value could not be checked. */
+    readonly rule: string;
+    /** The keyword's place in the schema, such as `#/properties/tags/items/type`. */
+    readonly schemaPath: string;
+    readonly message: string;
+}
+/** Without `version` and `schema`, the newest version is used. `timeoutMs` applies to each page. */
+interface SchemaCheckOptions extends CallOptions {
+    readonly version?: number | undefined;
+    /** A schema to try before it is added. */
+    readonly schema?: JsonSchema | undefined;
+}
+/** The JSON Schema that the server enforces for every writer of a bucket. */
+interface Schemas<K = string> {
+    /**
+     * Adds the next version and returns its number. From then on, a write that it refuses rejects with
+     * SchemaViolationError. Stored values are not checked. Adding the enforced schema again changes nothing.
+     */
+    add(schema: JsonSchema, options?: CallOptions): Promise<number>;
+    /** Returns the newest 100 versions, oldest first. */
+    list(options?: CallOptions): Promise<SchemaVersion[]>;
+    /** Returns one version, by default the newest. */
+    get(version?: number, options?: CallOptions): Promise<SchemaVersion | undefined>;
+    /** Lets the bucket accept any value again, until the next `add`. */
+    disable(options?: CallOptions): Promise<void>;
+    /** Yields the stored values that a schema would refuse, in no particular order. */
+    check(options?: SchemaCheckOptions): AsyncIterableIterator<SchemaViolation<K>>;
+}
+/**
+ * Returns the new value of a key, or undefined to leave it. It may be called again for a key, also with a value that it
+ * has returned. The old value has passed the bucket's codec, but not its option `schema`.
+ */
+type Migration<T, Old = unknown, K = string> = (value: Old, key: K) => T | undefined | Promise<T | undefined>;
+interface MigrationProgress {
+    readonly scanned: number;
+    readonly changed: number;
+    /** Pass it as `after` to continue from here. Null at the end. */
+    readonly cursor: string | null;
+}
+/** `timeoutMs` applies to each request. */
+interface MigrateOptions extends CallOptions {
+    readonly prefix?: Key;
+    readonly after?: string | null | undefined;
+    /** Called after each page, when all keys up to the cursor are done. */
+    readonly onProgress?: (progress: MigrationProgress) => unknown;
 }
 
 interface TlsOptions {
@@ -826,6 +1106,8 @@ interface ConnectOptions extends TrustOptions {
  * and with BAD_CREDENTIALS if they refuse the user.
  */
 declare function connect(options: ConnectOptions): Promise<Database>;
+/** Connects to `envelopedb://user:password@host:9001,host2:9001`, or with TLS to `envelopedbs://…`. */
+declare function connect(url: string | URL, options?: Partial<ConnectOptions>): Promise<Database>;
 
 /**
  * The closed set of errors that disk, network and callers can cause. A code is part of the interface of every protocol
@@ -898,6 +1180,18 @@ declare const ERRORS: {
         readonly http: 404;
         readonly grpc: "NotFound";
     };
+    readonly NO_INDEX: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly DUPLICATE: {
+        readonly retry: "decide";
+        readonly word: "DUPLICATE";
+        readonly http: 409;
+        readonly grpc: "AlreadyExists";
+    };
     readonly BUCKET_EXISTS: {
         readonly retry: "never";
         readonly word: "ERR";
@@ -963,6 +1257,12 @@ declare const ERRORS: {
         readonly word: "NOTJSON";
         readonly http: 422;
         readonly grpc: "FailedPrecondition";
+    };
+    readonly SCHEMA_VIOLATION: {
+        readonly retry: "never";
+        readonly word: "SCHEMA";
+        readonly http: 422;
+        readonly grpc: "InvalidArgument";
     };
     readonly OVERFLOW: {
         readonly retry: "never";
@@ -1130,6 +1430,9 @@ declare class FencedError extends FencedError_base {
 }
 declare const InvalidArgumentError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"INVALID_ARGUMENT">;
 declare class InvalidArgumentError extends InvalidArgumentError_base {
+    /** The key, if the bucket's codec or schema cannot read a stored value. */
+    readonly key?: string;
+    readonly keyBytes?: Uint8Array;
 }
 declare const TooLargeError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"TOO_LARGE">;
 declare class TooLargeError extends TooLargeError_base {
@@ -1148,6 +1451,9 @@ declare class OverflowError extends OverflowError_base {
 }
 declare const NotJsonError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"NOT_JSON">;
 declare class NotJsonError extends NotJsonError_base {
+    /** The key, if the bucket's codec cannot read a stored value. */
+    readonly key?: string;
+    readonly keyBytes?: Uint8Array;
 }
 declare const ProtocolError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"PROTOCOL">;
 declare class ProtocolError extends ProtocolError_base {
@@ -1213,6 +1519,21 @@ declare const AppendOnlyError_base: new (message: string, retry?: Retry, cause?:
 /** The write would change, delete or expire a record of a ledger. Nothing was done. */
 declare class AppendOnlyError extends AppendOnlyError_base {
 }
+declare const DuplicateError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"DUPLICATE">;
+/** Another key has the same values in a unique index. Nothing was done. */
+declare class DuplicateError extends DuplicateError_base {
+    /** The name of the index, which is cut after 64 characters, and the names of its fields. */
+    readonly index: string;
+    readonly fields: readonly string[];
+    constructor(message: string, retry?: Retry, cause?: unknown);
+}
+declare const NoIndexError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"NO_INDEX">;
+declare class NoIndexError extends NoIndexError_base {
+}
+declare const SchemaViolationError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"SCHEMA_VIOLATION">;
+/** The JSON Schema that the server has for the bucket refuses a value. Nothing was done. */
+declare class SchemaViolationError extends SchemaViolationError_base {
+}
 declare const DeadlockError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"DEADLOCK">;
 declare class DeadlockError extends DeadlockError_base {
 }
@@ -1243,11 +1564,16 @@ declare class SchemaError extends InvalidArgumentError {
  */
 declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?: unknown): EnvelopeError;
 
+/** Returns the bytes under which a tuple is stored, for other protocols. */
+declare function encodeTuple(tuple: Tuple): Uint8Array;
+/** Returns the tuple of a stored key. Throws INVALID_ARGUMENT if the key is not a tuple. */
+declare function decodeTuple(key: Uint8Array): Tuple;
+
 /**
  * Stores values as MessagePack. It preserves Date, Map, Set, BigInt and bytes, even nested. Undefined fields are
  * omitted, as in JSON.
  */
 declare function structured<T>(): Codec<T>;
 
-export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, bytes, connect, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketInfo, BucketIntegrity, BucketOptions, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, GetOptions, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };
+export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
+export type { AlterOptions, Batch, Bucket, BucketInfo, BucketIntegrity, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, LockOptions, MemberInfo, Metadata, MigrateOptions, Migration, MigrationProgress, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };

@@ -1809,6 +1809,21 @@ function compareBytes(a, b) {
   }
   return a.length - b.length;
 }
+function equalBytes(a, b) {
+  return a.length === b.length && compareBytes(a, b) === 0;
+}
+function concatBytes(pieces) {
+  let byteCount = 0;
+  for (const piece of pieces)
+    byteCount += piece.length;
+  const whole = new Uint8Array(byteCount);
+  let offset = 0;
+  for (const piece of pieces) {
+    whole.set(piece, offset);
+    offset += piece.length;
+  }
+  return whole;
+}
 function readU32(bytes, offset) {
   return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
 }
@@ -1826,6 +1841,8 @@ var ERRORS = {
   NO_BUCKET: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
   NO_KEY: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
   NO_MEMBER: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  NO_INDEX: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  DUPLICATE: { retry: "decide", word: "DUPLICATE", http: 409, grpc: "AlreadyExists" },
   BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
@@ -1837,6 +1854,7 @@ var ERRORS = {
   NOT_AN_INTEGER: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
   NOT_A_FLOAT: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
   NOT_JSON: { retry: "never", word: "NOTJSON", http: 422, grpc: "FailedPrecondition" },
+  SCHEMA_VIOLATION: { retry: "never", word: "SCHEMA", http: 422, grpc: "InvalidArgument" },
   OVERFLOW: { retry: "never", word: "ERR", http: 422, grpc: "OutOfRange" },
   RATE_LIMITED: { retry: "safe", word: "RATELIMIT", http: 429, grpc: "ResourceExhausted" },
   CANCELLED: { retry: "unknown", word: "UNKNOWN", http: 499, grpc: "Canceled" },
@@ -1879,6 +1897,17 @@ function isErrorCode(code) {
 }
 function messageOf(cause) {
   return cause instanceof Error ? cause.message : String(cause);
+}
+
+// src/core/text/exact-json.ts
+function parseIfJson(text) {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    if (cause instanceof SyntaxError)
+      return;
+    throw cause;
+  }
 }
 // src/proofs/proof.ts
 class ProofError extends Error {
@@ -2016,6 +2045,23 @@ class ConflictError extends withCode("CONFLICT") {
 class AppendOnlyError extends withCode("APPEND_ONLY") {
 }
 
+class DuplicateError extends withCode("DUPLICATE") {
+  index;
+  fields;
+  constructor(message, retry, cause) {
+    super(message, retry, cause);
+    const [, fields, index = '""'] = /has the same (.*?) in the unique index ("(?:[^"\\]|\\.)*")/s.exec(message) ?? [];
+    this.index = String(parseIfJson(index));
+    this.fields = fields?.split(", ") ?? [];
+  }
+}
+
+class NoIndexError extends withCode("NO_INDEX") {
+}
+
+class SchemaViolationError extends withCode("SCHEMA_VIOLATION") {
+}
+
 class DeadlockError extends withCode("DEADLOCK") {
 }
 
@@ -2075,7 +2121,10 @@ var CLASSES = {
   QUOTA_EXCEEDED: QuotaExceededError,
   CROSS_SHARD: CrossShardError,
   CONFLICT: ConflictError,
+  DUPLICATE: DuplicateError,
+  NO_INDEX: NoIndexError,
   APPEND_ONLY: AppendOnlyError,
+  SCHEMA_VIOLATION: SchemaViolationError,
   DEADLOCK: DeadlockError,
   ABORTED: AbortedError,
   NOT_A_FLOAT: NotAFloatError,
@@ -2761,10 +2810,10 @@ class Patience {
 }
 
 // src/client/transport/retry-policy.ts
-var FINAL = new Set(["CONFLICT", "DISKFULL", "QUOTA_EXCEEDED"]);
+var FINAL = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
 var OF_COMMAND = new Set([
   ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
-  ...["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY"]
+  ...["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"]
 ]);
 var TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
 function judge(outcome, isRepeatable) {
@@ -3211,7 +3260,7 @@ function parsed(text) {
   }
 }
 
-// src/client/trust.ts
+// src/client/integrity/trust.ts
 function trustStateOf({ trust, heads = [] }) {
   return { keys: trust === undefined ? null : checkedTrust(trust), heads: checkedHeads(heads), advancing: new Map };
 }
@@ -3830,6 +3879,102 @@ function settingTexts(settings) {
   return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
 }
 
+// src/wire/tuple-format.ts
+var Code = { bytes: 1, string: 2, zero: 20, number: 33, false: 38, true: 39 };
+var TUPLE_ESCAPE = 255;
+var SHORT_INTEGER_BYTES_MAX = 8;
+var INTEGER_BYTES_MAX = 255;
+var DOUBLE = new DataView(new ArrayBuffer(8));
+var DECODER3 = new TextDecoder("utf-8", { ignoreBOM: true });
+function packTuple(tuple) {
+  const out = [];
+  for (let i = 0;i < tuple.length; i++) {
+    const problem = packPart(out, tuple[i]);
+    if (problem !== null)
+      return `part ${i} of the key ${problem}`;
+  }
+  return new Uint8Array(out);
+}
+function packPart(out, part) {
+  if (typeof part === "string") {
+    if (!part.isWellFormed())
+      return "has half a surrogate pair, which UTF-8 cannot hold";
+    packEscaped(out, Code.string, utf8(part));
+  } else if (typeof part === "number") {
+    if (Number.isNaN(part))
+      return "is NaN, which has no place in an order";
+    DOUBLE.setFloat64(0, part + 0);
+    out.push(Code.number);
+    for (let i = 0;i < 8; i++)
+      out.push(DOUBLE.getUint8(i) ^ flippedBits(part < 0, i));
+  } else if (typeof part === "bigint")
+    return packInteger(out, part);
+  else if (typeof part === "boolean")
+    out.push(part ? Code.true : Code.false);
+  else if (part instanceof Uint8Array)
+    packEscaped(out, Code.bytes, part);
+  else
+    return `is a string, a number, a bigint, a boolean or bytes, not ${part === null ? "null" : typeof part}`;
+  return null;
+}
+function flippedBits(isNegative, place) {
+  return isNegative ? 255 : place === 0 ? 128 : 0;
+}
+function packEscaped(out, code, bytes) {
+  out.push(code);
+  for (const byte of bytes) {
+    out.push(byte);
+    if (byte === 0)
+      out.push(TUPLE_ESCAPE);
+  }
+  out.push(0);
+}
+function packInteger(out, value) {
+  const [sign, mask] = value < 0n ? [-1, 255] : [1, 0];
+  const digits = [];
+  for (let rest = value * BigInt(sign);rest > 0n; rest >>= 8n) {
+    if (digits.push(Number(rest & 0xffn) ^ mask) > INTEGER_BYTES_MAX)
+      return `has more than ${INTEGER_BYTES_MAX} bytes`;
+  }
+  out.push(Code.zero + sign * Math.min(digits.length, SHORT_INTEGER_BYTES_MAX + 1));
+  if (digits.length > SHORT_INTEGER_BYTES_MAX)
+    out.push(digits.length ^ mask);
+  out.push(...digits.reverse());
+  return null;
+}
+function unpackTuple(bytes) {
+  const parts = [];
+  for (let at = 0;at < bytes.length; ) {
+    const code = bytes[at++];
+    if (code === Code.bytes || code === Code.string) {
+      const plain = [];
+      for (;at < bytes.length && (bytes[at] !== 0 || bytes[at + 1] === TUPLE_ESCAPE); at += bytes[at] === 0 ? 2 : 1)
+        plain.push(bytes[at]);
+      at += 1;
+      parts.push(code === Code.bytes ? new Uint8Array(plain) : DECODER3.decode(new Uint8Array(plain)));
+    } else if (code === Code.number) {
+      const isNegative = (bytes[at] ?? 0) < 128;
+      for (let i = 0;i < 8; i++)
+        DOUBLE.setUint8(i, (bytes[at++] ?? 0) ^ flippedBits(isNegative, i));
+      parts.push(DOUBLE.getFloat64(0));
+    } else if (Math.abs(code - Code.zero) <= SHORT_INTEGER_BYTES_MAX + 1) {
+      const mask = code < Code.zero ? 255 : 0;
+      let length = Math.abs(code - Code.zero);
+      if (length > SHORT_INTEGER_BYTES_MAX)
+        length = (bytes[at++] ?? 0) ^ mask;
+      let magnitude = 0n;
+      for (;length > 0; length--)
+        magnitude = magnitude << 8n | BigInt((bytes[at++] ?? 0) ^ mask);
+      parts.push(mask === 0 ? magnitude : -magnitude);
+    } else if (code === Code.false || code === Code.true)
+      parts.push(code === Code.true);
+    else
+      return null;
+  }
+  const again = packTuple(parts);
+  return typeof again !== "string" && equalBytes(again, bytes) ? parts : null;
+}
+
 // src/client/known-options.ts
 var CALL = { timeoutMs: true, signal: true, traceparent: true };
 var KEY = { ...CALL, level: true };
@@ -3877,7 +4022,8 @@ var OPTIONS = {
   update: { ...KEY, ...EXPIRY },
   delete: { ...KEY, ...CONDITION },
   scan: SCAN,
-  count: { ...CALL, prefix: true, start: true, end: true },
+  scanPage: { ...KEY, ...RANGE, partition: true, after: true },
+  count: { ...KEY, prefix: true, start: true, end: true },
   changes: {
     ...CALL,
     prefix: true,
@@ -3889,15 +4035,18 @@ var OPTIONS = {
   versions: { ...CALL, limit: true, before: true },
   scanSync: RANGE,
   watch: { ...CALL, since: true, previous: true },
+  migrate: { ...CALL, prefix: true, after: true, onProgress: true },
+  "schemas.check": { ...CALL, version: true, schema: true },
   "batch.put": { ...CONDITION, ...EXPIRY },
   "batch.delete": CONDITION,
   "batch.check": CONDITION,
   lock: { bucket: true, shared: true },
   commit: { ...KEY, atomic: true },
-  bucket: { codec: true, schema: true, read: true, level: true },
+  bucket: { codec: true, schema: true, read: true, level: true, keys: true },
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
   "buckets.drop": { ...CALL, force: true },
+  backup: { buckets: true, full: true, signal: true, onProgress: true, s3Endpoint: true, s3Region: true },
   connect: CONNECT,
   tls: TLS
 };
@@ -3946,13 +4095,50 @@ function warnOnce(subject, text) {
 
 // src/client/keys.ts
 function keyBytes(key) {
-  return typeof key === "string" ? encodeText(key) : checkedBytes(key);
+  if (typeof key === "string")
+    return encodeText(key);
+  if (key instanceof Uint8Array)
+    return key;
+  if (!Array.isArray(key))
+    throw new InvalidArgumentError(`a key is a string, bytes or a tuple, not ${typeof key}`);
+  if (key.length === 0)
+    throw new InvalidArgumentError("a tuple that is a key has at least one part");
+  return encodeTuple(key);
 }
 function copiedKey(key) {
-  return typeof key === "string" ? encodeText(key) : new Uint8Array(checkedBytes(key));
+  return key instanceof Uint8Array ? new Uint8Array(key) : keyBytes(key);
+}
+function rangeKey(key) {
+  return Array.isArray(key) ? encodeTuple(key) : copiedKey(key);
+}
+function encodeTuple(tuple) {
+  const packed = packTuple(checkedList(tuple, "the parts of a tuple"));
+  if (typeof packed === "string")
+    throw new InvalidArgumentError(packed);
+  return packed;
+}
+function decodeTuple(key) {
+  const tuple = unpackTuple(checkedBytes(key));
+  if (tuple === null)
+    throw new InvalidArgumentError(`the key ${shownKey(key)} is not a tuple`);
+  return tuple;
+}
+function pieceBytes(piece) {
+  return typeof piece === "string" ? encodeText(piece) : checkedBytes(piece);
 }
 function keyText(key) {
   return text(key);
+}
+var SHOWN_LENGTH_MAX = 100;
+function shownKey(key) {
+  const cut = (whole) => whole.length > SHOWN_LENGTH_MAX ? `${whole.slice(0, SHOWN_LENGTH_MAX)}…` : whole;
+  const tuple = /[\p{Cc}\ufffd]/u.test(text(key)) ? unpackTuple(key) : null;
+  return tuple === null ? JSON.stringify(cut(text(key))) : cut(`[${tuple.map(shownPart).join(", ")}]`);
+}
+function shownPart(part) {
+  if (part instanceof Uint8Array)
+    return `bytes(${part.join(" ")})`;
+  return typeof part === "string" ? JSON.stringify(part) : `${part}${typeof part === "bigint" ? "n" : ""}`;
 }
 var MODES = new Set(["linearizable", "lease", "follower"]);
 function wireMode(mode) {
@@ -4041,15 +4227,12 @@ function instant(date) {
 
 // src/client/conflicts.ts
 var LOOKED_AT_MAX = 64;
-var SHOWN_LENGTH_MAX = 100;
 function locatedConflict(cause, key, step) {
   if (!(cause instanceof ConflictError))
     return cause;
-  const text = keyText(key);
-  const shown = JSON.stringify(text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text);
   const of = step === null ? "" : `of step ${step} `;
-  const message = `the condition ${of}on the key ${shown} does not hold; nothing was done`;
-  return new ConflictError(message, cause.retry, cause.cause, text, step);
+  const message = `the condition ${of}on the key ${shownKey(key)} does not hold; nothing was done`;
+  return new ConflictError(message, cause.retry, cause.cause, keyText(key), step);
 }
 async function locatedBatchConflict(cause, calls, operations, options) {
   if (!(cause instanceof ConflictError))
@@ -4151,7 +4334,7 @@ class WriteBatch {
     return this.#add(async () => operation, by);
   }
   append(key, piece) {
-    const value = keyBytes(piece);
+    const value = pieceBytes(piece);
     const operation = { type: "append", key: keyBytes(key), value };
     return this.#add(async () => operation);
   }
@@ -4238,444 +4421,658 @@ function byKey(operations) {
   return keys.values();
 }
 
-// src/wire/ledger-pages.ts
-var LEDGER_WAIT_MS = 5000;
-async function* ledgerPages(walk, ask) {
-  const common = { deadlineMs: 0, bucket: walk.bucket };
-  const type = walk.type === "records" ? "ledgerRecords" : "ledgerBlocks";
-  let { from } = walk;
-  let end = walk.limit === 0 ? Number.MAX_SAFE_INTEGER : Math.min(from + walk.limit, Number.MAX_SAFE_INTEGER);
-  for (let last;; ) {
-    const page = await ask({ type, ...common, from, limit: Math.max(1, end - from) });
-    if (page.type !== "records" && page.type !== "blocks" || page.type !== walk.type)
-      throw new EnvelopeError("PROTOCOL", `the node answers with ${page.type}, where it should be ${walk.type}`);
-    if (last !== undefined && (page.bucketId !== last.bucketId || page.size < last.size))
-      throw new EnvelopeError("HISTORY_GONE", "the ledger was replaced while it was being read");
-    last = page;
-    const [batch, { length }] = page.type === "records" ? [1, page.records] : [page.batch, page.blocks];
-    const present = Math.floor(page.size / batch);
-    yield page;
-    from += length;
-    if (!walk.follow)
-      end = Math.min(end, present);
-    if (from >= end)
-      return;
-    if (from < present && length === 0)
-      throw new EnvelopeError("PROTOCOL", "the node leaves out a part of the ledger");
-    const wanted = Math.min((from + 1) * batch, Number.MAX_SAFE_INTEGER);
-    if (from >= present)
-      await ask({ type: "ledgerWait", ...common, size: wanted, waitMs: LEDGER_WAIT_MS });
+// src/client/find/query-json.ts
+var DEPTH_MAX = 100;
+function checkedObject(options) {
+  if (typeof options === "object" && options !== null && !Array.isArray(options))
+    return options;
+  throw new InvalidArgumentError("options are an object");
+}
+function wireOptions(given) {
+  const { prefix } = given;
+  const options = { ...given, timeoutMs: undefined, signal: undefined, traceparent: undefined, prefix: undefined };
+  return { options: jsonOf(options, "", 0), prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
+}
+function jsonOf(value, place, depth) {
+  if (value === null || typeof value === "string" || typeof value === "boolean")
+    return JSON.stringify(value);
+  if (typeof value === "bigint" || Number.isFinite(value))
+    return String(value);
+  if (typeof value === "number" && !Number.isNaN(value))
+    return value < 0 ? "-1e9999" : "1e9999";
+  if (value instanceof Date && !Number.isNaN(value.getTime()))
+    return JSON.stringify(value);
+  if (depth > DEPTH_MAX)
+    throw new InvalidArgumentError(`${place.slice(1, 200)}… is nested too deeply`);
+  if (Array.isArray(value))
+    return `[${Array.from(value, (item, i) => jsonOf(item, `${place}[${i}]`, depth + 1))}]`;
+  if (Object.prototype.toString.call(value) !== "[object Object]") {
+    const hint = value === undefined ? "; write null to find values without it" : ", which JSON cannot hold";
+    throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
   }
+  const hasConditions = /^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
+  const fields = Object.entries(value).filter(([, field]) => hasConditions || field !== undefined);
+  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
 }
 
-// src/client/integrity/ledger.ts
-var PAUSE_MS = 200;
+// src/client/find/bucket-indexes.ts
+var POLL_MS_MAX = 500;
+var VERIFY_MS = 3600000;
 
-class BucketLedger {
-  #calls;
-  #values;
-  constructor(calls, values) {
-    this.#calls = calls;
-    this.#values = values;
+class BucketIndexes {
+  #caller;
+  #bucket;
+  constructor(caller, bucket) {
+    this.#caller = caller;
+    this.#bucket = bucket;
   }
-  async info(options = {}) {
+  async create(name, given) {
+    const { wait: _, onProgress: __, ...definition } = checkedObject(given);
+    return this.createFrom(checkedText(name), wireOptions(definition), given);
+  }
+  async createFrom(name, definition, options) {
+    const call = plainCall("read", { type: "createIndex", bucket: this.#bucket, name, ...definition });
+    let [index] = (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
+    for (let pauseMs = 2;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      if (index === undefined)
+        throw new NoIndexError(`the index ${JSON.stringify(name)} was dropped during its build`);
+      options.onProgress?.(index);
+      if (index.error !== null)
+        throw new ((/at most \d+ entries/.test(index.error)) ? TooLargeError : DuplicateError)(index.error);
+      if (index.state === "ready" || options.wait === false)
+        return index;
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      index = (await this.#list(options)).find((one) => one.name === name);
+    }
+  }
+  async list(options = {}) {
     checkOptions("call", options);
-    const request = { type: "ledgerInfo", bucket: this.#calls.bucket };
-    const { type: _, root, lastBlockHash, ...info } = await this.#calls.readIntegrity(request, options, "ledger");
-    return { ...info, root: toBase64(root), lastBlockHash: lastBlockHash && toBase64(lastBlockHash) };
+    return this.#list(options);
   }
-  async block(number, options = {}) {
+  async drop(name, options = {}) {
     checkOptions("call", options);
-    const request = {
-      type: "ledgerBlocks",
-      bucket: this.#calls.bucket,
-      from: whole("the number", number),
-      limit: 1
-    };
-    return (await this.#calls.readIntegrity(request, options, "blocks")).blocks.map(blockOf)[0];
+    const call = plainCall("admin", { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) });
+    await this.#caller.perform(call, options, ["done"]);
   }
-  async* records(options = {}) {
-    for await (const { records } of this.#pages("records", options)) {
-      for (const { number, timeMs, key, value: stored, valueHash } of records) {
-        refuseAborted(options);
-        const value = await this.#values.decode(stored);
-        const named = { key: keyText(key), keyBytes: key.slice() };
-        yield { number, time: new Date(timeMs), ...named, value, valueHash: toBase64(valueHash) };
-      }
-    }
+  async verify(name, options = {}) {
+    checkOptions("call", options);
+    const call = plainCall("read", { type: "verifyIndex", bucket: this.#bucket, name: checkedText(name) });
+    const { type: _, ...report } = await this.#caller.perform(call, { timeoutMs: VERIFY_MS, ...options }, [
+      "indexReport"
+    ]);
+    return { ok: report.missing + report.stale + report.duplicates === 0, ...report };
   }
-  async* blocks(options = {}) {
-    for await (const { blocks } of this.#pages("blocks", options)) {
-      for (const block of blocks) {
-        refuseAborted(options);
-        yield blockOf(block);
-      }
-    }
-  }
-  async* #pages(type, options) {
-    checkOptions("ledger", options);
-    const { caller, bucket } = this.#calls;
-    const { from = 0, limit, follow = false } = options;
-    const walk = { type, bucket, from: whole("from", from), limit: whole("limit", limit ?? 0), follow };
-    if (limit === 0)
-      return;
-    caller.patience(options).release();
-    let hasBegun = false;
-    const ask = (request) => follow && hasBegun ? this.#insist(request, options) : this.#calls.readIntegrity(request, options, type);
-    try {
-      for await (const page of ledgerPages(walk, ask)) {
-        hasBegun = true;
-        yield page;
-      }
-    } catch (cause) {
-      refuseAborted(options);
-      if (follow && hasBegun && caller.isClosed)
-        return;
-      throw cause instanceof EnvelopeError && cause.name === "EnvelopeError" ? errorOf(cause.code, cause.message) : cause;
-    }
-  }
-  async#insist(request, { signal: given, traceparent }) {
-    const { caller } = this.#calls;
-    const ending = new AbortController;
-    const signals = given ? [given, caller.closing] : [caller.closing];
-    const stops = signals.map((signal) => onAbort(signal, () => ending.abort()));
-    if (signals.some(({ aborted }) => aborted))
-      ending.abort();
-    const options = { signal: ending.signal, timeoutMs: 2 * LEDGER_WAIT_MS, traceparent };
-    try {
-      for (;; ) {
-        try {
-          return await this.#calls.readIntegrity(request, options, "done", "records", "blocks");
-        } catch (cause) {
-          if (ending.signal.aborted || !(cause instanceof EnvelopeError) || cause.retry === "never")
-            throw cause;
-        }
-        const pause = caller.patience(options);
-        await pause.sleep(PAUSE_MS).finally(() => pause.release());
-      }
-    } finally {
-      for (const stop of stops)
-        stop();
-    }
+  async#list(options) {
+    const call = plainCall("read", { type: "listIndexes", bucket: this.#bucket });
+    return (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
   }
 }
-function blockOf({ number, first, count, timeMs, previous, root, hash }) {
-  const hashes = { previous: toBase64(previous), root: toBase64(root), hash: toBase64(hash) };
-  return { number, first, count, time: new Date(timeMs), ...hashes };
-}
-function whole(name, value) {
-  if (Number.isSafeInteger(value) && value >= 0)
-    return value;
-  throw new InvalidArgumentError(`${name} is a whole number from 0, not ${String(value)}`);
-}
-function refuseAborted({ signal }) {
-  if (signal?.aborted === true)
-    throw new CancelledError("the walk through the ledger was aborted", "safe", signal.reason);
+function infoOf({ name, definition, prefixes, ...progress }) {
+  return { name, ...JSON.parse(definition), prefixes: prefixes.map((prefix) => prefix.slice()), ...progress };
 }
 
-// src/proofs/paths.ts
-var LEAF = Uint8Array.of(0);
-var NODE = Uint8Array.of(1);
-var EMPTY = new Uint8Array(32);
-var PATH_LENGTH_MAX = 256;
-async function hashOf(...parts) {
-  const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
+// src/wire/ascii-text.ts
+function asciiText(bytes) {
+  if (bytes.length > 24)
+    return null;
+  let made = "";
+  for (let i = 0;i < bytes.length; i++) {
+    const byte = bytes[i];
+    if (byte >= 128)
+      return null;
+    made += String.fromCharCode(byte);
   }
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", all));
+  return made;
 }
-function listOf(value, what, lengthMax) {
-  check(Array.isArray(value), `${what} is missing`);
-  check(value.length <= lengthMax, `${what} is too large`);
-  return Array.from(value);
-}
-function whole2(value, what) {
-  check(typeof value === "number" && Number.isSafeInteger(value) && value >= 0, `${what} is not a whole number`);
-  return value;
-}
-function u64(value, what) {
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setBigUint64(0, BigInt(whole2(value, what)));
-  return bytes;
-}
-function hashes(path, what, hasGaps = false) {
-  const hashAt = (hash) => hasGaps && hash === null ? EMPTY : fromBase64(hash, `a hash of ${what}`, 32);
-  return listOf(path, what, PATH_LENGTH_MAX).map(hashAt);
-}
-function sidesOf(index, last) {
-  const sides = [];
-  for (let at = index, end = last;end > 0; at = Math.floor(at / 2), end = Math.floor(end / 2)) {
-    if (at % 2 === 1 || at < end)
-      sides.push(at % 2 === 1);
+function isAsciiAt(text, bytes, start) {
+  for (let i = 0;i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code >= 128 || code !== bytes[start + i])
+      return false;
   }
-  return sides;
-}
-async function leadsTo(root, leaf, path, sides) {
-  let hash = leaf;
-  for (const [at, sibling] of path.entries()) {
-    hash = await (sides[at] ? hashOf(NODE, sibling, hash) : hashOf(NODE, hash, sibling));
-  }
-  return path.length === sides.length && toBase64(hash) === root;
-}
-async function checkRecord(proof, key, value, head) {
-  check(whole2(proof.number, "the number") < head.size, "the record lies beyond the signed ledger");
-  const leaf = await hashOf(LEAF, u64(proof.timeMs, "the time"), await hashOf(value), key);
-  const holds = await leadsTo(head.root, leaf, hashes(proof.path, "the path"), sidesOf(proof.number, head.size - 1));
-  check(holds, "the record and its path do not lead to the signed root");
-}
-async function isPrefix(earlier, head, consistency) {
-  const path = hashes(consistency, "the consistency path");
-  let [index, last] = [earlier.size - 1, head.size - 1];
-  while (index % 2 === 1)
-    [index, last] = [Math.floor(index / 2), Math.floor(last / 2)];
-  const start = index === 0 ? fromBase64(earlier.root, "the earlier root", 32) : path.shift() ?? EMPTY;
-  const sides = sidesOf(index, last);
-  const left = path.filter((_, at) => sides[at]);
-  const hasEarlier = await leadsTo(earlier.root, start, left, sides.filter(Boolean));
-  return hasEarlier && await leadsTo(head.root, start, path, sides);
-}
-async function checkEntry(proof, key, value, head) {
-  const { neighbour, expiryMs } = proof;
-  const keyHash = await hashOf(key);
-  let leaf = EMPTY;
-  if (value !== null) {
-    leaf = await hashOf(LEAF, keyHash, await hashOf(u64(expiryMs, "the expiry"), value));
-    check(expiryMs === 0 || expiryMs > head.timeMs, "the key had expired at the time of the head");
-  } else if (neighbour) {
-    const otherHash = fromBase64(neighbour.keyHash, "the neighbour's key hash", 32);
-    check(neighbour.keyHash !== toBase64(keyHash), "the neighbour of the absent key is the key itself");
-    leaf = await hashOf(LEAF, otherHash, fromBase64(neighbour.valueHash, "the neighbour's value hash", 32));
-  }
-  const path = hashes(proof.path, "the path", true);
-  const sides = path.map((_, depth) => (keyHash[depth >> 3] << (depth & 7) & 128) !== 0).reverse();
-  check(await leadsTo(head.root, leaf, path, sides), "the value and its path do not lead to the signed root");
+  return true;
 }
 
-// src/proofs/verifier.ts
-var DOCUMENT_CHARS_MAX = 96 * 1024 * 1024;
-var KEYS_MAX = 1024;
-var KEY_LISTS_MAX = 256;
-var NONCES_MAX = 4096;
-var utf82 = (text) => new TextEncoder().encode(text);
-async function verifyHead(head, trust, expected = {}) {
-  const document = parsed2(head, "the head");
-  const first = parsed2(trust, "the trust file");
-  const { text, signatures } = parseNote(document.note);
-  const { head: claimed, noncesHash } = parseHeadText(text);
-  const { origin, bucket, integrity } = claimed;
-  check(typeof first.cluster === "string", "the trust file names no cluster");
-  check(origin.startsWith(`${first.cluster}/`), "the head is of another cluster than the trust file");
-  const present = await presentKeys(first, document.keyLists);
-  await checkSigners({ text, signatures }, present, present.threshold, "the head");
-  check(document.bucket === bucket && document.integrity === integrity, "the head differs from its signed note");
-  check(bucket === (expected.bucket ?? bucket), `the head is of another bucket, ${JSON.stringify(bucket)}`);
-  const { after, nonce, maxAgeMs, nowMs = Date.now() } = expected;
-  const isSameBucket = !after || after.origin === origin && after.integrity === integrity;
-  check(isSameBucket, "the head has another origin than the earlier one: the bucket was replaced");
-  if (document.integrity === "state") {
-    const nonces = listOf(document.nonces, "the list of nonces", NONCES_MAX);
-    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", NONCE_BYTES)));
-    check(toBase64(hash) === noncesHash, "the nonces are not the signed ones");
-    check(nonce === undefined || nonces.includes(nonce), "the head lacks the nonce of the request, so it may be old");
-    const ageMs = nowMs - claimed.timeMs;
-    check(maxAgeMs === undefined || ageMs <= maxAgeMs, `the head is too old: ${ageMs} ms, of ${maxAgeMs} allowed`);
-    check(!after || claimed.timeMs >= after.timeMs, "the head is older than the earlier one");
-  } else if (after && whole2(after.size, "the earlier size") > 0) {
-    check(claimed.size >= after.size, `the ledger has ${claimed.size} records, but it had ${after.size} before`);
-    const { from, path } = document.consistency ?? {};
-    const isSameSize = claimed.size === after.size;
-    check(isSameSize || from === after.size, `the head has no consistency path from ${after.size} records`);
-    const holds = isSameSize ? claimed.root === after.root : await isPrefix(after, claimed, path);
-    check(holds, "the ledger is inconsistent with the earlier head");
-  }
-  return claimed;
+// src/wire/message-pack.ts
+var NIL = 192;
+var FALSE = 194;
+var TRUE = 195;
+var BIN8 = 196;
+var EXT8 = 199;
+var EXT32 = 201;
+var FLOAT32 = 202;
+var FLOAT64 = 203;
+var UINT8 = 204;
+var UINT64 = 207;
+var INT8 = 208;
+var INT64 = 211;
+var FIXEXT1 = 212;
+var FIXEXT16 = 216;
+var STR8 = 217;
+var STR32 = 219;
+var ARRAY16 = 220;
+var ARRAY32 = 221;
+var MAP16 = 222;
+var FIXARRAY = 144;
+var FIXSTR = 160;
+var TWO_322 = 4294967296;
+var U64_LIMIT = 1n << 64n;
+var I64_LIMIT = 1n << 63n;
+var SKIP_DEPTH_MAX = 16;
+var WIDE_SAFE_MIN = BigInt(Number.MIN_SAFE_INTEGER);
+var WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+var SHORT_ASCII = /^[ -~]{0,127}$/;
+var ENCODER2 = new TextEncoder;
+var DECODER4 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+function packNil(into) {
+  into.u8(NIL);
 }
-async function verifyProof(proof, trust, expected = {}) {
-  const document = parsed2(proof, "the proof");
-  const head = await verifyHead(document, trust, expected);
-  const isTooLarge = (text) => typeof text === "string" && text.length > DOCUMENT_CHARS_MAX;
-  check(![document.key, document.value].some(isTooLarge), "the proof is too large");
-  const key = fromBase64(document.key, "the key");
-  const wanted = typeof expected.key === "string" ? utf82(expected.key) : expected.key;
-  check(wanted === undefined || toBase64(wanted) === document.key, "the proof is of another key");
-  if (document.integrity === "ledger") {
-    const value = fromBase64(document.value, "the value");
-    await checkRecord(document, key, value, head);
-    return { head, key, value, number: document.number, timeMs: document.timeMs };
-  }
-  const value = document.value === null ? null : fromBase64(document.value, "the value");
-  await checkEntry(document, key, value, head);
-  return value === null ? { head, key, value } : { head, key, value, expiryMs: document.expiryMs };
+function packBoolean(into, value) {
+  into.u8(value ? TRUE : FALSE);
 }
-function parsed2(given, what) {
-  let document = given;
-  if (typeof given === "string") {
-    check(given.length <= DOCUMENT_CHARS_MAX, `${what} is too large`);
-    try {
-      document = JSON.parse(given.trimStart());
-    } catch (cause) {
-      throw new ProofError(`${what} is cut, or is not JSON`, { cause });
-    }
-  }
-  check(typeof document === "object" && document?.version === 1, `${what} is not a document of version 1`);
-  return document;
+function packInteger2(into, value) {
+  if (value >= 0 && value < 128)
+    into.u8(value);
+  else if (value >= -32 && value < 0)
+    into.u8(value + 256);
+  else if (value >= 0)
+    packUnsigned(into, value);
+  else
+    packSigned(into, value);
 }
-async function presentKeys(first, keyLists) {
-  let present = first;
-  whole2(first.number, "the number of the trust file");
-  for (const signed of listOf(keyLists, "the chain of key lists", KEY_LISTS_MAX)) {
-    const note = parseNote(signed);
-    const next = parseKeyList(note.text);
-    check(next.cluster === first.cluster, "a list of keys is of another cluster");
-    if (next.number <= first.number)
-      continue;
-    check(next.number === present.number + 1, `no signed list of keys follows list ${present.number}`);
-    const majority = Math.floor(listOf(present.keys, "the list of keys", KEYS_MAX).length / 2) + 1;
-    await checkSigners(note, present, majority, `list ${next.number} of keys`);
-    present = next;
-  }
-  return present;
-}
-async function checkSigners({ text, signatures }, trust, needed, what) {
-  const keys = listOf(trust.keys, "the list of keys", KEYS_MAX).map(parseKey);
-  check(new Set(keys.map(({ publicKey }) => toBase64(publicKey))).size === keys.length, "a trusted key is repeated");
-  check(whole2(needed, "the threshold") > 0, "the threshold is 0");
-  let signers = 0;
-  for (const { name, hash, publicKey } of keys) {
-    const own = signatures.filter((one) => one.name === name && keyHashOf(one.signed) === hash);
-    if (own[0] === undefined)
-      continue;
-    check(own.length === 1, `${what} repeats the signer ${name}`);
-    check(await isSigned(text, publicKey, own[0].signed.subarray(4)), `${what} has a wrong signature of ${name}`);
-    signers += 1;
-  }
-  check(signers >= needed, `${what} has too few trusted signers: ${signers} of ${needed}`);
-}
-async function isSigned(text, key, signature) {
-  check(globalThis.crypto?.subtle, "WebCrypto is missing; a browser has it only on HTTPS and localhost");
-  try {
-    const imported = await crypto.subtle.importKey("raw", key, "Ed25519", false, ["verify"]);
-    return signature.length === 64 && await crypto.subtle.verify("Ed25519", imported, signature, utf82(text));
-  } catch (cause) {
-    throw new ProofError(`an Ed25519 signature cannot be checked: ${cause}`, { cause });
-  }
-}
-
-// src/client/integrity/proof-calls.ts
-var LOSSES_MAX = 2;
-function wantsVerification({ verify = false, read }) {
-  if (typeof verify !== "boolean")
-    throw new InvalidArgumentError(`verify is true or false, not ${String(verify)}`);
-  if (verify && typeof read === "object")
-    throw new InvalidArgumentError("a stale read cannot be verified");
-  return verify;
-}
-async function fetchTrust(caller, options) {
-  return parsed3((await caller.perform(plainCall("read", { type: "trust" }), options, ["document"])).json);
-}
-async function documentOf(calls, key, options) {
-  checkOptions("prove", options);
-  if (wantsVerification(options))
-    return (await fetchVerified(calls, key, options)).document;
-  return fetchDocument(calls, key, options, { nonce: null, since: 0 });
-}
-async function fetchDocument(calls, key, options, challenge) {
-  const common = { bucket: calls.bucket, ...challenge };
-  const request = key === null ? { type: "root", ...common } : { type: "prove", key, ...common };
-  try {
-    return parsed3((await calls.readIntegrity(request, options, "document")).json);
-  } catch (cause) {
-    if (!(cause instanceof EnvelopeError))
-      throw cause;
-    if (cause.code === "NO_KEY")
-      throw new ProofError("the node says that the ledger lacks this key, and nothing can prove that", { cause });
-    if (cause.code !== "INVALID_ARGUMENT" || challenge.since === 0)
-      throw cause;
-    throw new ProofError(`the ledger had ${challenge.since} records, but the node says: ${cause.message}`, { cause });
-  }
-}
-async function fetchVerified(calls, key, options, takesNewOrigin = false) {
-  calls.requirePresent();
-  const { caller, bucket } = calls;
-  const { heads, advancing } = caller.settings.trust;
-  const patience = caller.patience(options);
-  try {
-    for (let losses = takesNewOrigin ? LOSSES_MAX : 0;; losses++) {
-      while (losses >= LOSSES_MAX && advancing.has(bucket))
-        await endOf(advancing.get(bucket), patience);
-      const after = heads.get(bucket);
-      const asked = attempt(calls, key, { ...options, timeoutMs: patience.remainingMs }, after, takesNewOrigin);
-      if (!advancing.has(bucket))
-        return await advance(calls, asked);
-      const verified = await asked;
-      if (isSame(verified.head, after) || isSame(verified.head, heads.get(bucket)))
-        return verified;
-      await endOf(advancing.get(bucket), patience);
-      if (isSame(verified.head, heads.get(bucket)))
-        return verified;
-    }
-  } finally {
-    patience.release();
-  }
-}
-async function advance({ caller, bucket }, asked) {
-  const { heads, advancing } = caller.settings.trust;
-  let end = () => {
+function packWide(into, value) {
+  if (value === 0n) {
+    into.u8(0);
     return;
-  };
-  advancing.set(bucket, new Promise((resolve) => end = resolve));
-  try {
-    const verified = await asked;
-    heads.set(bucket, verified.head);
-    return verified;
-  } finally {
-    advancing.delete(bucket);
-    end();
+  }
+  if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
+    packInteger2(into, Number(value));
+    return;
+  }
+  into.u8(value < 0n ? INT64 : UINT64);
+  const offset = into.reserve(8);
+  into.view.setBigUint64(offset, value);
+}
+function packFloat(into, value) {
+  const view = new DataView(new ArrayBuffer(8));
+  view.setFloat64(0, value);
+  into.u8(FLOAT64);
+  into.raw(new Uint8Array(view.buffer));
+}
+function packText(into, value) {
+  const bytes = SHORT_ASCII.test(value) ? null : ENCODER2.encode(value);
+  const length = bytes === null ? value.length : bytes.length;
+  if (length < 32)
+    into.u8(FIXSTR | length);
+  else
+    lengthHead(into, STR8, length);
+  if (bytes === null)
+    into.ascii(value);
+  else
+    into.raw(bytes);
+}
+function packBytes(into, value) {
+  const { length } = value;
+  if (length >= 256) {
+    lengthHead(into, BIN8, length);
+    into.raw(value);
+    return;
+  }
+  const offset = into.reserve(2 + length);
+  into.bytes[offset] = BIN8;
+  into.bytes[offset + 1] = length;
+  into.bytes.set(value, offset + 2);
+}
+function packArray(into, count) {
+  if (count < 16)
+    into.u8(FIXARRAY | count);
+  else {
+    into.u8(count < 65536 ? ARRAY16 : ARRAY32);
+    if (count < 65536)
+      bigEndian16(into, count);
+    else
+      bigEndian32(into, count);
   }
 }
-async function attempt(calls, key, options, last, takesNewOrigin) {
-  const state = calls.caller.settings.trust;
-  if (state.keys === null)
-    throw new InvalidArgumentError("a verified read needs connect({ trust }), with the output of `envelopedb trust`");
-  const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
-  const document = await fetchDocument(calls, key, options, { nonce, since: last?.size ?? 0 });
-  if (state.keys === "own")
-    state.keys = await fetchTrust(calls.caller, options);
-  const origin = takesNewOrigin ? parseHeadText(parseNote(document.note).text).head.origin : null;
-  const after = last && origin !== null ? { ...last, origin, timeMs: 0 } : last;
-  const expected = { bucket: calls.bucket, nonce: toBase64(nonce), ...after && { after } };
-  if (key === null)
-    return { document, head: await verifyHead(document, state.keys, expected), value: null };
-  return { document, ...await verifyProof(document, state.keys, { ...expected, key }) };
+function packUnsigned(into, value) {
+  if (value < TWO_322) {
+    lengthHead(into, UINT8, value);
+    return;
+  }
+  into.u8(UINT64);
+  bigEndian32(into, Math.floor(value / TWO_322));
+  bigEndian32(into, value % TWO_322);
 }
-function isSame(head, accepted) {
-  if (head.origin !== accepted?.origin || head.integrity !== accepted.integrity)
-    return false;
-  if (head.integrity === "state")
+function packSigned(into, value) {
+  if (value >= -128) {
+    into.u8(INT8);
+    into.u8(value + 256);
+  } else if (value >= -32768) {
+    into.u8(INT8 + 1);
+    bigEndian16(into, value + 65536);
+  } else if (value >= -2147483648) {
+    into.u8(INT8 + 2);
+    bigEndian32(into, value + TWO_322);
+  } else {
+    const high = Math.floor(value / TWO_322);
+    into.u8(INT64);
+    bigEndian32(into, high + TWO_322);
+    bigEndian32(into, value - high * TWO_322);
+  }
+}
+function lengthHead(into, first, length) {
+  if (length < 256) {
+    into.u8(first);
+    into.u8(length);
+  } else if (length < 65536) {
+    into.u8(first + 1);
+    bigEndian16(into, length);
+  } else {
+    into.u8(first + 2);
+    bigEndian32(into, length);
+  }
+}
+function bigEndian16(into, value) {
+  into.u8(value >>> 8);
+  into.u8(value & 255);
+}
+function bigEndian32(into, value) {
+  const offset = into.reserve(4);
+  const { bytes } = into;
+  bytes[offset] = value >>> 24;
+  bytes[offset + 1] = value >>> 16;
+  bytes[offset + 2] = value >>> 8;
+  bytes[offset + 3] = value;
+}
+
+class PackReader {
+  #bytes = EMPTY_BYTES;
+  #view = null;
+  #offset = 0;
+  #lastName = "";
+  over(bytes) {
+    this.#bytes = bytes;
+    this.#view = null;
+    this.#offset = 0;
+    return this;
+  }
+  get remaining() {
+    return this.#bytes.length - this.#offset;
+  }
+  nil() {
+    if (this.#bytes[this.#offset] !== NIL)
+      return false;
+    this.#offset += 1;
     return true;
-  if (head.size === accepted.size && head.root !== accepted.root)
-    throw new ProofError(`the ledger has two different signed heads of ${head.size} records`);
-  return head.size === accepted.size;
-}
-async function endOf(advancing, patience) {
-  if (advancing !== undefined)
-    await patience.race(advancing);
-  if (patience.over !== null)
-    throw impatienceError(patience, false, null);
-}
-function parsed3(json) {
-  try {
-    const document = JSON.parse(new TextDecoder().decode(json));
-    if (typeof document === "object" && document !== null)
-      return document;
-  } catch (cause) {
-    if (!(cause instanceof SyntaxError))
-      throw cause;
   }
-  throw new ProofError("the node's answer is cut, or is no JSON document");
+  yes() {
+    if (this.#bytes[this.#offset] !== TRUE)
+      return false;
+    this.#offset += 1;
+    return true;
+  }
+  boolean() {
+    const head = this.#head();
+    if (head !== TRUE && head !== FALSE)
+      throw this.invalid("no boolean");
+    return head === TRUE;
+  }
+  integer() {
+    const head = this.#head();
+    if (head < 128)
+      return head;
+    if (head >= 224)
+      return head - 256;
+    const value = this.#number(head);
+    if (!Number.isSafeInteger(value))
+      throw this.invalid("no integer of 53 bits");
+    return value;
+  }
+  count(max = Number.MAX_SAFE_INTEGER) {
+    const value = this.integer();
+    if (value < 0 || value > max)
+      throw this.invalid(`${value}, which is not between 0 and ${max}`);
+    return value;
+  }
+  signed() {
+    const value = this.#wide();
+    if (value >= I64_LIMIT)
+      throw this.invalid("no signed integer of 64 bits");
+    return value;
+  }
+  unsigned() {
+    const value = this.#wide();
+    if (value < 0n || value >= U64_LIMIT)
+      throw this.invalid("no unsigned integer of 64 bits");
+    return value;
+  }
+  optionalUnsigned() {
+    const head = this.#bytes[this.#offset] ?? NIL;
+    return head < 128 || head >= UINT8 && head <= UINT64 ? this.unsigned() : null;
+  }
+  float() {
+    const head = this.#head();
+    if (head < 128)
+      return head;
+    return head >= 224 ? head - 256 : this.#number(head);
+  }
+  bytes() {
+    const head = this.#head();
+    if (head < BIN8 || head > BIN8 + 2)
+      throw this.invalid("no bytes");
+    return this.#raw(this.#length(head - BIN8));
+  }
+  text(bytesMax) {
+    const head = this.#head();
+    const isShort = head >= FIXSTR && head < NIL;
+    if (!isShort && (head < STR8 || head > STR32))
+      throw this.invalid("no text");
+    const byteCount = isShort ? head - FIXSTR : this.#length(head - STR8);
+    if (byteCount > bytesMax)
+      throw this.invalid(`a text of ${byteCount} bytes; the limit is ${bytesMax}`);
+    const bytes = this.#raw(byteCount);
+    return asciiText(bytes) ?? this.#decoded(bytes);
+  }
+  name(bytesMax) {
+    const { length } = this.#lastName;
+    const isAsLong = length < Math.min(NIL - FIXSTR, bytesMax) && this.#bytes[this.#offset] === FIXSTR + length;
+    if (isAsLong && isAsciiAt(this.#lastName, this.#bytes, this.#offset + 1))
+      this.#offset += 1 + length;
+    else
+      this.#lastName = this.text(bytesMax);
+    return this.#lastName;
+  }
+  array(countMax) {
+    const head = this.#head();
+    const isShort = head >= FIXARRAY && head < FIXSTR;
+    if (!isShort && head !== ARRAY16 && head !== ARRAY32)
+      throw this.invalid("no array");
+    const count = isShort ? head - FIXARRAY : this.#length(head - ARRAY16 + 1);
+    if (count > countMax || count > this.remaining)
+      throw this.invalid(`an array of ${count}; the limit is ${countMax}`);
+    return count;
+  }
+  skip(depth = 0) {
+    if (depth > SKIP_DEPTH_MAX)
+      throw this.invalid("values nested too deep");
+    const head = this.#head();
+    if (head < 128 || head >= 224 || head === NIL || head === TRUE || head === FALSE)
+      return;
+    if (head < FIXARRAY)
+      this.#skipItems((head - 128) * 2, depth);
+    else if (head < FIXSTR)
+      this.#skipItems(head - FIXARRAY, depth);
+    else if (head < NIL)
+      this.#raw(head - FIXSTR);
+    else if (head >= BIN8 && head <= BIN8 + 2)
+      this.#raw(this.#length(head - BIN8));
+    else if (head >= EXT8 && head <= EXT32)
+      this.#raw(this.#length(head - EXT8) + 1);
+    else if (head >= FLOAT32 && head <= INT64)
+      this.#number(head);
+    else if (head >= FIXEXT1 && head <= FIXEXT16)
+      this.#raw(2 ** (head - FIXEXT1) + 1);
+    else if (head >= STR8 && head <= STR32)
+      this.#raw(this.#length(head - STR8));
+    else if (head >= ARRAY16 && head <= ARRAY32)
+      this.#skipItems(this.#length(head - ARRAY16 + 1), depth);
+    else if (head >= MAP16)
+      this.#skipItems(this.#length(head - MAP16 + 1) * 2, depth);
+    else
+      throw this.invalid("a byte that means nothing");
+  }
+  finish() {
+    if (this.remaining !== 0)
+      throw this.invalid(`${this.remaining} bytes too many`);
+  }
+  invalid(what) {
+    return new EnvelopeError("PROTOCOL", `${what} in a message at offset ${this.#offset}`);
+  }
+  #skipItems(count, depth) {
+    if (count > this.remaining)
+      throw this.invalid("a message cut short");
+    for (let i = 0;i < count; i++)
+      this.skip(depth + 1);
+  }
+  #wide() {
+    const head = this.#bytes[this.#offset];
+    if (head !== INT64 && head !== UINT64)
+      return BigInt(this.integer());
+    const start = this.#advance(9) + 1;
+    const view = this.#wideView();
+    return head === INT64 ? view.getBigInt64(start) : view.getBigUint64(start);
+  }
+  #number(head) {
+    if (head === UINT8)
+      return this.#length(0);
+    if (head === UINT8 + 1)
+      return this.#length(1);
+    if (head === UINT8 + 2)
+      return this.#length(2);
+    const view = this.#wideView();
+    switch (head) {
+      case FLOAT32:
+        return view.getFloat32(this.#advance(4));
+      case FLOAT64:
+        return view.getFloat64(this.#advance(8));
+      case UINT64:
+        return view.getUint32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
+      case INT8:
+        return view.getInt8(this.#advance(1));
+      case INT8 + 1:
+        return view.getInt16(this.#advance(2));
+      case INT8 + 2:
+        return view.getInt32(this.#advance(4));
+      case INT64:
+        return view.getInt32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
+      default:
+        throw this.invalid("no number");
+    }
+  }
+  #length(form) {
+    const byteCount = 1 << form;
+    let at = this.#advance(byteCount);
+    const bytes = this.#bytes;
+    let value = 0;
+    for (const end = at + byteCount;at < end; at++)
+      value = value << 8 | bytes[at];
+    return value >>> 0;
+  }
+  #wideView() {
+    this.#view ??= viewOf(this.#bytes);
+    return this.#view;
+  }
+  #head() {
+    return this.#bytes[this.#advance(1)];
+  }
+  #raw(byteCount) {
+    const start = this.#advance(byteCount);
+    return this.#bytes.subarray(start, this.#offset);
+  }
+  #advance(byteCount) {
+    const start = this.#offset;
+    if (start + byteCount > this.#bytes.length)
+      throw this.invalid("a message cut short");
+    this.#offset = start + byteCount;
+    return start;
+  }
+  #decoded(bytes) {
+    try {
+      return DECODER4.decode(bytes);
+    } catch (cause) {
+      if (cause instanceof TypeError)
+        throw this.invalid("a text that is not UTF-8");
+      throw cause;
+    }
+  }
+}
+
+// src/wire/pack-fields.ts
+var FIELDS_MAX = 64;
+var U32_MAX = 4294967295;
+var bool = { write: packBoolean, read: (from) => from.boolean() };
+var bytes2 = { write: packBytes, read: (from) => from.bytes() };
+var float = { write: packFloat, read: (from) => from.float() };
+var integer2 = { write: packInteger2, read: (from) => from.integer() };
+var count = { write: packInteger2, read: (from) => from.count() };
+var count32 = { write: packInteger2, read: (from) => from.count(U32_MAX) };
+var unsigned64 = { write: packWide, read: (from) => from.unsigned() };
+function text3(bytesMax) {
+  return { write: packText, read: (from) => from.text(bytesMax) };
+}
+function oneOf(values) {
+  return {
+    write: (into, value) => packInteger2(into, values.indexOf(value) + 1),
+    read(from) {
+      const place = from.integer();
+      const value = values[place - 1];
+      if (value === undefined)
+        throw from.invalid(`${place}, which is not between 1 and ${values.length}`);
+      return value;
+    }
+  };
+}
+function orNil(field) {
+  return {
+    write: (into, value) => value === null ? packNil(into) : field.write(into, value),
+    read: (from) => from.nil() ? null : field.read(from)
+  };
+}
+function optional(field) {
+  return {
+    isOptional: true,
+    write: (into, value) => value === undefined ? packNil(into) : field.write(into, value),
+    read: (from) => from.nil() ? undefined : field.read(from)
+  };
+}
+function listOf(field, ownMax) {
+  return {
+    write(into, values) {
+      packArray(into, values.length);
+      for (const value of values)
+        field.write(into, value);
+    },
+    read(from, itemsMax = U32_MAX) {
+      const values = [];
+      for (let left = from.array(ownMax ?? itemsMax);left > 0; left--)
+        values.push(field.read(from));
+      return values;
+    }
+  };
+}
+function struct(fields, type) {
+  const entries = Object.entries(fields);
+  const requiredCount = entries.filter(([, field]) => field.isOptional !== true).length;
+  return {
+    write(into, given) {
+      const value = given;
+      let count = entries.length;
+      while (count > requiredCount && value[entries[count - 1][0]] === undefined)
+        count--;
+      packArray(into, count);
+      for (const [name, field] of entries)
+        if (count-- > 0)
+          field.write(into, value[name]);
+    },
+    read(from, itemsMax) {
+      let left = requiredCount + openFields(from, requiredCount);
+      const value = type === undefined ? {} : { type };
+      for (const [name, field] of entries) {
+        const item = left-- > 0 ? field.read(from, itemsMax) : undefined;
+        if (item !== undefined)
+          value[name] = item;
+      }
+      closeFields(from, left);
+      return value;
+    }
+  };
+}
+function openFields(from, known) {
+  const extra = from.array(FIELDS_MAX) - known;
+  if (extra < 0)
+    throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);
+  return extra;
+}
+function closeFields(from, extra) {
+  for (let i = 0;i < extra; i++)
+    from.skip();
+}
+function messages(table) {
+  const numbers = {};
+  const byType = new Map;
+  const byNumber = new Map;
+  for (const [type, [number, body]] of Object.entries(table)) {
+    assert(!byNumber.has(number), "each message has its own number");
+    const packed = isByHand(body) ? body : struct(body, type);
+    numbers[type] = number;
+    byType.set(type, packed);
+    byNumber.set(number, packed);
+  }
+  return {
+    numbers,
+    write: (into, message) => byType.get(message.type).write(into, message),
+    read: (number, from, itemsMax) => byNumber.get(number)?.read(from, itemsMax) ?? null
+  };
+}
+function isByHand(body) {
+  return typeof body.read === "function";
+}
+
+// src/wire/find-request-format.ts
+var deadlineMs = count;
+var name = text3(1024);
+var bucket = name;
+var OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
+var FIND_REQUESTS = {
+  createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS2 }],
+  dropIndex: [58, { deadlineMs, bucket, name }],
+  listIndexes: [59, { deadlineMs, bucket }],
+  verifyIndex: [60, { deadlineMs, bucket, name }],
+  find: [61, { deadlineMs, bucket, ...OPTIONS2 }],
+  countFound: [62, { deadlineMs, bucket, ...OPTIONS2 }],
+  nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS2 }]
+};
+function packVector(vector) {
+  return new Uint8Array(new Float32Array(vector).buffer);
+}
+
+// src/client/read-many.ts
+var KEYS_OF_REQUEST_MAX = 64;
+async function readMany(calls, keys, versioned, options, decode) {
+  const items = keys.map(() => {
+    return;
+  });
+  await inParallel(byLeader(calls, keys), async (group) => {
+    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
+    for (const [i, { key, place }] of group.entries()) {
+      let reply = replies[i];
+      if (reply?.type === "error" && (reply.code === "TOO_LARGE" || calls.isQuorum && reply.retry === "safe")) {
+        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
+      }
+      if (reply?.type === "error")
+        throw errorFrom(reply);
+      if (reply?.type === "value")
+        items[place] = await decode(reply, key);
+      else if (reply?.type !== "absent")
+        throw new ProtocolError("the node answers a read with something else");
+    }
+  });
+  return items;
+}
+function* byLeader(calls, keys) {
+  const groups = new Map;
+  for (const [place, key] of keys.entries()) {
+    const leader = calls.leaderOf(key);
+    const group = groups.get(leader) ?? [];
+    group.push({ key, place });
+    if (group.length < KEYS_OF_REQUEST_MAX)
+      groups.set(leader, group);
+    else {
+      groups.delete(leader);
+      yield group;
+    }
+  }
+  yield* groups.values();
 }
 
 // src/wire/chunk-queue.ts
@@ -5088,19 +5485,671 @@ function wireScan(bucket, options) {
   if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 1)) {
     throw new InvalidArgumentError("limit is a whole number from 1");
   }
+  const first = prefix === undefined ? EMPTY_BYTES : rangeKey(prefix);
+  const ends = Array.isArray(prefix) ? [concatBytes([first, Uint8Array.of(TUPLE_ESCAPE)])] : [];
+  const [upper] = end === undefined ? ends : [rangeKey(end), ...ends].sort(compareBytes);
   return {
     type: "scan",
     deadlineMs: 0,
     bucket,
-    prefix: prefix === undefined ? EMPTY_BYTES : copiedKey(prefix),
-    lower: start === undefined ? null : { key: copiedKey(start), isInclusive: true },
-    upper: end === undefined ? null : { key: copiedKey(end), isInclusive: false },
+    prefix: first,
+    lower: start === undefined ? null : { key: rangeKey(start), isInclusive: true },
+    upper: upper === undefined ? null : { key: upper, isInclusive: false },
     isReverse: Boolean(reverse),
     keysOnly: Boolean(keysOnly),
     limit: limit ?? 0,
     pageEntries: 0,
     credits: PAGES_AHEAD
   };
+}
+
+// src/client/ranges.ts
+var PAGE_ENTRIES = 100;
+var CHECKSUM_BYTES = 4;
+function keyEntry(values, { key, expiryMs }) {
+  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
+}
+function valueEntry(values, { key, expiryMs }, value) {
+  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+}
+async function* scanEntries(pages, values, options) {
+  checkOptions("scan", options);
+  const { keysOnly, versions } = options;
+  if (versions === true && keysOnly === true)
+    throw new InvalidArgumentError("keysOnly or versions, not both");
+  for await (const page of pages(options)) {
+    for (const stored of page) {
+      if (keysOnly === true)
+        yield keyEntry(values, stored);
+      else {
+        const value = values.decode(stored.value, stored.key, stored.isOwned);
+        const entry = valueEntry(values, stored, value instanceof Promise ? await value : value);
+        yield versions === true ? Object.assign(entry, { version: stored.version }) : entry;
+      }
+    }
+  }
+}
+async function* versionedPages(calls, pages, options) {
+  const reading = { ...options, read: "linearizable" };
+  for await (const page of pages({ ...options, keysOnly: true })) {
+    for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
+      const keys = page.slice(start, start + KEYS_OF_REQUEST_MAX).map(({ key }) => key);
+      const found = await readMany(calls, keys, true, reading, (reply, key) => ({ ...reply, key }));
+      yield found.filter((entry) => entry !== undefined);
+    }
+  }
+}
+async function scanPage(pages, values, given) {
+  checkOptions("scanPage", given);
+  const { after, limit = PAGE_ENTRIES, ...options } = given;
+  const { lower, upper, isReverse } = wireScan("", { ...options, limit });
+  const range = {};
+  if (after !== undefined && after !== null && after !== "") {
+    const last = keyOfCursor(after, isReverse);
+    if (isReverse && (upper === null || compareBytes(last, upper.key) < 0))
+      range.end = last;
+    if (!isReverse && (lower === null || compareBytes(last, lower.key) >= 0))
+      range.start = concatBytes([last, Uint8Array.of(0)]);
+  }
+  const entries = [];
+  for await (const page of pages({ ...options, ...range, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) })) {
+    for (const entry of page) {
+      if (entries.length === limit)
+        return { entries, cursor: cursorOf(entries.at(-1).keyBytes, isReverse) };
+      if (options.keysOnly === true)
+        entries.push(keyEntry(values, entry));
+      else
+        entries.push(valueEntry(values, entry, await values.decode(entry.value, entry.key, entry.isOwned)));
+    }
+  }
+  return { entries, cursor: null };
+}
+function cursorOf(key, isReverse) {
+  const bytes = concatBytes([Uint8Array.of(isReverse ? 2 : 1), key, new Uint8Array(CHECKSUM_BYTES)]);
+  viewOf(bytes).setUint32(1 + key.length, murmur3(bytes, 0, 1 + key.length, 0), true);
+  return toBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+function keyOfCursor(cursor, isReverse) {
+  try {
+    const base64 = String(cursor).replaceAll("-", "+").replaceAll("_", "/");
+    const key = fromBase64(base64.padEnd(Math.ceil(base64.length / 4) * 4, "="), "").slice(1, -CHECKSUM_BYTES);
+    if (cursorOf(key, isReverse) === cursor)
+      return key;
+  } catch (cause) {
+    if (!(cause instanceof ProofError))
+      throw cause;
+  }
+  throw new InvalidArgumentError("after is not the cursor of a page in this direction");
+}
+async function countKeys(calls, pages, options) {
+  checkOptions("count", options);
+  const { bucket, prefix, lower, upper, level } = calls.scanRequest(options);
+  const { caller } = calls;
+  if (prefix.length === 0 && lower === null && upper === null && level === undefined) {
+    const call = plainCall("read", { type: "describeBucket", bucket, countKeys: true });
+    return (await caller.perform(call, options, ["buckets"])).buckets[0]?.keyCount ?? 0;
+  }
+  try {
+    const call = plainCall("read", { type: "count", bucket, prefix, lower, upper, level });
+    return Number((await caller.perform({ ...call, isQuorum: calls.isQuorum }, options, ["integer"])).value);
+  } catch (cause) {
+    if (cause instanceof ProtocolError)
+      return countByScan(pages, options);
+    throw cause;
+  }
+}
+async function countByScan(pages, options) {
+  let count = 0;
+  for await (const page of pages({ ...options, keysOnly: true }))
+    count += page.length;
+  return count;
+}
+
+// src/client/find/queries.ts
+var LOOP_ENTRIES_MIN = 128;
+var LOOP_ENTRIES_MAX = 2048;
+async function fetchFound(calls, options) {
+  const call = plainCall("read", { type: "find", bucket: calls.bucket, ...wireOptions(options) });
+  const { entries, cursor, index } = await calls.caller.perform(call, options, ["found"]);
+  return { entries: entries.map((entry) => ({ ...entry, key: entry.key.slice() })), cursor, index };
+}
+
+class BucketQuery {
+  [Symbol.toStringTag] = "Query";
+  #calls;
+  #values;
+  #options;
+  #fetch;
+  #first = null;
+  constructor(calls, values, options, fetch) {
+    this.#calls = calls;
+    this.#values = values;
+    this.#options = options;
+    this.#fetch = fetch;
+  }
+  then(fulfilled, rejected) {
+    this.#first ??= this.#page();
+    return this.#first.then(fulfilled, rejected);
+  }
+  catch(rejected) {
+    return this.then(null, rejected);
+  }
+  finally(run) {
+    return this.then().finally(run);
+  }
+  async* [Symbol.asyncIterator]() {
+    const options = this.#checked();
+    let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
+    for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
+      const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
+      for (const entry of entries)
+        yield entryOf(this.#values, entry, options);
+      left -= entries.length;
+      if (cursor === null || left <= 0)
+        return;
+      after = cursor;
+    }
+  }
+  async count() {
+    const options = { ...this.#checked(), limit: undefined, after: undefined };
+    const call = plainCall("read", { type: "countFound", bucket: this.#calls.bucket, ...wireOptions(options) });
+    return (await this.#calls.caller.perform(call, options, ["counted"])).count;
+  }
+  async#page() {
+    const options = this.#checked();
+    const { entries: stored, cursor, index } = await this.#fetch(options);
+    const entries = [];
+    for (const one of stored) {
+      const entry = entryOf(this.#values, one, options);
+      entries.push(entry instanceof Promise ? await entry : entry);
+    }
+    return { entries, cursor, index };
+  }
+  #checked() {
+    this.#calls.requirePresent();
+    const options = checkedObject(this.#options);
+    return options.after === "" ? { ...options, after: null } : options;
+  }
+}
+async function nearest(calls, values, field, vector, options) {
+  calls.requirePresent();
+  const isList = Array.isArray(vector) ? vector.every((one) => typeof one === "number") : ArrayBuffer.isView(vector);
+  if (!isList)
+    throw new InvalidArgumentError("a vector is an array of numbers or a Float32Array");
+  const query = { bucket: calls.bucket, ...wireOptions(checkedObject(options)), field: checkedText(field) };
+  const call = plainCall("read", { type: "nearest", ...query, vector: packVector(vector) });
+  const neighbours = [];
+  for (const hit of (await calls.caller.perform(call, options, ["neighbours"])).hits)
+    neighbours.push({ ...await entryOf(values, { ...hit, key: hit.key.slice() }, options), distance: hit.distance });
+  return neighbours;
+}
+function entryOf(values, entry, options) {
+  if (options.keysOnly === true)
+    return keyEntry(values, entry);
+  const value = values.decode(entry.value, entry.key, entry.isOwned);
+  return value instanceof Promise ? value.then((valid) => valueEntry(values, entry, valid)) : valueEntry(values, entry, value);
+}
+
+// src/client/find/queried-bucket.ts
+class QueriedBucket {
+  calls;
+  values;
+  constructor(calls, values) {
+    this.calls = calls;
+    this.values = values;
+  }
+  get indexes() {
+    return new BucketIndexes(this.calls.caller, this.calls.bucket);
+  }
+  find(options) {
+    return new BucketQuery(this.calls, this.values, options, (page) => this.foundPage(page));
+  }
+  foundPage(options) {
+    return fetchFound(this.calls, options);
+  }
+  nearest(field, vector, options = {}) {
+    return nearest(this.calls, this.values, field, vector, options);
+  }
+}
+
+// src/wire/ledger-pages.ts
+var LEDGER_WAIT_MS = 5000;
+async function* ledgerPages(walk, ask) {
+  const common = { deadlineMs: 0, bucket: walk.bucket };
+  const type = walk.type === "records" ? "ledgerRecords" : "ledgerBlocks";
+  let { from } = walk;
+  let end = walk.limit === 0 ? Number.MAX_SAFE_INTEGER : Math.min(from + walk.limit, Number.MAX_SAFE_INTEGER);
+  for (let last;; ) {
+    const page = await ask({ type, ...common, from, limit: Math.max(1, end - from) });
+    if (page.type !== "records" && page.type !== "blocks" || page.type !== walk.type)
+      throw new EnvelopeError("PROTOCOL", `the node answers with ${page.type}, where it should be ${walk.type}`);
+    if (last !== undefined && (page.bucketId !== last.bucketId || page.size < last.size))
+      throw new EnvelopeError("HISTORY_GONE", "the ledger was replaced while it was being read");
+    last = page;
+    const [batch, { length }] = page.type === "records" ? [1, page.records] : [page.batch, page.blocks];
+    const present = Math.floor(page.size / batch);
+    yield page;
+    from += length;
+    if (!walk.follow)
+      end = Math.min(end, present);
+    if (from >= end)
+      return;
+    if (from < present && length === 0)
+      throw new EnvelopeError("PROTOCOL", "the node leaves out a part of the ledger");
+    const wanted = Math.min((from + 1) * batch, Number.MAX_SAFE_INTEGER);
+    if (from >= present)
+      await ask({ type: "ledgerWait", ...common, size: wanted, waitMs: LEDGER_WAIT_MS });
+  }
+}
+
+// src/client/integrity/ledger.ts
+var PAUSE_MS = 200;
+
+class BucketLedger {
+  #calls;
+  #values;
+  constructor(calls, values) {
+    this.#calls = calls;
+    this.#values = values;
+  }
+  async info(options = {}) {
+    checkOptions("call", options);
+    const request = { type: "ledgerInfo", bucket: this.#calls.bucket };
+    const { type: _, root, lastBlockHash, ...info } = await this.#calls.readIntegrity(request, options, "ledger");
+    return { ...info, root: toBase64(root), lastBlockHash: lastBlockHash && toBase64(lastBlockHash) };
+  }
+  async block(number, options = {}) {
+    checkOptions("call", options);
+    const request = {
+      type: "ledgerBlocks",
+      bucket: this.#calls.bucket,
+      from: whole("the number", number),
+      limit: 1
+    };
+    return (await this.#calls.readIntegrity(request, options, "blocks")).blocks.map(blockOf)[0];
+  }
+  async* records(options = {}) {
+    for await (const { records } of this.#pages("records", options)) {
+      for (const { number, timeMs, key, value: stored, valueHash } of records) {
+        refuseAborted(options);
+        const value = await this.#values.decode(stored, key);
+        const named = { key: this.#values.keyOf(key), keyBytes: key.slice() };
+        yield { number, time: new Date(timeMs), ...named, value, valueHash: toBase64(valueHash) };
+      }
+    }
+  }
+  async* blocks(options = {}) {
+    for await (const { blocks } of this.#pages("blocks", options)) {
+      for (const block of blocks) {
+        refuseAborted(options);
+        yield blockOf(block);
+      }
+    }
+  }
+  async* #pages(type, options) {
+    checkOptions("ledger", options);
+    const { caller, bucket } = this.#calls;
+    const { from = 0, limit, follow = false } = options;
+    const walk = { type, bucket, from: whole("from", from), limit: whole("limit", limit ?? 0), follow };
+    if (limit === 0)
+      return;
+    caller.patience(options).release();
+    let hasBegun = false;
+    const ask = (request) => follow && hasBegun ? this.#insist(request, options) : this.#calls.readIntegrity(request, options, type);
+    try {
+      for await (const page of ledgerPages(walk, ask)) {
+        hasBegun = true;
+        yield page;
+      }
+    } catch (cause) {
+      refuseAborted(options);
+      if (follow && hasBegun && caller.isClosed)
+        return;
+      throw cause instanceof EnvelopeError && cause.name === "EnvelopeError" ? errorOf(cause.code, cause.message) : cause;
+    }
+  }
+  async#insist(request, { signal: given, traceparent }) {
+    const { caller } = this.#calls;
+    const ending = new AbortController;
+    const signals = given ? [given, caller.closing] : [caller.closing];
+    const stops = signals.map((signal) => onAbort(signal, () => ending.abort()));
+    if (signals.some(({ aborted }) => aborted))
+      ending.abort();
+    const options = { signal: ending.signal, timeoutMs: 2 * LEDGER_WAIT_MS, traceparent };
+    try {
+      for (;; ) {
+        try {
+          return await this.#calls.readIntegrity(request, options, "done", "records", "blocks");
+        } catch (cause) {
+          if (ending.signal.aborted || !(cause instanceof EnvelopeError) || cause.retry === "never")
+            throw cause;
+        }
+        const pause = caller.patience(options);
+        await pause.sleep(PAUSE_MS).finally(() => pause.release());
+      }
+    } finally {
+      for (const stop of stops)
+        stop();
+    }
+  }
+}
+function blockOf({ number, first, count, timeMs, previous, root, hash }) {
+  const hashes = { previous: toBase64(previous), root: toBase64(root), hash: toBase64(hash) };
+  return { number, first, count, time: new Date(timeMs), ...hashes };
+}
+function whole(name, value) {
+  if (Number.isSafeInteger(value) && value >= 0)
+    return value;
+  throw new InvalidArgumentError(`${name} is a whole number from 0, not ${String(value)}`);
+}
+function refuseAborted({ signal }) {
+  if (signal?.aborted === true)
+    throw new CancelledError("the walk through the ledger was aborted", "safe", signal.reason);
+}
+
+// src/proofs/paths.ts
+var LEAF = Uint8Array.of(0);
+var NODE = Uint8Array.of(1);
+var EMPTY = new Uint8Array(32);
+var PATH_LENGTH_MAX = 256;
+async function hashOf(...parts) {
+  const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    all.set(part, at);
+    at += part.length;
+  }
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", all));
+}
+function listOf2(value, what, lengthMax) {
+  check(Array.isArray(value), `${what} is missing`);
+  check(value.length <= lengthMax, `${what} is too large`);
+  return Array.from(value);
+}
+function whole2(value, what) {
+  check(typeof value === "number" && Number.isSafeInteger(value) && value >= 0, `${what} is not a whole number`);
+  return value;
+}
+function u64(value, what) {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigUint64(0, BigInt(whole2(value, what)));
+  return bytes;
+}
+function hashes(path, what, hasGaps = false) {
+  const hashAt = (hash) => hasGaps && hash === null ? EMPTY : fromBase64(hash, `a hash of ${what}`, 32);
+  return listOf2(path, what, PATH_LENGTH_MAX).map(hashAt);
+}
+function sidesOf(index, last) {
+  const sides = [];
+  for (let at = index, end = last;end > 0; at = Math.floor(at / 2), end = Math.floor(end / 2)) {
+    if (at % 2 === 1 || at < end)
+      sides.push(at % 2 === 1);
+  }
+  return sides;
+}
+async function leadsTo(root, leaf, path, sides) {
+  let hash = leaf;
+  for (const [at, sibling] of path.entries()) {
+    hash = await (sides[at] ? hashOf(NODE, sibling, hash) : hashOf(NODE, hash, sibling));
+  }
+  return path.length === sides.length && toBase64(hash) === root;
+}
+async function checkRecord(proof, key, value, head) {
+  check(whole2(proof.number, "the number") < head.size, "the record lies beyond the signed ledger");
+  const leaf = await hashOf(LEAF, u64(proof.timeMs, "the time"), await hashOf(value), key);
+  const holds = await leadsTo(head.root, leaf, hashes(proof.path, "the path"), sidesOf(proof.number, head.size - 1));
+  check(holds, "the record and its path do not lead to the signed root");
+}
+async function isPrefix(earlier, head, consistency) {
+  const path = hashes(consistency, "the consistency path");
+  let [index, last] = [earlier.size - 1, head.size - 1];
+  while (index % 2 === 1)
+    [index, last] = [Math.floor(index / 2), Math.floor(last / 2)];
+  const start = index === 0 ? fromBase64(earlier.root, "the earlier root", 32) : path.shift() ?? EMPTY;
+  const sides = sidesOf(index, last);
+  const left = path.filter((_, at) => sides[at]);
+  const hasEarlier = await leadsTo(earlier.root, start, left, sides.filter(Boolean));
+  return hasEarlier && await leadsTo(head.root, start, path, sides);
+}
+async function checkEntry(proof, key, value, head) {
+  const { neighbour, expiryMs } = proof;
+  const keyHash = await hashOf(key);
+  let leaf = EMPTY;
+  if (value !== null) {
+    leaf = await hashOf(LEAF, keyHash, await hashOf(u64(expiryMs, "the expiry"), value));
+    check(expiryMs === 0 || expiryMs > head.timeMs, "the key had expired at the time of the head");
+  } else if (neighbour) {
+    const otherHash = fromBase64(neighbour.keyHash, "the neighbour's key hash", 32);
+    check(neighbour.keyHash !== toBase64(keyHash), "the neighbour of the absent key is the key itself");
+    leaf = await hashOf(LEAF, otherHash, fromBase64(neighbour.valueHash, "the neighbour's value hash", 32));
+  }
+  const path = hashes(proof.path, "the path", true);
+  const sides = path.map((_, depth) => (keyHash[depth >> 3] << (depth & 7) & 128) !== 0).reverse();
+  check(await leadsTo(head.root, leaf, path, sides), "the value and its path do not lead to the signed root");
+}
+
+// src/proofs/verifier.ts
+var DOCUMENT_CHARS_MAX = 96 * 1024 * 1024;
+var KEYS_MAX = 1024;
+var KEY_LISTS_MAX = 256;
+var NONCES_MAX = 4096;
+var utf82 = (text) => new TextEncoder().encode(text);
+async function verifyHead(head, trust, expected = {}) {
+  const document = parsed2(head, "the head");
+  const first = parsed2(trust, "the trust file");
+  const { text, signatures } = parseNote(document.note);
+  const { head: claimed, noncesHash } = parseHeadText(text);
+  const { origin, bucket, integrity } = claimed;
+  check(typeof first.cluster === "string", "the trust file names no cluster");
+  check(origin.startsWith(`${first.cluster}/`), "the head is of another cluster than the trust file");
+  const present = await presentKeys(first, document.keyLists);
+  await checkSigners({ text, signatures }, present, present.threshold, "the head");
+  check(document.bucket === bucket && document.integrity === integrity, "the head differs from its signed note");
+  check(bucket === (expected.bucket ?? bucket), `the head is of another bucket, ${JSON.stringify(bucket)}`);
+  const { after, nonce, maxAgeMs, nowMs = Date.now() } = expected;
+  const isSameBucket = !after || after.origin === origin && after.integrity === integrity;
+  check(isSameBucket, "the head has another origin than the earlier one: the bucket was replaced");
+  if (document.integrity === "state") {
+    const nonces = listOf2(document.nonces, "the list of nonces", NONCES_MAX);
+    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", NONCE_BYTES)));
+    check(toBase64(hash) === noncesHash, "the nonces are not the signed ones");
+    check(nonce === undefined || nonces.includes(nonce), "the head lacks the nonce of the request, so it may be old");
+    const ageMs = nowMs - claimed.timeMs;
+    check(maxAgeMs === undefined || ageMs <= maxAgeMs, `the head is too old: ${ageMs} ms, of ${maxAgeMs} allowed`);
+    check(!after || claimed.timeMs >= after.timeMs, "the head is older than the earlier one");
+  } else if (after && whole2(after.size, "the earlier size") > 0) {
+    check(claimed.size >= after.size, `the ledger has ${claimed.size} records, but it had ${after.size} before`);
+    const { from, path } = document.consistency ?? {};
+    const isSameSize = claimed.size === after.size;
+    check(isSameSize || from === after.size, `the head has no consistency path from ${after.size} records`);
+    const holds = isSameSize ? claimed.root === after.root : await isPrefix(after, claimed, path);
+    check(holds, "the ledger is inconsistent with the earlier head");
+  }
+  return claimed;
+}
+async function verifyProof(proof, trust, expected = {}) {
+  const document = parsed2(proof, "the proof");
+  const head = await verifyHead(document, trust, expected);
+  const isTooLarge = (text) => typeof text === "string" && text.length > DOCUMENT_CHARS_MAX;
+  check(![document.key, document.value].some(isTooLarge), "the proof is too large");
+  const key = fromBase64(document.key, "the key");
+  const wanted = typeof expected.key === "string" ? utf82(expected.key) : expected.key;
+  check(wanted === undefined || toBase64(wanted) === document.key, "the proof is of another key");
+  if (document.integrity === "ledger") {
+    const value = fromBase64(document.value, "the value");
+    await checkRecord(document, key, value, head);
+    return { head, key, value, number: document.number, timeMs: document.timeMs };
+  }
+  const value = document.value === null ? null : fromBase64(document.value, "the value");
+  await checkEntry(document, key, value, head);
+  return value === null ? { head, key, value } : { head, key, value, expiryMs: document.expiryMs };
+}
+function parsed2(given, what) {
+  let document = given;
+  if (typeof given === "string") {
+    check(given.length <= DOCUMENT_CHARS_MAX, `${what} is too large`);
+    try {
+      document = JSON.parse(given.trimStart());
+    } catch (cause) {
+      throw new ProofError(`${what} is cut, or is not JSON`, { cause });
+    }
+  }
+  check(typeof document === "object" && document?.version === 1, `${what} is not a document of version 1`);
+  return document;
+}
+async function presentKeys(first, keyLists) {
+  let present = first;
+  whole2(first.number, "the number of the trust file");
+  for (const signed of listOf2(keyLists, "the chain of key lists", KEY_LISTS_MAX)) {
+    const note = parseNote(signed);
+    const next = parseKeyList(note.text);
+    check(next.cluster === first.cluster, "a list of keys is of another cluster");
+    if (next.number <= first.number)
+      continue;
+    check(next.number === present.number + 1, `no signed list of keys follows list ${present.number}`);
+    const majority = Math.floor(listOf2(present.keys, "the list of keys", KEYS_MAX).length / 2) + 1;
+    await checkSigners(note, present, majority, `list ${next.number} of keys`);
+    present = next;
+  }
+  return present;
+}
+async function checkSigners({ text, signatures }, trust, needed, what) {
+  const keys = listOf2(trust.keys, "the list of keys", KEYS_MAX).map(parseKey);
+  check(new Set(keys.map(({ publicKey }) => toBase64(publicKey))).size === keys.length, "a trusted key is repeated");
+  check(whole2(needed, "the threshold") > 0, "the threshold is 0");
+  let signers = 0;
+  for (const { name, hash, publicKey } of keys) {
+    const own = signatures.filter((one) => one.name === name && keyHashOf(one.signed) === hash);
+    if (own[0] === undefined)
+      continue;
+    check(own.length === 1, `${what} repeats the signer ${name}`);
+    check(await isSigned(text, publicKey, own[0].signed.subarray(4)), `${what} has a wrong signature of ${name}`);
+    signers += 1;
+  }
+  check(signers >= needed, `${what} has too few trusted signers: ${signers} of ${needed}`);
+}
+async function isSigned(text, key, signature) {
+  check(globalThis.crypto?.subtle, "WebCrypto is missing; a browser has it only on HTTPS and localhost");
+  try {
+    const imported = await crypto.subtle.importKey("raw", key, "Ed25519", false, ["verify"]);
+    return signature.length === 64 && await crypto.subtle.verify("Ed25519", imported, signature, utf82(text));
+  } catch (cause) {
+    throw new ProofError(`an Ed25519 signature cannot be checked: ${cause}`, { cause });
+  }
+}
+
+// src/client/integrity/proof-calls.ts
+var LOSSES_MAX = 2;
+function wantsVerification({ verify = false, read }) {
+  if (typeof verify !== "boolean")
+    throw new InvalidArgumentError(`verify is true or false, not ${String(verify)}`);
+  if (verify && typeof read === "object")
+    throw new InvalidArgumentError("a stale read cannot be verified");
+  return verify;
+}
+async function fetchTrust(caller, options) {
+  return parsed3((await caller.perform(plainCall("read", { type: "trust" }), options, ["document"])).json);
+}
+async function documentOf(calls, key, options) {
+  checkOptions("prove", options);
+  if (wantsVerification(options))
+    return (await fetchVerified(calls, key, options)).document;
+  return fetchDocument(calls, key, options, { nonce: null, since: 0 });
+}
+async function fetchDocument(calls, key, options, challenge) {
+  const common = { bucket: calls.bucket, ...challenge };
+  const request = key === null ? { type: "root", ...common } : { type: "prove", key, ...common };
+  try {
+    return parsed3((await calls.readIntegrity(request, options, "document")).json);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError))
+      throw cause;
+    if (cause.code === "NO_KEY")
+      throw new ProofError("the node says that the ledger lacks this key, and nothing can prove that", { cause });
+    if (cause.code !== "INVALID_ARGUMENT" || challenge.since === 0)
+      throw cause;
+    throw new ProofError(`the ledger had ${challenge.since} records, but the node says: ${cause.message}`, { cause });
+  }
+}
+async function fetchVerified(calls, key, options, takesNewOrigin = false) {
+  calls.requirePresent();
+  const { caller, bucket } = calls;
+  const { heads, advancing } = caller.settings.trust;
+  const patience = caller.patience(options);
+  try {
+    for (let losses = takesNewOrigin ? LOSSES_MAX : 0;; losses++) {
+      while (losses >= LOSSES_MAX && advancing.has(bucket))
+        await endOf(advancing.get(bucket), patience);
+      const after = heads.get(bucket);
+      const asked = attempt(calls, key, { ...options, timeoutMs: patience.remainingMs }, after, takesNewOrigin);
+      if (!advancing.has(bucket))
+        return await advance(calls, asked);
+      const verified = await asked;
+      if (isSame(verified.head, after) || isSame(verified.head, heads.get(bucket)))
+        return verified;
+      await endOf(advancing.get(bucket), patience);
+      if (isSame(verified.head, heads.get(bucket)))
+        return verified;
+    }
+  } finally {
+    patience.release();
+  }
+}
+async function advance({ caller, bucket }, asked) {
+  const { heads, advancing } = caller.settings.trust;
+  let end = () => {
+    return;
+  };
+  advancing.set(bucket, new Promise((resolve) => end = resolve));
+  try {
+    const verified = await asked;
+    heads.set(bucket, verified.head);
+    return verified;
+  } finally {
+    advancing.delete(bucket);
+    end();
+  }
+}
+async function attempt(calls, key, options, last, takesNewOrigin) {
+  const state = calls.caller.settings.trust;
+  if (state.keys === null)
+    throw new InvalidArgumentError("a verified read needs connect({ trust }), with the output of `envelopedb trust`");
+  const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
+  const document = await fetchDocument(calls, key, options, { nonce, since: last?.size ?? 0 });
+  if (state.keys === "own")
+    state.keys = await fetchTrust(calls.caller, options);
+  const origin = takesNewOrigin ? parseHeadText(parseNote(document.note).text).head.origin : null;
+  const after = last && origin !== null ? { ...last, origin, timeMs: 0 } : last;
+  const expected = { bucket: calls.bucket, nonce: toBase64(nonce), ...after && { after } };
+  if (key === null)
+    return { document, head: await verifyHead(document, state.keys, expected), value: null };
+  return { document, ...await verifyProof(document, state.keys, { ...expected, key }) };
+}
+function isSame(head, accepted) {
+  if (head.origin !== accepted?.origin || head.integrity !== accepted.integrity)
+    return false;
+  if (head.integrity === "state")
+    return true;
+  if (head.size === accepted.size && head.root !== accepted.root)
+    throw new ProofError(`the ledger has two different signed heads of ${head.size} records`);
+  return head.size === accepted.size;
+}
+async function endOf(advancing, patience) {
+  if (advancing !== undefined)
+    await patience.race(advancing);
+  if (patience.over !== null)
+    throw impatienceError(patience, false, null);
+}
+function parsed3(json) {
+  try {
+    const document = JSON.parse(new TextDecoder().decode(json));
+    if (typeof document === "object" && document !== null)
+      return document;
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError))
+      throw cause;
+  }
+  throw new ProofError("the node's answer is cut, or is no JSON document");
 }
 
 // src/client/key-calls.ts
@@ -5229,45 +6278,6 @@ function bytesOf(operation) {
   return operation.key.length + (isLong ? operation.value.length : 0);
 }
 
-// src/client/read-many.ts
-var KEYS_OF_REQUEST_MAX = 64;
-async function readMany(calls, keys, versioned, options, decode) {
-  const items = keys.map(() => {
-    return;
-  });
-  await inParallel(byLeader(calls, keys), async (group) => {
-    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
-    for (const [i, { key, place }] of group.entries()) {
-      let reply = replies[i];
-      if (reply?.type === "error" && (reply.code === "TOO_LARGE" || calls.isQuorum && reply.retry === "safe")) {
-        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
-      }
-      if (reply?.type === "error")
-        throw errorFrom(reply);
-      if (reply?.type === "value")
-        items[place] = await decode(reply);
-      else if (reply?.type !== "absent")
-        throw new ProtocolError("the node answers a read with something else");
-    }
-  });
-  return items;
-}
-function* byLeader(calls, keys) {
-  const groups = new Map;
-  for (const [place, key] of keys.entries()) {
-    const leader = calls.leaderOf(key);
-    const group = groups.get(leader) ?? [];
-    group.push({ key, place });
-    if (group.length < KEYS_OF_REQUEST_MAX)
-      groups.set(leader, group);
-    else {
-      groups.delete(leader);
-      yield group;
-    }
-  }
-  yield* groups.values();
-}
-
 // src/client/past/past-calls.ts
 class PastCalls extends KeyCalls {
   #point;
@@ -5343,7 +6353,7 @@ async function* keyVersions(calls, values, given, options) {
     const { entries, isLast } = await calls.caller.perform(call, options, ["versions"]);
     for (const { version = 0n, change, value: stored, expiryMs } of entries) {
       const deleted = change === "deleted";
-      const value = deleted ? undefined : await values.decode(stored);
+      const value = deleted ? undefined : await values.decode(stored, key);
       yield { version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) };
       before = version;
     }
@@ -5358,11 +6368,11 @@ async function* differences({ caller, bucket }, values, from, to, options) {
     for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
       const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
       const keys = entries.filter(({ change }) => change !== "added").map(({ key }) => key);
-      const oldValues = await readMany(earlier, keys, false, options, ({ value }) => values.decode(value));
+      const oldValues = await readMany(earlier, keys, false, options, ({ value }, key) => values.decode(value, key));
       for (const { key, change, value } of entries) {
         const before = change === "added" ? undefined : oldValues.shift();
-        const after = change === "deleted" ? undefined : await values.decode(value);
-        yield { type: change ?? "changed", key: keyText(key), keyBytes: key, before, after };
+        const after = change === "deleted" ? undefined : await values.decode(value, key);
+        yield { type: change ?? "changed", key: values.keyOf(key), keyBytes: key, before, after };
       }
     }
   }
@@ -5370,6 +6380,7 @@ async function* differences({ caller, bucket }, values, from, to, options) {
 
 // src/client/past/past-bucket.ts
 function pastBucket(reader, calls, values) {
+  const pages = (options) => calls.pages(options, null);
   return {
     name: reader.name,
     get: (key, options) => reader.get(key, options),
@@ -5379,25 +6390,156 @@ function pastBucket(reader, calls, values) {
     has: (key, options) => reader.has(key, options),
     metadata: (key, options) => reader.metadata(key, options),
     path: (key, path, options) => reader.path(key, path, options),
-    scan: (options = {}) => scan(calls, values, options),
+    scan: (options = {}) => scanEntries(pages, values, options),
+    scanPage: (options = {}) => scanPage(pages, values, options),
     count: (options) => calls.count(options)
   };
 }
-async function* scan(calls, values, options) {
-  checkOptions("scan", options);
-  const { keysOnly, versions } = options;
-  if (versions === true && keysOnly === true)
-    throw new InvalidArgumentError("keysOnly or versions, not both");
-  for await (const page of calls.pages(options, null)) {
-    for (const { key, expiryMs, value: stored, version } of page) {
-      const entry = { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
-      if (keysOnly === true)
-        yield entry;
-      else {
-        const value = await values.decode(stored);
-        yield versions === true ? { ...entry, value, version } : { ...entry, value };
+
+// src/client/schemas/bucket-schemas.ts
+class BucketSchemas {
+  #calls;
+  #values;
+  constructor(calls, values) {
+    this.#calls = calls;
+    this.#values = values;
+  }
+  async add(schema, options = {}) {
+    checkOptions("call", options);
+    const { bucket, caller } = this.#calls;
+    const call = plainCall("admin", { type: "addSchema", bucket, json: textOf(schema) });
+    return Number((await caller.perform(call, options, ["integer"])).value);
+  }
+  list(options = {}) {
+    return this.#list(null, options);
+  }
+  async get(version, options = {}) {
+    return (await this.#list(wireVersion(version), options))[0];
+  }
+  async disable(options = {}) {
+    checkOptions("call", options);
+    const { bucket, caller } = this.#calls;
+    await caller.perform(plainCall("admin", { type: "disableSchema", bucket }), options, ["done"]);
+  }
+  async* check(options = {}) {
+    checkOptions("schemas.check", options);
+    const { bucket, caller } = this.#calls;
+    const { version, schema } = options;
+    const wanted = { version: wireVersion(version), json: schema === undefined ? null : textOf(schema) };
+    let cursor = "";
+    do {
+      const call = plainCall("read", { type: "checkSchema", bucket, ...wanted, cursor });
+      const page = await caller.perform(call, options, ["violations"]);
+      for (const one of page.violations)
+        yield { ...one, key: this.#values.keyOf(one.key), keyBytes: one.key.slice() };
+      cursor = page.cursor;
+    } while (cursor !== "");
+  }
+  async#list(version, options) {
+    checkOptions("call", options);
+    const { bucket, caller } = this.#calls;
+    const reply = await caller.perform(plainCall("read", { type: "listSchemas", bucket, version }), options, [
+      "schemas"
+    ]);
+    return reply.versions.map((one) => ({
+      version: one.version,
+      schema: JSON.parse(one.json),
+      enforced: one.isEnforced
+    }));
+  }
+}
+function textOf(schema) {
+  if (typeof Reflect.get(Object(schema), "safeParse") === "function")
+    throw new InvalidArgumentError("the server needs a JSON Schema: convert this one, as with zod's toJSONSchema");
+  return text(json().encode(schema));
+}
+function wireVersion(version) {
+  if (version === undefined || Number.isSafeInteger(version) && version > 0)
+    return version ?? 0;
+  throw new InvalidArgumentError("a version is a whole number from 1 on");
+}
+
+// src/client/schemas/migrate.ts
+var PAGE_KEYS = 256;
+var ATTEMPTS_MAX = 100;
+async function migrate(stored, values, change, options) {
+  checkOptions("migrate", options);
+  if (typeof change !== "function")
+    throw new InvalidArgumentError("migrate needs a function that gives the new value");
+  const { prefix, after, onProgress, ...calling } = options;
+  const rewrite = async (key) => {
+    for (let attempt = 1;; attempt++) {
+      const seen = await stored.getVersioned(key, calling);
+      if (seen === undefined)
+        return false;
+      const value = await change(values.decodeUnchecked(seen.value.slice(), key), values.keyOf(key));
+      const encoded = value === undefined ? seen.value : await values.encode(value);
+      if (equalBytes(encoded, seen.value))
+        return false;
+      try {
+        await stored.put(key, encoded, { ...calling, ifVersion: seen.version, keepTtl: true });
+        return true;
+      } catch (cause) {
+        if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT" || attempt === ATTEMPTS_MAX)
+          throw cause;
       }
     }
+  };
+  const range = { ...calling, ...prefix !== undefined && { prefix }, keysOnly: true, limit: PAGE_KEYS };
+  let progress = { scanned: 0, changed: 0, cursor: after ?? null };
+  do {
+    const { entries, cursor } = await stored.scanPage({ ...range, after: progress.cursor });
+    let { changed } = progress;
+    for (const outcome of await Promise.allSettled(entries.map(({ keyBytes }) => rewrite(keyBytes)))) {
+      if (outcome.status === "rejected")
+        throw outcome.reason;
+      if (outcome.value)
+        changed += 1;
+    }
+    progress = { scanned: progress.scanned + entries.length, changed, cursor };
+    await onProgress?.(progress);
+  } while (progress.cursor !== null);
+  return progress;
+}
+
+// src/core/text/json-path.ts
+var DECODER5 = new TextDecoder("utf-8", { fatal: true });
+var STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;
+function parsePath(path) {
+  const body = path === "$" || path === "." ? "" : path.replace(/^\$(?=[.[])\.?/, "");
+  const steps = [];
+  STEP.lastIndex = 0;
+  while (STEP.lastIndex < body.length) {
+    const match = STEP.exec(body);
+    if (match === null)
+      return null;
+    const [, name, index, quoted = ""] = match;
+    if (name !== undefined)
+      steps.push(name);
+    else if (index !== undefined)
+      steps.push(Number(index));
+    else
+      steps.push(String(parseIfJson(quoted) ?? quoted.slice(1, -1)));
+  }
+  return steps;
+}
+
+// src/client/schemas/set-path.ts
+var JSON_CODEC = json();
+async function setPath(calls, key, path, value, options) {
+  checkOptions("key", options);
+  const steps = parsePath(checkedText(path));
+  if (steps === null)
+    throw new InvalidArgumentError("invalid path, write it like name, address.city or tags[0]");
+  const exact = `$${steps.map((step) => `[${JSON.stringify(step)}]`).join("")}`;
+  const call = { type: "call", key: keyBytes(key), name: "json.set" };
+  try {
+    const operation = { ...call, arguments: [utf8(exact), JSON_CODEC.encode(value)] };
+    return (await calls.write(operation, options, "done", "absent")).type === "done";
+  } catch (cause) {
+    if (cause instanceof EnvelopeError && cause.code === "NO_KEY")
+      return false;
+    throw cause;
   }
 }
 
@@ -5446,6 +6588,95 @@ async function update(bucket, caller, given, change, options) {
     if (lastUpdates.get(name) === ended.promise)
       lastUpdates.delete(name);
   }
+}
+
+// src/client/values.ts
+var ISSUES_SHOWN_MAX = 3;
+
+class Values {
+  #codec;
+  #schema;
+  #hasTuples;
+  constructor(options) {
+    checkOptions("bucket", options);
+    const codec = options.codec ?? json();
+    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
+      throw new InvalidArgumentError("a codec has the functions encode and decode");
+    }
+    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
+      throw new InvalidArgumentError("the schema does not follow Standard Schema");
+    }
+    if (options.keys !== undefined && options.keys !== "tuple")
+      throw new InvalidArgumentError('keys is "tuple" or absent');
+    this.#hasTuples = options.keys === "tuple";
+    this.#codec = codec;
+    this.#schema = options.schema ?? null;
+  }
+  encode(value) {
+    if (this.#schema === null)
+      return this.encodeUnchecked(value);
+    const valid = validated(this.#schema, value, "the value to be written");
+    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
+  }
+  encodeUnchecked(value) {
+    return checkedBytes(this.#codec.encode(value));
+  }
+  keyOf(key) {
+    return this.#hasTuples ? decodeTuple(key) : keyText(key);
+  }
+  decode(stored, key, isOwned = false) {
+    try {
+      const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
+      if (this.#schema === null)
+        return value;
+      const valid = validated(this.#schema, value, "the stored value");
+      return valid instanceof Promise ? valid.catch((cause) => Promise.reject(withKey(cause, key))) : valid;
+    } catch (cause) {
+      throw withKey(cause, key);
+    }
+  }
+  decodeUnchecked(stored, key) {
+    try {
+      return this.#codec.decode(stored);
+    } catch (cause) {
+      throw withKey(cause, key);
+    }
+  }
+  decodeSync(owned, key) {
+    const value = this.decode(owned, key, true);
+    if (!(value instanceof Promise))
+      return value;
+    value.catch(() => {
+      return;
+    });
+    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
+  }
+}
+var FIRST_MESSAGES = new WeakMap;
+function withKey(cause, key) {
+  const isUsable = cause instanceof Error && Object.isExtensible(cause);
+  const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
+  const keyBytes = copiedKey(key);
+  FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
+  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(keyBytes)})`;
+  const stack = error.stack?.replace(error.message, () => message);
+  for (const [name, value] of Object.entries({ message, stack, key: keyText(keyBytes), keyBytes }))
+    Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
+  return error;
+}
+function validated(schema, value, what) {
+  const result = schema["~standard"].validate(value) ?? { value };
+  const outputOf = (verdict) => {
+    if (verdict.issues === undefined)
+      return verdict.value;
+    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
+    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
+  };
+  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
+}
+function issueText({ message, path }) {
+  const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
+  return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
 }
 
 // src/client/watch-pages.ts
@@ -5586,6 +6817,7 @@ class BucketWatcher {
   #pages;
   #events = this.#read();
   #signal;
+  #tupleEnd;
   #unlisten;
   constructor({ caller, bucket }, values, target, options) {
     checkOptions("watch", options);
@@ -5594,7 +6826,8 @@ class BucketWatcher {
       throw new InvalidArgumentError("since is the token of a watch");
     caller.patience(options).release();
     const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
-    const key = copiedKey(isPrefix ? target.prefix : target);
+    const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
+    this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
     const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
     this.token = since ?? undefined;
     this.#values = values;
@@ -5634,6 +6867,8 @@ class BucketWatcher {
           if (pages.isEnded)
             break;
           this.token = change.token;
+          if (this.#tupleEnd !== null && change.key[this.#tupleEnd] === TUPLE_ESCAPE)
+            continue;
           yield await this.#eventOf(change);
         }
         if (page.changes.length === 0)
@@ -5650,22 +6885,23 @@ class BucketWatcher {
   }
   async#eventOf(change) {
     const { type, key, value, expiryMs, version, token } = change;
-    const previous = change.previous === null ? undefined : await this.#values.decode(change.previous);
-    const common = { key: keyText(key), keyBytes: key.slice(), expiresAt: dateOf(expiryMs), previous, version, token };
+    const previous = change.previous === null ? undefined : await this.#values.decode(change.previous, key);
+    const common = {
+      key: this.#values.keyOf(key),
+      keyBytes: key.slice(),
+      expiresAt: dateOf(expiryMs),
+      previous,
+      version,
+      token
+    };
     if (value !== null)
-      return { type: "put", ...common, value: await this.#values.decode(value) };
+      return { type: "put", ...common, value: await this.#values.decode(value, key) };
     return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
   }
 }
 
 // src/client/bucket.ts
-class TypedBucket {
-  calls;
-  values;
-  constructor(calls, values) {
-    this.calls = calls;
-    this.values = values;
-  }
+class TypedBucket extends QueriedBucket {
   static valuesOf(bucket) {
     return bucket.values;
   }
@@ -5676,22 +6912,22 @@ class TypedBucket {
     checkOptions("get", options);
     if (wantsVerification(options)) {
       const { value } = await fetchVerified(this.calls, copiedKey(key), options);
-      return value === null ? undefined : this.values.decode(value, true);
+      return value === null ? undefined : this.values.decode(value, key, true);
     }
     const operation = { type: "get", key: keyBytes(key), versioned: false };
     const reply = await this.calls.read(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
   }
   async getVersioned(key, options = {}) {
     checkOptions("key", options);
     const operation = { type: "get", key: keyBytes(key), versioned: true };
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#versioned(reply);
+    return reply.type === "absent" ? undefined : this.#versioned(reply, key);
   }
   async getMany(keys, options = {}) {
     checkOptions("get", options);
     if (!wantsVerification(options))
-      return this.#getMany(keys, "get", options, ({ value }) => this.values.decode(value));
+      return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
     const values = [];
     await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
       values[i] = await this.get(key, options);
@@ -5699,7 +6935,7 @@ class TypedBucket {
     return values;
   }
   getManyVersioned(keys, options = {}) {
-    return this.#getMany(keys, "key", options, (reply) => this.#versioned(reply));
+    return this.#getMany(keys, "key", options, (reply, key) => this.#versioned(reply, key));
   }
   async#getMany(keys, of, options, decode) {
     checkOptions(of, options);
@@ -5735,25 +6971,16 @@ class TypedBucket {
     const reply = await this.calls.read(operation, options, "value", "absent");
     return reply.type === "absent" ? undefined : decodeJson(reply.value);
   }
-  async* scan(options = {}) {
-    checkOptions("scan", options);
-    const { keysOnly, versions } = options;
-    if (versions === true && keysOnly === true)
-      throw new InvalidArgumentError("keysOnly or versions, not both");
-    if (versions === true) {
-      yield* this.#scanVersioned(options);
-      return;
-    }
-    for await (const page of this.pages(options)) {
-      for (const entry of page) {
-        if (keysOnly === true)
-          yield keyEntry(entry);
-        else {
-          const value = this.values.decode(entry.value, entry.isOwned);
-          yield valueEntry(entry, value instanceof Promise ? await value : value);
-        }
-      }
-    }
+  scan(options = {}) {
+    const plain = (range) => this.pages(range);
+    const versioned = (range) => versionedPages(this.calls, plain, range);
+    return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
+  }
+  scanPage(options = {}) {
+    return scanPage((range) => this.pages(range), this.values, options);
+  }
+  count(options = {}) {
+    return countKeys(this.calls, (range) => this.pages(range), options);
   }
   at(time) {
     const point = pointOf(time);
@@ -5796,9 +7023,18 @@ class TypedBucket {
   update(key, change, options = {}) {
     return update(this, this.calls.caller, key, change, options);
   }
+  setPath(key, path, value, options = {}) {
+    return setPath(this.calls, key, path, value, options);
+  }
+  get schemas() {
+    return new BucketSchemas(this.calls, this.values);
+  }
+  migrate(change, options = {}) {
+    return migrate(new TypedBucket(this.calls, new Values({ codec: bytes })), this.values, change, options);
+  }
   async swap(key, value, options = {}) {
     const reply = await this.#put(key, value, options, true, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
   }
   async putMany(entries, options = {}) {
     checkOptions("putMany", options);
@@ -5809,7 +7045,7 @@ class TypedBucket {
   }
   async take(key, options = {}) {
     const reply = await this.calls.write(this.#delete(key, options, true), options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
   }
   async deleteMany(keys, options = {}) {
     checkOptions("key", options);
@@ -5822,7 +7058,7 @@ class TypedBucket {
   }
   async append(key, piece, options = {}) {
     checkOptions("key", options);
-    const value = keyBytes(piece);
+    const value = pieceBytes(piece);
     return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
   }
   async increment(key, by = 1, options = {}) {
@@ -5869,36 +7105,9 @@ class TypedBucket {
     const condition = wireCondition(options, this.values);
     return { type: "delete", key: keyBytes(key), condition, returnOld };
   }
-  async#versioned({ value, version, expiryMs }) {
-    return { value: await this.values.decode(value), version, expiresAt: dateOf(expiryMs) };
+  async#versioned({ value, version, expiryMs }, key) {
+    return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
   }
-  async* #scanVersioned(options) {
-    const { timeoutMs, signal, traceparent, level } = options;
-    const calling = {
-      read: "linearizable",
-      ...timeoutMs === undefined ? {} : { timeoutMs },
-      ...signal === undefined ? {} : { signal },
-      traceparent,
-      level
-    };
-    for await (const page of this.pages({ ...options, keysOnly: true })) {
-      for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
-        const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
-        const keys = entries.map(({ key }) => key);
-        const found = await readMany(this.calls, keys, true, calling, (reply) => this.#versioned(reply));
-        for (const [i, versioned] of found.entries()) {
-          if (versioned !== undefined)
-            yield { ...keyEntry(entries[i]), ...versioned };
-        }
-      }
-    }
-  }
-}
-function keyEntry({ key, expiryMs }) {
-  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
-}
-function valueEntry({ key, expiryMs }, value) {
-  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
 }
 function argumentBytes(argument) {
   if (typeof argument === "number" || typeof argument === "bigint")
@@ -5906,62 +7115,6 @@ function argumentBytes(argument) {
   if (typeof argument === "string" || argument instanceof Uint8Array)
     return keyBytes(argument);
   throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
-}
-
-// src/client/values.ts
-var ISSUES_SHOWN_MAX = 3;
-
-class Values {
-  #codec;
-  #schema;
-  constructor(options) {
-    checkOptions("bucket", options);
-    const codec = options.codec ?? json();
-    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
-      throw new InvalidArgumentError("a codec has the functions encode and decode");
-    }
-    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
-      throw new InvalidArgumentError("the schema does not follow Standard Schema");
-    }
-    this.#codec = codec;
-    this.#schema = options.schema ?? null;
-  }
-  encode(value) {
-    if (this.#schema === null)
-      return this.encodeUnchecked(value);
-    const valid = validated(this.#schema, value, "the value to be written");
-    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
-  }
-  encodeUnchecked(value) {
-    return checkedBytes(this.#codec.encode(value));
-  }
-  decode(stored, isOwned = false) {
-    const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
-    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
-  }
-  decodeSync(owned) {
-    const value = this.decode(owned, true);
-    if (!(value instanceof Promise))
-      return value;
-    value.catch(() => {
-      return;
-    });
-    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
-  }
-}
-function validated(schema, value, what) {
-  const result = schema["~standard"].validate(value) ?? { value };
-  const outputOf = (verdict) => {
-    if (verdict.issues === undefined)
-      return verdict.value;
-    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
-    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
-  };
-  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
-}
-function issueText({ message, path }) {
-  const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
-  return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
 }
 
 // src/client/past/held-snapshot.ts
@@ -6159,6 +7312,10 @@ function nameOf(bucket) {
 }
 
 class AttemptBucket extends TypedBucket {
+  async count(options = {}) {
+    checkOptions("count", options);
+    return countByScan((range) => this.pages(range), options);
+  }
   async* pages(options) {
     const { attempt } = this.calls;
     for (let scan = wireScan(this.name, options);scan !== null; ) {
@@ -6191,7 +7348,7 @@ class AttemptCalls extends KeyCalls {
     return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
   }
   requirePresent() {
-    throw new InvalidArgumentError("a transaction has no verified reads, proofs or lists of records");
+    throw new InvalidArgumentError("a transaction has no queries, verified reads, proofs or lists of records");
   }
   leaderOf() {
     return null;
@@ -6491,6 +7648,62 @@ async function ask(caller, kind, request, options, type) {
   return caller.perform(plainCall(kind, request), options, [type]);
 }
 
+// src/client/transport/connect-url.ts
+var DEFAULT_PORT = 9001;
+var URL_PARTS = /^envelopedb(s?):\/\/(?:([^/?#]*)@)?([^/?#@]*)(\/[^?#@]*)?(?:\?([^#@]*))?$/i;
+function optionsOfUrl(url, more) {
+  const match = URL_PARTS.exec(url.trim());
+  if (match === null) {
+    const isOurs = /^\s*envelopedbs?:\/\//i.test(url);
+    throw invalid(isOurs ? "must have /, ?, # and @ in its values percent-encoded" : "begins with envelopedb:// or envelopedbs://");
+  }
+  const [, secure, login, hosts = "", path = "/", query = ""] = match;
+  if (path !== "/")
+    throw invalid("has no path; choose the bucket with db.bucket(name)");
+  const given = Object.fromEntries(Object.entries(more).filter(([, value]) => value !== undefined));
+  const options = { nodes: hosts.split(",").map(addressOf), ...loginOf(login), ...queryOptions(query), ...given };
+  return secure === "" ? options : { ...options, tls: more.tls ?? {} };
+}
+function addressOf(host, place) {
+  const address = /:\d+$/.test(host) ? host.trim() : `${host.trim()}:${DEFAULT_PORT}`;
+  if (isAddress(address))
+    return address;
+  throw invalid(`needs host, host:port or [IPv6]:port as its node number ${place + 1}`);
+}
+function loginOf(login) {
+  if (login === undefined)
+    return {};
+  const [user = "", ...rest] = login.split(":").map(decoded2);
+  const password = rest.join(":");
+  if (rest.length === 0)
+    return { user };
+  return user === "token" ? { token: password } : { user: user || "default", password };
+}
+function decoded2(text) {
+  try {
+    return decodeURIComponent(text);
+  } catch (cause) {
+    if (!(cause instanceof URIError))
+      throw cause;
+    throw invalid("has an invalid percent-encoding; write % as %25");
+  }
+}
+function queryOptions(query) {
+  const options = {};
+  for (const [name, value] of new URLSearchParams(query)) {
+    if (!Object.hasOwn(DEFAULTS, name))
+      throw invalid(`takes only the options ${Object.keys(DEFAULTS).join(", ")}`);
+    const type = typeof DEFAULTS[name];
+    if (type === "boolean" && value !== "true" && value !== "false")
+      throw invalid(`needs true or false for ${name}`);
+    options[name] = type === "boolean" ? value === "true" : type === "number" ? Number(value || Number.NaN) : value;
+  }
+  return options;
+}
+function invalid(problem) {
+  return new InvalidArgumentError(`the URL of a database ${problem}`);
+}
+
 // src/client/transport/open-socket.ts
 import { connect as connectPlain, isIP } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -6589,513 +7802,6 @@ class ByteWriter {
 // src/core/reports/trace-context.ts
 var TRACE_TEXT_LENGTH_MAX = 512;
 
-// src/wire/ascii-text.ts
-function asciiText(bytes) {
-  if (bytes.length > 24)
-    return null;
-  let made = "";
-  for (let i = 0;i < bytes.length; i++) {
-    const byte = bytes[i];
-    if (byte >= 128)
-      return null;
-    made += String.fromCharCode(byte);
-  }
-  return made;
-}
-function isAsciiAt(text, bytes, start) {
-  for (let i = 0;i < text.length; i++) {
-    const code = text.charCodeAt(i);
-    if (code >= 128 || code !== bytes[start + i])
-      return false;
-  }
-  return true;
-}
-
-// src/wire/message-pack.ts
-var NIL = 192;
-var FALSE = 194;
-var TRUE = 195;
-var BIN8 = 196;
-var EXT8 = 199;
-var EXT32 = 201;
-var FLOAT32 = 202;
-var FLOAT64 = 203;
-var UINT8 = 204;
-var UINT64 = 207;
-var INT8 = 208;
-var INT64 = 211;
-var FIXEXT1 = 212;
-var FIXEXT16 = 216;
-var STR8 = 217;
-var STR32 = 219;
-var ARRAY16 = 220;
-var ARRAY32 = 221;
-var MAP16 = 222;
-var FIXARRAY = 144;
-var FIXSTR = 160;
-var TWO_322 = 4294967296;
-var U64_LIMIT = 1n << 64n;
-var I64_LIMIT = 1n << 63n;
-var SKIP_DEPTH_MAX = 16;
-var WIDE_SAFE_MIN = BigInt(Number.MIN_SAFE_INTEGER);
-var WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
-var SHORT_ASCII = /^[ -~]{0,127}$/;
-var ENCODER2 = new TextEncoder;
-var DECODER3 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-function packNil(into) {
-  into.u8(NIL);
-}
-function packBoolean(into, value) {
-  into.u8(value ? TRUE : FALSE);
-}
-function packInteger(into, value) {
-  if (value >= 0 && value < 128)
-    into.u8(value);
-  else if (value >= -32 && value < 0)
-    into.u8(value + 256);
-  else if (value >= 0)
-    packUnsigned(into, value);
-  else
-    packSigned(into, value);
-}
-function packWide(into, value) {
-  if (value === 0n) {
-    into.u8(0);
-    return;
-  }
-  if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
-    packInteger(into, Number(value));
-    return;
-  }
-  into.u8(value < 0n ? INT64 : UINT64);
-  const offset = into.reserve(8);
-  into.view.setBigUint64(offset, value);
-}
-function packFloat(into, value) {
-  const view = new DataView(new ArrayBuffer(8));
-  view.setFloat64(0, value);
-  into.u8(FLOAT64);
-  into.raw(new Uint8Array(view.buffer));
-}
-function packText(into, value) {
-  const bytes = SHORT_ASCII.test(value) ? null : ENCODER2.encode(value);
-  const length = bytes === null ? value.length : bytes.length;
-  if (length < 32)
-    into.u8(FIXSTR | length);
-  else
-    lengthHead(into, STR8, length);
-  if (bytes === null)
-    into.ascii(value);
-  else
-    into.raw(bytes);
-}
-function packBytes(into, value) {
-  const { length } = value;
-  if (length >= 256) {
-    lengthHead(into, BIN8, length);
-    into.raw(value);
-    return;
-  }
-  const offset = into.reserve(2 + length);
-  into.bytes[offset] = BIN8;
-  into.bytes[offset + 1] = length;
-  into.bytes.set(value, offset + 2);
-}
-function packArray(into, count) {
-  if (count < 16)
-    into.u8(FIXARRAY | count);
-  else {
-    into.u8(count < 65536 ? ARRAY16 : ARRAY32);
-    if (count < 65536)
-      bigEndian16(into, count);
-    else
-      bigEndian32(into, count);
-  }
-}
-function packUnsigned(into, value) {
-  if (value < TWO_322) {
-    lengthHead(into, UINT8, value);
-    return;
-  }
-  into.u8(UINT64);
-  bigEndian32(into, Math.floor(value / TWO_322));
-  bigEndian32(into, value % TWO_322);
-}
-function packSigned(into, value) {
-  if (value >= -128) {
-    into.u8(INT8);
-    into.u8(value + 256);
-  } else if (value >= -32768) {
-    into.u8(INT8 + 1);
-    bigEndian16(into, value + 65536);
-  } else if (value >= -2147483648) {
-    into.u8(INT8 + 2);
-    bigEndian32(into, value + TWO_322);
-  } else {
-    const high = Math.floor(value / TWO_322);
-    into.u8(INT64);
-    bigEndian32(into, high + TWO_322);
-    bigEndian32(into, value - high * TWO_322);
-  }
-}
-function lengthHead(into, first, length) {
-  if (length < 256) {
-    into.u8(first);
-    into.u8(length);
-  } else if (length < 65536) {
-    into.u8(first + 1);
-    bigEndian16(into, length);
-  } else {
-    into.u8(first + 2);
-    bigEndian32(into, length);
-  }
-}
-function bigEndian16(into, value) {
-  into.u8(value >>> 8);
-  into.u8(value & 255);
-}
-function bigEndian32(into, value) {
-  const offset = into.reserve(4);
-  const { bytes } = into;
-  bytes[offset] = value >>> 24;
-  bytes[offset + 1] = value >>> 16;
-  bytes[offset + 2] = value >>> 8;
-  bytes[offset + 3] = value;
-}
-
-class PackReader {
-  #bytes = EMPTY_BYTES;
-  #view = null;
-  #offset = 0;
-  #lastName = "";
-  over(bytes) {
-    this.#bytes = bytes;
-    this.#view = null;
-    this.#offset = 0;
-    return this;
-  }
-  get remaining() {
-    return this.#bytes.length - this.#offset;
-  }
-  nil() {
-    if (this.#bytes[this.#offset] !== NIL)
-      return false;
-    this.#offset += 1;
-    return true;
-  }
-  yes() {
-    if (this.#bytes[this.#offset] !== TRUE)
-      return false;
-    this.#offset += 1;
-    return true;
-  }
-  boolean() {
-    const head = this.#head();
-    if (head !== TRUE && head !== FALSE)
-      throw this.invalid("no boolean");
-    return head === TRUE;
-  }
-  integer() {
-    const head = this.#head();
-    if (head < 128)
-      return head;
-    if (head >= 224)
-      return head - 256;
-    const value = this.#number(head);
-    if (!Number.isSafeInteger(value))
-      throw this.invalid("no integer of 53 bits");
-    return value;
-  }
-  count(max = Number.MAX_SAFE_INTEGER) {
-    const value = this.integer();
-    if (value < 0 || value > max)
-      throw this.invalid(`${value}, which is not between 0 and ${max}`);
-    return value;
-  }
-  signed() {
-    const value = this.#wide();
-    if (value >= I64_LIMIT)
-      throw this.invalid("no signed integer of 64 bits");
-    return value;
-  }
-  unsigned() {
-    const value = this.#wide();
-    if (value < 0n || value >= U64_LIMIT)
-      throw this.invalid("no unsigned integer of 64 bits");
-    return value;
-  }
-  optionalUnsigned() {
-    const head = this.#bytes[this.#offset] ?? NIL;
-    return head < 128 || head >= UINT8 && head <= UINT64 ? this.unsigned() : null;
-  }
-  float() {
-    const head = this.#head();
-    if (head < 128)
-      return head;
-    return head >= 224 ? head - 256 : this.#number(head);
-  }
-  bytes() {
-    const head = this.#head();
-    if (head < BIN8 || head > BIN8 + 2)
-      throw this.invalid("no bytes");
-    return this.#raw(this.#length(head - BIN8));
-  }
-  text(bytesMax) {
-    const head = this.#head();
-    const isShort = head >= FIXSTR && head < NIL;
-    if (!isShort && (head < STR8 || head > STR32))
-      throw this.invalid("no text");
-    const byteCount = isShort ? head - FIXSTR : this.#length(head - STR8);
-    if (byteCount > bytesMax)
-      throw this.invalid(`a text of ${byteCount} bytes; the limit is ${bytesMax}`);
-    const bytes = this.#raw(byteCount);
-    return asciiText(bytes) ?? this.#decoded(bytes);
-  }
-  name(bytesMax) {
-    const { length } = this.#lastName;
-    const isAsLong = length < Math.min(NIL - FIXSTR, bytesMax) && this.#bytes[this.#offset] === FIXSTR + length;
-    if (isAsLong && isAsciiAt(this.#lastName, this.#bytes, this.#offset + 1))
-      this.#offset += 1 + length;
-    else
-      this.#lastName = this.text(bytesMax);
-    return this.#lastName;
-  }
-  array(countMax) {
-    const head = this.#head();
-    const isShort = head >= FIXARRAY && head < FIXSTR;
-    if (!isShort && head !== ARRAY16 && head !== ARRAY32)
-      throw this.invalid("no array");
-    const count = isShort ? head - FIXARRAY : this.#length(head - ARRAY16 + 1);
-    if (count > countMax || count > this.remaining)
-      throw this.invalid(`an array of ${count}; the limit is ${countMax}`);
-    return count;
-  }
-  skip(depth = 0) {
-    if (depth > SKIP_DEPTH_MAX)
-      throw this.invalid("values nested too deep");
-    const head = this.#head();
-    if (head < 128 || head >= 224 || head === NIL || head === TRUE || head === FALSE)
-      return;
-    if (head < FIXARRAY)
-      this.#skipItems((head - 128) * 2, depth);
-    else if (head < FIXSTR)
-      this.#skipItems(head - FIXARRAY, depth);
-    else if (head < NIL)
-      this.#raw(head - FIXSTR);
-    else if (head >= BIN8 && head <= BIN8 + 2)
-      this.#raw(this.#length(head - BIN8));
-    else if (head >= EXT8 && head <= EXT32)
-      this.#raw(this.#length(head - EXT8) + 1);
-    else if (head >= FLOAT32 && head <= INT64)
-      this.#number(head);
-    else if (head >= FIXEXT1 && head <= FIXEXT16)
-      this.#raw(2 ** (head - FIXEXT1) + 1);
-    else if (head >= STR8 && head <= STR32)
-      this.#raw(this.#length(head - STR8));
-    else if (head >= ARRAY16 && head <= ARRAY32)
-      this.#skipItems(this.#length(head - ARRAY16 + 1), depth);
-    else if (head >= MAP16)
-      this.#skipItems(this.#length(head - MAP16 + 1) * 2, depth);
-    else
-      throw this.invalid("a byte that means nothing");
-  }
-  finish() {
-    if (this.remaining !== 0)
-      throw this.invalid(`${this.remaining} bytes too many`);
-  }
-  invalid(what) {
-    return new EnvelopeError("PROTOCOL", `${what} in a message at offset ${this.#offset}`);
-  }
-  #skipItems(count, depth) {
-    if (count > this.remaining)
-      throw this.invalid("a message cut short");
-    for (let i = 0;i < count; i++)
-      this.skip(depth + 1);
-  }
-  #wide() {
-    const head = this.#bytes[this.#offset];
-    if (head !== INT64 && head !== UINT64)
-      return BigInt(this.integer());
-    const start = this.#advance(9) + 1;
-    const view = this.#wideView();
-    return head === INT64 ? view.getBigInt64(start) : view.getBigUint64(start);
-  }
-  #number(head) {
-    if (head === UINT8)
-      return this.#length(0);
-    if (head === UINT8 + 1)
-      return this.#length(1);
-    if (head === UINT8 + 2)
-      return this.#length(2);
-    const view = this.#wideView();
-    switch (head) {
-      case FLOAT32:
-        return view.getFloat32(this.#advance(4));
-      case FLOAT64:
-        return view.getFloat64(this.#advance(8));
-      case UINT64:
-        return view.getUint32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
-      case INT8:
-        return view.getInt8(this.#advance(1));
-      case INT8 + 1:
-        return view.getInt16(this.#advance(2));
-      case INT8 + 2:
-        return view.getInt32(this.#advance(4));
-      case INT64:
-        return view.getInt32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
-      default:
-        throw this.invalid("no number");
-    }
-  }
-  #length(form) {
-    const byteCount = 1 << form;
-    let at = this.#advance(byteCount);
-    const bytes = this.#bytes;
-    let value = 0;
-    for (const end = at + byteCount;at < end; at++)
-      value = value << 8 | bytes[at];
-    return value >>> 0;
-  }
-  #wideView() {
-    this.#view ??= viewOf(this.#bytes);
-    return this.#view;
-  }
-  #head() {
-    return this.#bytes[this.#advance(1)];
-  }
-  #raw(byteCount) {
-    const start = this.#advance(byteCount);
-    return this.#bytes.subarray(start, this.#offset);
-  }
-  #advance(byteCount) {
-    const start = this.#offset;
-    if (start + byteCount > this.#bytes.length)
-      throw this.invalid("a message cut short");
-    this.#offset = start + byteCount;
-    return start;
-  }
-  #decoded(bytes) {
-    try {
-      return DECODER3.decode(bytes);
-    } catch (cause) {
-      if (cause instanceof TypeError)
-        throw this.invalid("a text that is not UTF-8");
-      throw cause;
-    }
-  }
-}
-
-// src/wire/pack-fields.ts
-var FIELDS_MAX = 64;
-var U32_MAX = 4294967295;
-var bool = { write: packBoolean, read: (from) => from.boolean() };
-var bytes2 = { write: packBytes, read: (from) => from.bytes() };
-var float = { write: packFloat, read: (from) => from.float() };
-var integer2 = { write: packInteger, read: (from) => from.integer() };
-var count = { write: packInteger, read: (from) => from.count() };
-var count32 = { write: packInteger, read: (from) => from.count(U32_MAX) };
-var unsigned64 = { write: packWide, read: (from) => from.unsigned() };
-function text3(bytesMax) {
-  return { write: packText, read: (from) => from.text(bytesMax) };
-}
-function oneOf(values) {
-  return {
-    write: (into, value) => packInteger(into, values.indexOf(value) + 1),
-    read(from) {
-      const place = from.integer();
-      const value = values[place - 1];
-      if (value === undefined)
-        throw from.invalid(`${place}, which is not between 1 and ${values.length}`);
-      return value;
-    }
-  };
-}
-function orNil(field) {
-  return {
-    write: (into, value) => value === null ? packNil(into) : field.write(into, value),
-    read: (from) => from.nil() ? null : field.read(from)
-  };
-}
-function optional(field) {
-  return {
-    isOptional: true,
-    write: (into, value) => value === undefined ? packNil(into) : field.write(into, value),
-    read: (from) => from.nil() ? undefined : field.read(from)
-  };
-}
-function listOf2(field, ownMax) {
-  return {
-    write(into, values) {
-      packArray(into, values.length);
-      for (const value of values)
-        field.write(into, value);
-    },
-    read(from, itemsMax = U32_MAX) {
-      const values = [];
-      for (let left = from.array(ownMax ?? itemsMax);left > 0; left--)
-        values.push(field.read(from));
-      return values;
-    }
-  };
-}
-function struct(fields, type) {
-  const entries = Object.entries(fields);
-  const requiredCount = entries.filter(([, field]) => field.isOptional !== true).length;
-  return {
-    write(into, given) {
-      const value = given;
-      let count = entries.length;
-      while (count > requiredCount && value[entries[count - 1][0]] === undefined)
-        count--;
-      packArray(into, count);
-      for (const [name, field] of entries)
-        if (count-- > 0)
-          field.write(into, value[name]);
-    },
-    read(from, itemsMax) {
-      let left = requiredCount + openFields(from, requiredCount);
-      const value = type === undefined ? {} : { type };
-      for (const [name, field] of entries) {
-        const item = left-- > 0 ? field.read(from, itemsMax) : undefined;
-        if (item !== undefined)
-          value[name] = item;
-      }
-      closeFields(from, left);
-      return value;
-    }
-  };
-}
-function openFields(from, known) {
-  const extra = from.array(FIELDS_MAX) - known;
-  if (extra < 0)
-    throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);
-  return extra;
-}
-function closeFields(from, extra) {
-  for (let i = 0;i < extra; i++)
-    from.skip();
-}
-function messages(table) {
-  const numbers = {};
-  const byType = new Map;
-  const byNumber = new Map;
-  for (const [type, [number, body]] of Object.entries(table)) {
-    assert(!byNumber.has(number), "each message has its own number");
-    const packed = isByHand(body) ? body : struct(body, type);
-    numbers[type] = number;
-    byType.set(type, packed);
-    byNumber.set(number, packed);
-  }
-  return {
-    numbers,
-    write: (into, message) => byType.get(message.type).write(into, message),
-    read: (number, from, itemsMax) => byNumber.get(number)?.read(from, itemsMax) ?? null
-  };
-}
-function isByHand(body) {
-  return typeof body.read === "function";
-}
-
 // src/wire/binary-operation-format.ts
 var OperationCode = {
   get: 1,
@@ -7115,7 +7821,7 @@ var PATH_BYTES_MAX = 64 * 1024;
 var NAME_BYTES_MAX = 1024;
 var ARGUMENTS_MAX = 65536;
 var SEQUENCE_MAX = 4294967295;
-var ARGUMENTS = listOf2(bytes2, ARGUMENTS_MAX);
+var ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
 var ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
 var NO_EXPIRY = { kind: "none" };
 var KEEP_EXPIRY = { kind: "keep" };
@@ -7125,7 +7831,7 @@ var PRESENT = { kind: "present" };
 function encodeOperation(into, operation) {
   const begin = (fields) => {
     packArray(into, fields + 2);
-    packInteger(into, OperationCode[operation.type]);
+    packInteger2(into, OperationCode[operation.type]);
     packBytes(into, operation.key);
   };
   switch (operation.type) {
@@ -7251,8 +7957,8 @@ function encodeOnce(into, once) {
     return;
   }
   packArray(into, 2);
-  packInteger(into, once.session);
-  packInteger(into, once.sequence);
+  packInteger2(into, once.session);
+  packInteger2(into, once.sequence);
 }
 function decodeOnce(from) {
   if (from.nil())
@@ -7272,13 +7978,13 @@ function encodeExpiry(expiry, into) {
       return;
     case "keep":
       packArray(into, 1);
-      packInteger(into, 1);
+      packInteger2(into, 1);
       return;
     case "ttl":
     case "at":
       packArray(into, 2);
-      packInteger(into, expiry.kind === "ttl" ? 2 : 3);
-      packInteger(into, expiry.ms);
+      packInteger2(into, expiry.kind === "ttl" ? 2 : 3);
+      packInteger2(into, expiry.ms);
       return;
     default:
       unreachable(expiry);
@@ -7307,16 +8013,16 @@ function encodeCondition(condition, into) {
     case "absent":
     case "present":
       packArray(into, 1);
-      packInteger(into, condition.kind === "absent" ? 1 : 2);
+      packInteger2(into, condition.kind === "absent" ? 1 : 2);
       return;
     case "version":
       packArray(into, 2);
-      packInteger(into, 3);
+      packInteger2(into, 3);
       packWide(into, condition.version);
       return;
     case "value":
       packArray(into, 2);
-      packInteger(into, 4);
+      packInteger2(into, 4);
       packBytes(into, condition.value);
       return;
     default:
@@ -7345,18 +8051,19 @@ var TOKEN_BYTES_MAX = 16 * 1024;
 var TRACE_BYTES_MAX = 16 * 1024;
 var WATCH_TOKEN_BYTES_MAX = 1024 * 1024;
 var SETTING_BYTES_MAX = 4096;
-var deadlineMs = count;
+var deadlineMs2 = count;
 var transaction = count;
 var target = count32;
 var credits = count32;
-var name = text3(NAME_BYTES_MAX2);
-var bucket = name;
+var name2 = text3(NAME_BYTES_MAX2);
+var bucket2 = name2;
+var schemaText = text3(4 * 1024 * 1024);
 var mode = oneOf(["linearizable", "lease", "follower", "stale"]);
-var level = optional(name);
+var level = optional(name2);
 var stamp = optional(unsigned64);
 var once = { write: encodeOnce, read: decodeOnce };
 var operation = { write: encodeOperation, read: decodeOperation };
-var operations = listOf2(operation);
+var operations = listOf(operation);
 var settingText = text3(SETTING_BYTES_MAX);
 var bound = struct({ key: bytes2, isInclusive: bool });
 var point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
@@ -7376,7 +8083,7 @@ var credentials = {
   write(into, value) {
     const texts = value.kind === "password" ? [value.user, value.password] : [value.token];
     packArray(into, 1 + texts.length);
-    packInteger(into, value.kind === "password" ? 1 : 2);
+    packInteger2(into, value.kind === "password" ? 1 : 2);
     for (const one of texts)
       packText(into, one);
   },
@@ -7386,25 +8093,25 @@ var credentials = {
     const known = code === 1 ? 3 : 2;
     if (code !== 1 && code !== 2 || fields < known)
       throw from.invalid("no credentials");
-    const value = code === 1 ? { kind: "password", user: name.read(from), password: name.read(from) } : { kind: "token", token: from.text(TOKEN_BYTES_MAX) };
+    const value = code === 1 ? { kind: "password", user: name2.read(from), password: name2.read(from) } : { kind: "token", token: from.text(TOKEN_BYTES_MAX) };
     closeFields(from, fields - known);
     return value;
   }
 };
-var names = listOf2(name, FIELDS_MAX);
+var names = listOf(name2, FIELDS_MAX);
 var compressions = {
   write: names.write,
   read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate")
 };
 var setting = {
-  write: listOf2(settingText).write,
+  write: listOf(settingText).write,
   read(from) {
     if (from.array(2) !== 2)
       throw from.invalid("a setting without a name and a value");
     return [settingText.read(from), settingText.read(from)];
   }
 };
-var settingTexts2 = listOf2(setting, FIELDS_MAX);
+var settingTexts2 = listOf(setting, FIELDS_MAX);
 var OPERATION = {
   write(into, request) {
     packHead(into, 6, request);
@@ -7447,10 +8154,10 @@ var BATCH2 = {
 };
 function packHead(into, fieldCount, request) {
   packArray(into, fieldCount + tailCount(request));
-  packInteger(into, request.deadlineMs);
+  packInteger2(into, request.deadlineMs);
   packText(into, request.bucket);
   mode.write(into, request.mode);
-  packInteger(into, request.staleMs);
+  packInteger2(into, request.staleMs);
   encodeOnce(into, request.once);
 }
 function tailCount(tail) {
@@ -7482,44 +8189,48 @@ function closeRequest(from, extra, request) {
   return request;
 }
 var TRANSACTION_REQUESTS = {
-  begin: [17, { deadlineMs, transaction, timeoutMs: count }],
-  step: [18, { deadlineMs, transaction, bucket, operations: listOf2(operation, STEP_OPERATIONS_MAX) }],
-  range: [19, { deadlineMs, transaction, bucket, ...SCAN2 }],
-  lock: [20, { deadlineMs, transaction, bucket, isShared: bool, keys: listOf2(bytes2) }],
-  commit: [21, { deadlineMs, transaction, once }],
-  rollback: [22, { deadlineMs, transaction }],
-  settle: [23, { deadlineMs, once: requiredOnce }]
+  begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count }],
+  step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+  range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
+  lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
+  commit: [21, { deadlineMs: deadlineMs2, transaction, once }],
+  rollback: [22, { deadlineMs: deadlineMs2, transaction }],
+  settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }]
 };
 var PAST_REQUESTS = {
-  takeSnapshot: [26, { deadlineMs, leaseMs: count }],
-  renewSnapshot: [27, { deadlineMs, version: unsigned64, id: count, leaseMs: count }],
-  releaseSnapshot: [28, { deadlineMs, version: unsigned64, id: count }],
-  countAt: [31, { deadlineMs, bucket, at: point, ...RANGE2 }],
-  versions: [32, { deadlineMs, bucket, key: bytes2, before: unsigned64, limit: count }]
+  takeSnapshot: [26, { deadlineMs: deadlineMs2, leaseMs: count }],
+  renewSnapshot: [27, { deadlineMs: deadlineMs2, version: unsigned64, id: count, leaseMs: count }],
+  releaseSnapshot: [28, { deadlineMs: deadlineMs2, version: unsigned64, id: count }],
+  countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE2 }],
+  versions: [32, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, before: unsigned64, limit: count }]
 };
 var BUCKET_REQUESTS = {
-  createBucket: [8, { deadlineMs, bucket, durability: settingText }],
-  dropBucket: [9, { deadlineMs, bucket }],
-  forceDropBucket: [50, { deadlineMs, bucket }],
-  emptyBucket: [10, { deadlineMs, bucket }],
-  listBuckets: [11, { deadlineMs }],
-  describeBucket: [12, { deadlineMs, bucket, countKeys: bool }],
+  createBucket: [8, { deadlineMs: deadlineMs2, bucket: bucket2, durability: settingText }],
+  dropBucket: [9, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+  forceDropBucket: [50, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+  emptyBucket: [10, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+  listBuckets: [11, { deadlineMs: deadlineMs2 }],
+  describeBucket: [12, { deadlineMs: deadlineMs2, bucket: bucket2, countKeys: bool }],
   configureBucket: [
     25,
-    { deadlineMs, bucket, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
+    { deadlineMs: deadlineMs2, bucket: bucket2, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
   ],
-  setBucket: [42, { deadlineMs, bucket, creates: bool, settings: settingTexts2 }]
+  setBucket: [42, { deadlineMs: deadlineMs2, bucket: bucket2, creates: bool, settings: settingTexts2 }],
+  addSchema: [51, { deadlineMs: deadlineMs2, bucket: bucket2, json: schemaText }],
+  disableSchema: [52, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+  listSchemas: [53, { deadlineMs: deadlineMs2, bucket: bucket2, version: orNil(count) }],
+  checkSchema: [54, { deadlineMs: deadlineMs2, bucket: bucket2, version: count, json: orNil(schemaText), cursor: schemaText }]
 };
 var CHALLENGE = { nonce: orNil(bytes2), since: count };
 var LEDGER_PAGE = { from: count, limit: count };
 var INTEGRITY_REQUESTS = {
-  trust: [43, { deadlineMs }],
-  root: [44, { deadlineMs, bucket, ...CHALLENGE }],
-  prove: [45, { deadlineMs, bucket, key: bytes2, ...CHALLENGE }],
-  ledgerInfo: [46, { deadlineMs, bucket }],
-  ledgerRecords: [47, { deadlineMs, bucket, ...LEDGER_PAGE }],
-  ledgerBlocks: [48, { deadlineMs, bucket, ...LEDGER_PAGE }],
-  ledgerWait: [49, { deadlineMs, bucket, size: count, waitMs: count32 }]
+  trust: [43, { deadlineMs: deadlineMs2 }],
+  root: [44, { deadlineMs: deadlineMs2, bucket: bucket2, ...CHALLENGE }],
+  prove: [45, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, ...CHALLENGE }],
+  ledgerInfo: [46, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+  ledgerRecords: [47, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
+  ledgerBlocks: [48, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
+  ledgerWait: [49, { deadlineMs: deadlineMs2, bucket: bucket2, size: count, waitMs: count32 }]
 };
 var REQUESTS = {
   hello: [
@@ -7527,30 +8238,31 @@ var REQUESTS = {
     {
       versionMin: count,
       versionMax: count,
-      clientName: name,
-      clientVersion: name,
+      clientName: name2,
+      clientVersion: name2,
       credentials: orNil(credentials),
       compression: compressions,
       watchesTopology: bool
     }
   ],
-  ping: [2, { deadlineMs }],
+  ping: [2, { deadlineMs: deadlineMs2 }],
   operation: [3, OPERATION],
   batch: [4, BATCH2],
-  scan: [5, { deadlineMs, bucket, ...SCAN2, ...PAGES, level, partition: optional(count) }],
+  scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional(count) }],
+  count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE2, level }],
   credit: [6, { target, credits }],
   cancel: [7, { target }],
-  openSession: [13, { deadlineMs, ttlMs: count32 }],
-  closeSession: [14, { deadlineMs, session: count }],
-  topology: [15, { deadlineMs }],
-  status: [16, { deadlineMs }],
-  readAt: [29, { deadlineMs, bucket, at: point, operations }],
-  scanAt: [30, { deadlineMs, bucket, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
+  openSession: [13, { deadlineMs: deadlineMs2, ttlMs: count32 }],
+  closeSession: [14, { deadlineMs: deadlineMs2, session: count }],
+  topology: [15, { deadlineMs: deadlineMs2 }],
+  status: [16, { deadlineMs: deadlineMs2 }],
+  readAt: [29, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, operations }],
+  scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
   watch: [
     33,
     {
-      deadlineMs,
-      bucket,
+      deadlineMs: deadlineMs2,
+      bucket: bucket2,
       key: bytes2,
       isPrefix: bool,
       since: orNil(text3(WATCH_TOKEN_BYTES_MAX)),
@@ -7562,7 +8274,8 @@ var REQUESTS = {
   ...TRANSACTION_REQUESTS,
   ...PAST_REQUESTS,
   ...BUCKET_REQUESTS,
-  ...INTEGRITY_REQUESTS
+  ...INTEGRITY_REQUESTS,
+  ...FIND_REQUESTS
 };
 var CODEC = messages(REQUESTS);
 var RequestType = CODEC.numbers;
@@ -7609,7 +8322,7 @@ var VALUE = {
   write(into, reply) {
     packArray(into, 3);
     packBytes(into, reply.value);
-    packInteger(into, reply.expiryMs);
+    packInteger2(into, reply.expiryMs);
     packWide(into, reply.version);
   },
   read(from) {
@@ -7621,16 +8334,21 @@ var VALUE = {
 };
 var errorFields = struct({ code: words, message: words, retry: retries });
 var ERROR = {
-  write: (into, { code, message, retry }) => errorFields.write(into, { code, message, retry: retry === "decide" ? "safe" : retry }),
+  write: (into, { code, message, retry }) => errorFields.write(into, {
+    code,
+    message,
+    retry: retry !== "decide" ? retry : code === "DUPLICATE" ? "never" : "safe"
+  }),
   read(from) {
     const { code, message, retry } = errorFields.read(from);
     if (!isErrorCode(code))
       return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
-    return { type: "error", code, message, retry: retry === "safe" && retryOf(code) === "decide" ? "decide" : retry };
+    const isDecide = retryOf(code) === "decide" && retry === (code === "DUPLICATE" ? "never" : "safe");
+    return { type: "error", code, message, retry: isDecide ? "decide" : retry };
   }
 };
 function operationReplies(depth) {
-  const items = depth < LIST_DEPTH_MAX ? listOf2(resultAt(depth + 1)) : TOO_DEEP;
+  const items = depth < LIST_DEPTH_MAX ? listOf(resultAt(depth + 1)) : TOO_DEEP;
   return {
     done: [131, DONE],
     absent: [132, {}],
@@ -7653,7 +8371,7 @@ function resultAt(depth) {
   return {
     write(into, reply) {
       packArray(into, 2);
-      packInteger(into, ReplyType[reply.type]);
+      packInteger2(into, ReplyType[reply.type]);
       encodeReply(reply, into);
     },
     read(from) {
@@ -7669,17 +8387,17 @@ function resultAt(depth) {
     }
   };
 }
-var results = listOf2(resultAt(0));
-var entries = listOf2({
+var results = listOf(resultAt(0));
+var entries = listOf({
   write(into, { key, expiryMs, value, version, change = null }) {
     packArray(into, version === undefined ? 3 : 5);
     packBytes(into, key);
-    packInteger(into, expiryMs);
+    packInteger2(into, expiryMs);
     packBytes(into, value);
     if (version === undefined)
       return;
     packWide(into, version);
-    packInteger(into, CHANGES.indexOf(change));
+    packInteger2(into, CHANGES.indexOf(change));
   },
   read(from) {
     const extra = openFields(from, 3);
@@ -7689,21 +8407,21 @@ var entries = listOf2({
     return past === null ? entry : { ...entry, ...past };
   }
 });
-var bucket2 = {
+var bucket3 = {
   write(into, { name, id, seed, durability, keyCount, historyMs, changesMs = 0, more, shard }) {
     const times = historyMs === undefined && more === undefined ? [] : [historyMs ?? 0, changesMs];
     packArray(into, more === undefined ? 5 + times.length : shard === undefined ? 8 : 9);
     packText(into, name);
-    packInteger(into, id);
-    packInteger(into, seed);
+    packInteger2(into, id);
+    packInteger2(into, seed);
     packText(into, durability);
     for (const number of [keyCount, ...times])
-      packInteger(into, number);
+      packInteger2(into, number);
     if (more === undefined)
       return;
     settingTexts2.write(into, more);
     if (shard !== undefined)
-      packInteger(into, shard);
+      packInteger2(into, shard);
   },
   read(from) {
     const extra = openFields(from, 5);
@@ -7736,7 +8454,7 @@ var compression = {
   }
 };
 var shardCount = {
-  write: packInteger,
+  write: packInteger2,
   read(from) {
     const value = from.count(SHARDS_MAX);
     if (value === 0)
@@ -7749,9 +8467,9 @@ var topology = struct({
   version: count,
   shardCount,
   pointsPerShard: count32,
-  members: listOf2(member),
-  leaders: listOf2(integer2),
-  ring: optional(struct({ epoch: count, buckets: listOf2(words) }))
+  members: listOf(member),
+  leaders: listOf(integer2),
+  ring: optional(struct({ epoch: count, buckets: listOf(words) }))
 });
 var TOPOLOGY = {
   write: (into, reply) => topology.write(into, reply.topology),
@@ -7779,10 +8497,37 @@ var INTEGRITY_REPLIES = {
   document: [161, { json: bytes2 }],
   ledger: [
     162,
-    { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf2(words) }
+    { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf(words) }
   ],
-  records: [163, { size: count, records: listOf2(record), bucketId: count }],
-  blocks: [164, { size: count, batch: count, blocks: listOf2(block), bucketId: count }]
+  records: [163, { size: count, records: listOf(record), bucketId: count }],
+  blocks: [164, { size: count, batch: count, blocks: listOf(block), bucketId: count }]
+};
+var violation = struct({ key: bytes2, path: words, rule: words, schemaPath: words, message: words });
+var index = struct({
+  name: words,
+  definition: words,
+  prefixes: listOf(bytes2),
+  state: oneOf(["building", "ready", "failed"]),
+  keysRead: count,
+  shardsReady: count,
+  shardCount: count,
+  error: orNil(words)
+});
+var FIND_REPLIES = {
+  indexes: [168, { indexes: listOf(index) }],
+  indexReport: [
+    169,
+    {
+      ...{ keys: count, documents: count, notIndexed: count, entries: count },
+      ...{ missing: count, stale: count, duplicates: count, faultyKey: orNil(bytes2) }
+    }
+  ],
+  found: [170, { entries, cursor: orNil(words), index: orNil(words) }],
+  counted: [171, { count, index: orNil(words) }],
+  neighbours: [
+    172,
+    { hits: listOf(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
+  ]
 };
 var REPLIES = {
   welcome: [
@@ -7792,15 +8537,18 @@ var REPLIES = {
   pong: [130, {}],
   results: [137, { results }],
   page: [138, { isLast: bool, entries }],
-  buckets: [139, { buckets: listOf2(bucket2) }],
+  buckets: [139, { buckets: listOf(bucket3) }],
   session: [140, { session: count }],
   topology: [141, TOPOLOGY],
-  status: [142, { node: words, figures: listOf2(figure) }],
+  status: [142, { node: words, figures: listOf(figure) }],
   entries: [143, { isCut: bool, entries }],
   snapshot: [148, { version: unsigned64, id: count, node: words }],
   versions: [149, { isLast: bool, entries }],
-  changes: [153, { token: words, changes: listOf2(change) }],
+  changes: [153, { token: words, changes: listOf(change) }],
+  schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
+  violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
   ...INTEGRITY_REPLIES,
+  ...FIND_REPLIES,
   ...operationReplies(0)
 };
 var CODEC2 = messages(REPLIES);
@@ -8198,11 +8946,17 @@ function dial({ host, port }, { tls }) {
 }
 
 // src/client/connect.ts
-async function connect(options) {
+async function connect(target, more = {}) {
+  const isUrl = typeof target === "string" || target instanceof URL;
+  if (isUrl)
+    checkOptions("connect", more);
+  const options = isUrl ? optionsOfUrl(String(target), more) : target;
   checkOptions("connect", options);
   if (options.tls !== undefined)
     checkOptions("tls", options.tls);
   for (const node of checkedList(options.nodes, "nodes")) {
+    if (/@|:\/\//.test(node))
+      throw new InvalidArgumentError("nodes are host:port; pass a URL as connect(url)");
     if (!isAddress(node))
       throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
@@ -8215,9 +8969,9 @@ var import_msgpack = __toESM(require_dist(), 1);
 var MAP = 1;
 var SET = 2;
 var BIG_INT = 3;
-var DEPTH_MAX = 512;
+var DEPTH_MAX2 = 512;
 var extensionCodec = new import_msgpack.ExtensionCodec;
-var options = { extensionCodec, maxDepth: DEPTH_MAX, ignoreUndefined: true };
+var options = { extensionCodec, maxDepth: DEPTH_MAX2, ignoreUndefined: true };
 extensionCodec.register({
   type: MAP,
   encode: (value) => {
@@ -8280,6 +9034,7 @@ export {
   DeadlockError,
   DirectoryInUseError,
   DiskFullError,
+  DuplicateError,
   EnvelopeError,
   FencedError,
   ForbiddenError,
@@ -8291,6 +9046,7 @@ export {
   MissingFileError,
   NewerFormatError,
   NoBucketError,
+  NoIndexError,
   NoKeyError,
   NoMemberError,
   NoQuorumError,
@@ -8304,6 +9060,7 @@ export {
   QuotaExceededError,
   RateLimitedError,
   SchemaError,
+  SchemaViolationError,
   SessionGoneError,
   ShuttingDownError,
   TooLargeError,
@@ -8312,6 +9069,8 @@ export {
   UnknownOutcomeError,
   bytes,
   connect,
+  decodeTuple,
+  encodeTuple,
   errorOf,
   json,
   structured,

@@ -1,5 +1,5 @@
 import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
-export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketExistsError, BucketInfo, BucketIntegrity, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseIntegrity, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, GetOptions, HistoryGoneError, InvalidArgumentError, IoError, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
+export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketExistsError, BucketInfo, BucketIntegrity, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseIntegrity, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, DuplicateError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, ForbiddenError, ForeignDirectoryError, FoundPage, GetOptions, HistoryGoneError, IndexInfo, IndexOptions, IndexReport, Indexes, InvalidArgumentError, IoError, JsonSchema, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, LockOptions, MemberExistsError, MemberInfo, Metadata, MigrateOptions, Migration, MigrationProgress, MissingFileError, NearestOptions, Neighbour, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, Operators, OverflowError, OverloadedError, Page, PageOptions, PastBucket, PastTime, ProtocolError, PutOptions, Query, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaCheckOptions, SchemaError, SchemaIssue, SchemaVersion, SchemaViolation, SchemaViolationError, Schemas, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text } from './client.js';
 export { Head, Proof, ProofError, Trust, VerifiedHead } from './proof.js';
 
 /**
@@ -36,6 +36,8 @@ interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"
     readonly defaultIntegrity?: "none" | "state";
     /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
     readonly stateBytes?: number;
+    /** The memory for the graphs of all vector indexes (default: 2 GiB). */
+    readonly vectorBytes?: number;
 }
 /**
  * Apart from `path`, these are settings of a server's storage (docs/reference/settings.md) or of a client. Each states
@@ -231,28 +233,55 @@ type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal" | "
  * reject. They throw INVALID_ARGUMENT if the database has `workers`, if the bucket's schema validates
  * asynchronously, or if it is a quorum bucket.
  */
-interface EmbeddedBucket<T> extends Bucket<T> {
+interface EmbeddedBucket<T, K = string> extends Bucket<T, K> {
     getSync(key: Key): T | undefined;
     /** Reads a page at a time, like `scan`. An unfinished iterator holds no resources in the database. */
     scanSync(options: SyncScanOptions & {
         readonly keysOnly: true;
-    }): IterableIterator<KeyEntry>;
+    }): IterableIterator<KeyEntry<K>>;
     scanSync(options?: SyncScanOptions & {
         readonly keysOnly?: false;
-    }): IterableIterator<Entry<T>>;
+    }): IterableIterator<Entry<T, K>>;
 }
 /** The addresses of a served database; `http` is null if there is no such port. */
 interface ServedAddresses {
     readonly client: string;
     readonly http: string | null;
 }
+interface BackupOptions {
+    /** Saves only these buckets (default: all, with the users and roles). */
+    readonly buckets?: readonly string[];
+    /** Writes every file again, even if the location has it. */
+    readonly full?: boolean;
+    readonly signal?: AbortSignal;
+    /** Gets the number of keys that have been read so far. */
+    readonly onProgress?: (keys: number) => void;
+    readonly s3Endpoint?: string;
+    readonly s3Region?: string;
+}
+interface BackupInfo {
+    /** Selects this backup in `envelopedb restore --backup`. */
+    readonly id: string;
+    /** The moment that the backup shows. */
+    readonly time: Date;
+    readonly keys: number;
+    /** The size of the keys and values. */
+    readonly bytes: number;
+    /** The size of the files that the location did not have yet. */
+    readonly storedBytes: number;
+}
 interface EmbeddedDatabase extends Database {
-    bucket<T = unknown>(name: string, options?: BucketOptions<T>): EmbeddedBucket<T>;
+    bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): EmbeddedBucket<T, K>;
     /**
      * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. It can be called
      * once. Rejects with CONFIG if an address is in use, or if other machines can reach it while there are no users.
      */
     serve(options: ServeOptions): Promise<ServedAddresses>;
+    /**
+     * Saves one moment of the database in a directory or at `s3://bucket/prefix`, as `envelopedb backup` does. Other
+     * calls continue meanwhile, and `close` waits for it.
+     */
+    backup(location: string, options?: BackupOptions): Promise<BackupInfo>;
 }
 
 /**
@@ -263,4 +292,4 @@ interface EmbeddedDatabase extends Database {
 declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
 
 export { Bucket, BucketOptions, ConnectOptions, Database, Entry, Key, KeyEntry, ScanOptions, open };
-export type { DatabaseOptions, EmbeddedBucket, EmbeddedDatabase, Logger, OpenOptions, ServeOptions, ServedAddresses, SyncScanOptions };
+export type { BackupInfo, BackupOptions, DatabaseOptions, EmbeddedBucket, EmbeddedDatabase, Logger, OpenOptions, ServeOptions, ServedAddresses, SyncScanOptions };
