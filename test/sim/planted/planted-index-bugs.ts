@@ -35,4 +35,10 @@ export const PLANTED_INDEX_BUGS = {
     "const unready = answers.find(isUnready);\n    if (unready !== undefined) return unready;\n    next = steps.next(answers as readonly QueryAnswer[]);",
     "if (answers.every(isUnready)) return answers[0];\n    next = steps.next(answers.map((one) => (isUnready(one) ? { hits: [], matchCount: 0, reached: null } : one)));",
   ),
+  "a search for the nearest ends although its candidates have failed": bug(
+    20,
+    "shard/vectors/shard-vectors",
+    "farthest <= near.reach ? ranking.hits : null",
+    "farthest >= 0 ? ranking.hits : null",
+  ),
 };
