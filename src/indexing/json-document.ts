@@ -8,16 +8,22 @@
 import { byteString, text } from "../core/bytes/bytes.ts";
 import { parseIfJson } from "../core/text/exact-json.ts";
 import type { PathStep } from "../core/text/json-path.ts";
+import {
+  BACKSLASH,
+  type Children,
+  childrenOf,
+  CLOSE_BRACKET,
+  jsonProblem,
+  OPEN_BRACE,
+  OPEN_BRACKET,
+  QUOTE,
+  skipSpace,
+  valueEnd,
+} from "../core/bytes/json-text.ts";
 import type { Field, IndexField } from "./definition.ts";
 import { FALSE, foldCase, numberValue, OBJECT, plainStringValue, stringValue, TRUE } from "./value-format.ts";
 
-const DEPTH_MAX = 512;
-const INVALID = -1;
-const [QUOTE, BACKSLASH, COMMA, COLON, MINUS, PLUS, POINT] = [0x22, 0x5c, 0x2c, 0x3a, 0x2d, 0x2b, 0x2e];
-const [OPEN_OBJECT, OPEN_ARRAY, LETTER_T, LETTER_F, LETTER_N] = [0x7b, 0x5b, 0x74, 0x66, 0x6e];
-
-/** Two offsets for each member or element: that of its name (0 in an array), and that of its value. */
-type Children = number[];
+const [LETTER_T, LETTER_F, LETTER_N] = [0x74, 0x66, 0x6e];
 
 /** The values of a key, as an index reads them. Another kind of value gets a class of its own. */
 export interface Document {
@@ -25,15 +31,14 @@ export interface Document {
   valuesOf(field: Field): string[];
   /** Null unless the field is a list of as many finite numbers as it has dimensions. */
   vectorOf(field: IndexField): Float32Array | null;
+  /** A view of the JSON of the first value at the path. */
+  firstAt(path: readonly PathStep[]): Uint8Array | undefined;
 }
 
 /** Null if the bytes are no JSON. They must not change while the document is used. */
 export function documentOf(bytes: Uint8Array): Document | null {
-  const hasMark = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
-  const start = afterSpace(bytes, hasMark ? 3 : 0);
   const children: Children = [];
-  const end = afterValue(bytes, start, 0, children);
-  return end !== INVALID && afterSpace(bytes, end) === bytes.length ? new JsonDocument(bytes, start, children) : null;
+  return jsonProblem(bytes, children) === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
 }
 
 class JsonDocument implements Document {
@@ -50,7 +55,7 @@ class JsonDocument implements Document {
   valuesOf(field: Field): string[] {
     const values: string[] = [];
     for (const at of this.#find(this.#start, field.path, 0, [])) {
-      if (this.#bytes[at] !== OPEN_ARRAY) this.#addValue(at, field, values);
+      if (this.#bytes[at] !== OPEN_BRACKET) this.#addValue(at, field, values);
       else for (const element of this.#elements(at)) this.#addValue(element, field, values);
     }
     return values;
@@ -58,9 +63,9 @@ class JsonDocument implements Document {
 
   vectorOf({ path, vector }: IndexField): Float32Array | null {
     const [at, other] = this.#find(this.#start, path, 0, []);
-    if (at === undefined || other !== undefined || this.#bytes[at] !== OPEN_ARRAY) return null;
+    if (at === undefined || other !== undefined || this.#bytes[at] !== OPEN_BRACKET) return null;
     // A list of numbers ends at its first bracket.
-    const numbers = parseIfJson(byteString(this.#bytes, at, this.#bytes.indexOf(OPEN_ARRAY + 2, at) + 1));
+    const numbers = parseIfJson(byteString(this.#bytes, at, this.#bytes.indexOf(CLOSE_BRACKET, at) + 1));
     if (!Array.isArray(numbers) || numbers.length !== vector?.dimensions) return null;
     const floats = new Float32Array(numbers.length);
     for (let i = 0; i < floats.length; i++) {
@@ -70,16 +75,21 @@ class JsonDocument implements Document {
     return floats;
   }
 
+  firstAt(path: readonly PathStep[]): Uint8Array | undefined {
+    const [at] = this.#find(this.#start, path, 0, []);
+    return at === undefined ? undefined : this.#bytes.subarray(at, valueEnd(this.#bytes, at));
+  }
+
   /** Adds the offsets of the values to which the rest of the path leads from the value at `at`. */
   #find(at: number, path: readonly PathStep[], depth: number, found: number[]): number[] {
     const step = path[depth];
     const first = this.#bytes[at];
     if (step === undefined) found.push(at);
-    else if (first === OPEN_ARRAY) {
+    else if (first === OPEN_BRACKET) {
       const elements = this.#elements(at);
       if (typeof step === "string") for (const element of elements) this.#find(element, path, depth, found);
       else if (step < elements.length) this.#find(elements[step]!, path, depth + 1, found);
-    } else if (first === OPEN_OBJECT) {
+    } else if (first === OPEN_BRACE) {
       const children = this.#childrenOf(at);
       const name = String(step);
       let member = children.length - 2;
@@ -90,10 +100,7 @@ class JsonDocument implements Document {
   }
 
   #childrenOf(at: number): Children {
-    if (at === this.#start) return this.#children;
-    const children: Children = [];
-    afterValue(this.#bytes, at, 0, children);
-    return children;
+    return at === this.#start ? this.#children : childrenOf(this.#bytes, at);
   }
 
   #elements(at: number): number[] {
@@ -109,10 +116,10 @@ class JsonDocument implements Document {
       else if (type === "string" || type === "any") addString(bytes, at, field, values);
     } else if (first === LETTER_T || first === LETTER_F) {
       if (type === "boolean" || type === "any") values.push(first === LETTER_T ? TRUE : FALSE);
-    } else if (first === OPEN_OBJECT || first === OPEN_ARRAY) {
+    } else if (first === OPEN_BRACE || first === OPEN_BRACKET) {
       if (type === "any") values.push(OBJECT);
     } else if (first !== LETTER_N && (type === "number" || type === "any")) {
-      const value = numberValue(byteString(bytes, at, afterNumber(bytes, at)));
+      const value = numberValue(byteString(bytes, at, valueEnd(bytes, at)));
       if (value !== null) values.push(value);
     }
   }
@@ -131,7 +138,7 @@ function addString(bytes: Uint8Array, at: number, { folds, separator }: Field, v
 }
 
 function stringAt(bytes: Uint8Array, at: number): string {
-  return JSON.parse(text(bytes.subarray(at, afterString(bytes, at))));
+  return JSON.parse(text(bytes.subarray(at, valueEnd(bytes, at))));
 }
 
 /** Only a name with escapes or other characters than ASCII is decoded. */
@@ -142,82 +149,4 @@ function isNamed(bytes: Uint8Array, at: number, name: string): boolean {
     if (byte === QUOTE) return i === name.length;
     if (i === name.length || byte !== name.charCodeAt(i)) return false;
   }
-}
-
-// Each of the following returns the offset after the thing that begins at `at`, or INVALID.
-
-/** Adds the children of an object or array to `children`. */
-function afterValue(bytes: Uint8Array, at: number, depth: number, children: Children | null): number {
-  const first = bytes[at];
-  if (first === QUOTE) return afterString(bytes, at);
-  if (first === LETTER_T) return afterWord(bytes, at, "true");
-  if (first === LETTER_F) return afterWord(bytes, at, "false");
-  if (first === LETTER_N) return afterWord(bytes, at, "null");
-  if (first !== OPEN_OBJECT && first !== OPEN_ARRAY) return afterNumber(bytes, at);
-  if (depth === DEPTH_MAX) return INVALID;
-  // In ASCII, both closing brackets come two after their opening ones.
-  const closing = first + 2;
-  let next = afterSpace(bytes, at + 1);
-  if (bytes[next] === closing) return next + 1;
-  for (;;) {
-    const nameAt = first === OPEN_OBJECT ? next : 0;
-    if (first === OPEN_OBJECT) next = afterName(bytes, next);
-    if (next === INVALID) return INVALID;
-    children?.push(nameAt, next);
-    next = afterValue(bytes, next, depth + 1, null);
-    if (next === INVALID) return INVALID;
-    next = afterSpace(bytes, next);
-    if (bytes[next] !== COMMA) return bytes[next] === closing ? next + 1 : INVALID;
-    next = afterSpace(bytes, next + 1);
-  }
-}
-
-/** The name of a member, with its colon and the space after that. */
-function afterName(bytes: Uint8Array, at: number): number {
-  const end = bytes[at] === QUOTE ? afterString(bytes, at) : INVALID;
-  const colon = end === INVALID ? INVALID : afterSpace(bytes, end);
-  return colon !== INVALID && bytes[colon] === COLON ? afterSpace(bytes, colon + 1) : INVALID;
-}
-
-function afterString(bytes: Uint8Array, at: number): number {
-  for (let next = at + 1; next < bytes.length; next++) {
-    const byte = bytes[next]!;
-    if (byte === QUOTE) return next + 1;
-    if (byte < 0x20) return INVALID;
-    if (byte !== BACKSLASH) continue;
-    const escaped = /^(?:["\\/bfnrt]|u[\dA-Fa-f]{4})/.exec(
-      byteString(bytes, next + 1, Math.min(next + 6, bytes.length)),
-    );
-    if (escaped === null) return INVALID;
-    next += escaped[0].length;
-  }
-  return INVALID;
-}
-
-function afterNumber(bytes: Uint8Array, at: number): number {
-  const start = bytes[at] === MINUS ? at + 1 : at;
-  let end = bytes[start] === 0x30 ? start + 1 : afterDigits(bytes, start);
-  if (end !== INVALID && bytes[end] === POINT) end = afterDigits(bytes, end + 1);
-  if (end === INVALID || (bytes[end]! | 0x20) !== 0x65) return end;
-  return afterDigits(bytes, bytes[end + 1] === MINUS || bytes[end + 1] === PLUS ? end + 2 : end + 1);
-}
-
-function afterDigits(bytes: Uint8Array, at: number): number {
-  let end = at;
-  while (end < bytes.length && (bytes[end]! - 0x30) >>> 0 <= 9) end++;
-  return end === at ? INVALID : end;
-}
-
-function afterWord(bytes: Uint8Array, at: number, word: string): number {
-  for (let i = 1; i < word.length; i++) if (bytes[at + i] !== word.charCodeAt(i)) return INVALID;
-  return at + word.length;
-}
-
-function afterSpace(bytes: Uint8Array, at: number): number {
-  let end = at;
-  for (; end < bytes.length; end++) {
-    const byte = bytes[end]!;
-    if (byte > 0x20 || (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09)) break;
-  }
-  return end;
 }

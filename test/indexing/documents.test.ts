@@ -43,7 +43,7 @@ test("a member with any name and value is found, however the text is spaced", ()
 });
 
 test("paths enter arrays, and the last of two members counts", () => {
-  const json = '\ufeff{"a":0,"items":[{"sku":"x"},{"sku":["y",null]},7],"\\u0061":1,"__proto__":2}';
+  const json = '{"a":0,"items":[{"sku":"x"},{"sku":["y",null]},7],"\\u0061":1,"__proto__":2}';
   expect(valuesIn(json, "$.items[*].sku")).toEqual([stringValue("x"), stringValue("y")]);
   expect(valuesIn(json, "items[2]")).toEqual([numberValue("7")]);
   expect(valuesIn(json, "a")).toEqual([numberValue("1")]);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { NAMED_ROWS } from "../../src/keys/command-table.ts";
-import { jsonProblem } from "../../src/keys/json/json-text.ts";
+import { jsonProblem } from "../../src/core/bytes/json-text.ts";
 import { Workspace } from "../../src/keys/workspace.ts";
 import { parsedCall } from "../../src/server/binary/calls.ts";
 

@@ -107,5 +107,5 @@ export class SettingsSpread {
 }
 
 function encoded({ id, revision, settings, name, shard, indexes, schema }: BucketTerms): Uint8Array {
-  return encodeSetBucket(id, revision, settings, { name, shard }, indexes, schema);
+  return encodeSetBucket(id, revision, settings, { ledger: { name, shard }, indexes, ...(schema && { schema }) });
 }

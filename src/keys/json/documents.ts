@@ -26,7 +26,15 @@ import {
   type WriteRow,
 } from "../command.ts";
 import type { KeyContext } from "../key-context.ts";
-import { COMMA, isSpace, jsonProblem, type Layout, OPEN_BRACE, skipSpace, writeJson } from "./json-text.ts";
+import {
+  COMMA,
+  isSpace,
+  jsonProblem,
+  type Layout,
+  OPEN_BRACE,
+  skipSpace,
+  writeJson,
+} from "../../core/bytes/json-text.ts";
 import { isDefinite, parseQuery, type PathQuery, PathSearch, type Place } from "./path-query.ts";
 
 export const JSON_FEATURE = 28;

@@ -7,7 +7,7 @@
 import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { parseIfJson } from "../../core/text/exact-json.ts";
-import { BACKSLASH, COMMA, OPEN_BRACE, OPEN_BRACKET, skipSpace, valueEnd } from "./json-text.ts";
+import { BACKSLASH, childrenOf, OPEN_BRACE, OPEN_BRACKET, skipSpace, valueEnd } from "../../core/bytes/json-text.ts";
 
 const PATH_LENGTH_MAX = 4096;
 const MATCHES_MAX = 100_000;
@@ -147,14 +147,9 @@ export class PathSearch {
     const bytes = this.#bytes;
     const members: Place[] = [];
     this.#spend(after - opening);
-    for (let first = skipSpace(bytes, opening + 1); first < after - 1; ) {
-      const isNamed = bytes[opening] === OPEN_BRACE;
-      const start = isNamed ? skipSpace(bytes, skipSpace(bytes, valueEnd(bytes, first)) + 1) : first;
-      const end = valueEnd(bytes, start);
-      members.push({ first, start, end });
-      first = skipSpace(bytes, end);
-      if (bytes[first] === COMMA) first = skipSpace(bytes, first + 1);
-    }
+    const children = childrenOf(bytes, opening);
+    for (let at = 0; at < children.length; at += 2)
+      members.push({ first: children[at]!, start: children[at + 1]!, end: valueEnd(bytes, children[at + 1]!) });
     return members;
   }
 

@@ -58,9 +58,7 @@ export function encodeSetBucket(
   bucket: number,
   revision: number,
   settings: BucketSettings,
-  place?: LedgerPlace,
-  indexes: readonly IndexDefinition[] = [],
-  schema: BucketSchema | null = null,
+  { ledger: place, indexes = [], schema }: Omit<More, keyof BucketSettings> = {},
 ): Uint8Array {
   const others = settingsWhere(
     settings,

@@ -9,7 +9,7 @@
  */
 import type { BucketRef } from "../../cluster/api/request.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
-import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { isRawNumber } from "../../core/text/exact-json.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import {
@@ -31,7 +31,7 @@ import { rangeOfPrefix } from "../../indexing/rows.ts";
 import type { ScanEntry } from "../../record/result.ts";
 import type { Done } from "../admin/actor.ts";
 import { readingTask } from "./queries.ts";
-import { type Asker, lookUp, performing, readShards, shardsOf, unreadyError } from "./shard-reads.ts";
+import { type Asker, performing, readShards, shardsOf, unreadyError, withDefinitions } from "./shard-reads.ts";
 
 const OPTIONS = ["field", "vector", "k", "where", "prefix", "index", "keysOnly", "efSearch"];
 const DEFAULT_K = 10;
@@ -59,14 +59,7 @@ type Asking<Value> = Generator<(visitsMax: number) => NearestQuery, Value, unkno
 export function nearest(asker: Asker, options: unknown, done: Done<Nearest>): void {
   performing(asker, readingTask(asker, "find|nearest"), done, function* (bucket) {
     const plan = (): Search => planSearch(bucket.indexes, options, asker.actor.principal.readablePrefixes(bucket.name));
-    // This node's definitions may be old. They are read again only if they do not work.
-    const search = bucket.id === 0 ? null : caught(plan);
-    const first = search === null || search instanceof EnvelopeError ? null : yield* runSearch(asker, bucket, search);
-    if (first !== null && !(first instanceof EnvelopeError)) return first;
-    yield* lookUp(asker, bucket);
-    const second = yield* runSearch(asker, bucket, plan());
-    if (second instanceof EnvelopeError) throw second;
-    return second;
+    return yield* withDefinitions(asker, bucket, plan, (search) => runSearch(asker, bucket, search));
   });
 }
 

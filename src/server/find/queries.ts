@@ -2,14 +2,14 @@
 import { isUnready, type Unready } from "../../indexing/index-reads.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import { caught, EnvelopeError } from "../../core/errors.ts";
+import type { EnvelopeError } from "../../core/errors.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { cursorAt, planQuery, type Query } from "../../indexing/planner.ts";
 import { type Page, type PageTerms, runQuery } from "../../indexing/query-run.ts";
 import type { Plan, QueryAnswer } from "../../indexing/query-step.ts";
 import type { ScanEntry } from "../../record/result.ts";
 import type { Done, Task } from "../admin/actor.ts";
-import { type Asker, lookUp, performing, readShards, shardsOf, unreadyError } from "./shard-reads.ts";
+import { type Asker, performing, readShards, shardsOf, unreadyError, withDefinitions } from "./shard-reads.ts";
 
 export interface Found {
   /** They own their bytes. */
@@ -56,17 +56,10 @@ export function readingTask({ bucket }: Asker, command: string): Task {
   return { command, permits: (principal) => principal.readablePrefixes(bucket).length > 0, isAct: false };
 }
 
-/** This node's definitions may be old. They are read again only if no plan of them works. */
-function* answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boolean): Waiting<Answered> {
+function answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boolean): Waiting<Answered> {
   const readable = asker.actor.principal.readablePrefixes(bucket.name);
   const plan = (): Query => planQuery(bucket.indexes, options, readable);
-  const query = bucket.id === 0 || bucket.settings.consistency === "quorum" ? null : caught(plan);
-  const first = query === null || query instanceof EnvelopeError ? null : yield* tryPlans(asker, bucket, query, counts);
-  if (first !== null && !(first instanceof EnvelopeError)) return first;
-  yield* lookUp(asker, bucket);
-  const second = yield* tryPlans(asker, bucket, plan(), counts);
-  if (second instanceof EnvelopeError) throw second;
-  return second;
+  return withDefinitions(asker, bucket, plan, (query) => tryPlans(asker, bucket, query, counts));
 }
 
 /** Returns an error if each plan has an index that some shard cannot use. */

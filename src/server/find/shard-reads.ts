@@ -1,14 +1,14 @@
 /** What queries and the administration of indexes share: finding the bucket, and paced reads. Main thread only. */
 import type { IndexAnswer, IndexQuery, Unready } from "../../indexing/index-reads.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
-import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { needsOneOrder } from "../../core/levels.ts";
 import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
 import { type ErrorResult, isError } from "../../record/result.ts";
 import { INVALID_BUCKET, isBucketName } from "../access/bucket-name.ts";
 import { type Actor, type Done, perform, type Task, waiterFor } from "../admin/actor.ts";
-import { pagedKeys } from "../scan/key-walk.ts";
+import { pagedKeys, untilShare } from "../scan/key-walk.ts";
 
 /** A client's request about one bucket. */
 export interface Asker {
@@ -46,13 +46,36 @@ export function performing<Value>(
   );
 }
 
+/** Waits for a function with a callback, and throws its error. */
+export function* outcomeOf<Value>(start: (done: Done<Value>) => void): Waiting<Value> {
+  const outcome = yield* awaited<Value | EnvelopeError>(start);
+  if (outcome instanceof EnvelopeError) throw outcome;
+  return outcome;
+}
+
 /** Brings the bucket's definitions up to date. Throws NO_BUCKET, and refuses a quorum bucket. */
 export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
-  const error = yield* awaited<EnvelopeError | null>((done) =>
-    actor.coordinator.buckets.lookUp(bucket.name, waiterFor(done), 0),
-  );
-  if (error !== null) throw error;
+  yield* outcomeOf<null>((done) => actor.coordinator.buckets.lookUp(bucket.name, waiterFor(done), 0));
   if (bucket.settings.consistency === "quorum") throw invalidArgument(needsOneOrder("an index or a query"));
+}
+
+/**
+ * Plans a query by the bucket's definitions, and runs it. This node's definitions may be old. They are read again only
+ * if the plan fails, or if `runPlan` returns the error that no index is usable.
+ */
+export function* withDefinitions<Planned, Value>(
+  asker: Asker,
+  bucket: BucketRef,
+  plan: () => Planned,
+  runPlan: (planned: Planned) => Waiting<Value | EnvelopeError>,
+): Waiting<Value> {
+  const planned = bucket.id === 0 || bucket.settings.consistency === "quorum" ? null : caught(plan);
+  const first = planned === null || planned instanceof EnvelopeError ? null : yield* runPlan(planned);
+  if (first !== null && !(first instanceof EnvelopeError)) return first;
+  yield* lookUp(asker, bucket);
+  const second = yield* runPlan(plan());
+  if (second instanceof EnvelopeError) throw second;
+  return second;
 }
 
 export function shardsOf({ actor }: Asker, { shard }: BucketRef): readonly number[] {
@@ -65,8 +88,7 @@ export function* readShards<Query extends IndexQuery>(
   bucket: BucketRef,
   queries: readonly ShardQuery<Query>[],
 ): Waiting<readonly IndexAnswer<Query>[]> {
-  while (pace !== null && !pace.shares.hasShare(pace.tenant))
-    yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
+  yield* untilShare(pace);
   if (isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
   const ask = (at: number, answer: (answer: IndexAnswer<Query> | ErrorResult) => void): void =>

@@ -50,8 +50,7 @@ function* walking(
   let error: ErrorResult | null = null;
   let isOver = false;
   while (!isOver) {
-    while (pace !== null && !pace.shares.hasShare(pace.tenant))
-      yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
+    yield* untilShare(pace);
     const asked = bucket.shard ?? shard;
     const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX), pattern, mode, level, partition };
     yield (resume) => {
@@ -97,6 +96,12 @@ export function onlyInRing(bucket: BucketRef, waiter: Waiter): Waiter {
   const refusal = errorResult("INVALID_ARGUMENT", NO_PARTITIONS);
   const isValid = (result: Result): boolean => result.kind === "error" || bucket.settings.consistency === "quorum";
   return { resolve: (tag, result) => waiter.resolve(tag, isValid(result) ? result : refusal) };
+}
+
+/** Waits until the tenant has a share of the node's turns. */
+export function* untilShare(pace: Pace | null): Waiting {
+  while (pace !== null && !pace.shares.hasShare(pace.tenant))
+    yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
 }
 
 /** Number of keys that a page may examine, at most `wanted`; they are charged. */

@@ -10,6 +10,7 @@ import { SchemaChange } from "../../record/system/schema-format.ts";
 import type { Schema, Violation } from "../../schema/schema.ts";
 import { type Actor, type Done, failureOf, NotFound, type Task } from "../admin/actor.ts";
 import { act, describeBucket, need, onBucket } from "../admin/buckets.ts";
+import { untilShare } from "../scan/key-walk.ts";
 
 const SCAN = { prefix: EMPTY_BYTES, upper: null, isReverse: false, keysOnly: false };
 /** The values that are checked before other clients get a turn. */
@@ -127,8 +128,7 @@ function* checking(actor: Actor, name: string, schema: Schema, cursor: string, d
     return null;
   };
   for (let count = 0; shard < end && count < PAGE_PORTIONS_MAX && violations.length < PAGE_VIOLATIONS; count++) {
-    while (pace !== null && !pace.shares.hasShare(pace.tenant))
-      yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
+    yield* untilShare(pace);
     const scan = { ...SCAN, ...PORTION, lower: after && { key: after, isInclusive: false } };
     const error = yield* awaited<EnvelopeError | null>((resume) => {
       const waiter = waiterOf((result) => resume(take(result)));

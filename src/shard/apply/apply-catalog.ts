@@ -25,6 +25,7 @@ import {
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
 } from "../../record/system/catalog-format.ts";
+import { encodeSettings, type ShardSettings, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { putIntoRing } from "./apply-ring.ts";
@@ -47,12 +48,21 @@ export function applyFence(context: CommandContext): Result | null {
   const id = commandId(context);
   if (id === null || id === SYSTEM_BUCKET) return errorResult("INVALID_ARGUMENT", "a fence names a bucket");
   if (context.fences.has(id)) return OK;
-  if (!hasRoomFor(context)) return null;
+  const lean = withoutSchema(context.store.settings.of(id));
+  if (!context.hasRoom(FIXED_BYTES + (lean === null ? 0 : encodeSettings(lean).length), WRITES_MAX)) return null;
   context.setSystem(utf8(`${FENCE_PREFIX}${id}`), EMPTY_BYTES);
   if (context.systemValue(indexesKey(id)) !== null) context.setSystem(indexesKey(id), null);
   context.fences.add(id);
+  if (lean !== null) context.setSystem(settingsKey(id), encodeSettings(lean));
+  if (lean !== null) context.store.settings.set(lean);
   context.store.pins.noteFence(id, stampOf(context.command));
   return OK;
+}
+
+/** Null without a schema. A fenced bucket keeps its settings for its history, but a schema is long and useless. */
+function withoutSchema(settings: ShardSettings | undefined): ShardSettings | null {
+  const { schema, ...more } = settings?.more ?? {};
+  return settings === undefined || schema === undefined ? null : { ...settings, more };
 }
 
 export function applyFenceDone(context: CommandContext): Result | null {

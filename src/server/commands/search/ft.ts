@@ -26,10 +26,10 @@ import {
   listIndexes,
 } from "../../find/indexes.ts";
 import { type Found, find } from "../../find/queries.ts";
-import { type Asker, lookUp, performing } from "../../find/shard-reads.ts";
+import { type Asker, lookUp, outcomeOf, performing } from "../../find/shard-reads.ts";
 import { typeName } from "./query-syntax.ts";
 import { parseCreate, parseSearch } from "./search-arguments.ts";
-import { outcomeOf, SearchRun } from "./search.ts";
+import { SearchRun } from "./search.ts";
 
 const DELETED_AT_ONCE = 1024;
 const READS = { rights: ANY_RIGHT, flags: "readonly", exclusive: true, timedAs: "read" } as const;

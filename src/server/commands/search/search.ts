@@ -1,21 +1,19 @@
 /** Runs FT.SEARCH on server/find/, and shapes its reply as Redis does. Main thread only. */
-import { text, utf8 } from "../../../core/bytes/bytes.ts";
+import { text } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
-import type { PathStep } from "../../../core/text/json-path.ts";
 import { awaited, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
 import { sortedBy } from "../../../indexing/filter.ts";
 import { documentOf } from "../../../indexing/json-document.ts";
 import { LIMIT_MAX } from "../../../indexing/planner.ts";
 import { ABOVE_ALL, MISSING } from "../../../indexing/value-format.ts";
-import { OPEN_BRACKET } from "../../../keys/json/json-text.ts";
+import { QUOTE } from "../../../core/bytes/json-text.ts";
 import { PathSearch, parseQuery, type Segment } from "../../../keys/json/path-query.ts";
-import type { Done } from "../../admin/actor.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { mapOf, type ReplyValue, writeReply } from "../../command/replies.ts";
 import { type Nearest, nearest } from "../../find/nearest.ts";
 import { type Counted, countFound, type Found, find } from "../../find/queries.ts";
-import type { Asker } from "../../find/shard-reads.ts";
+import { type Asker, outcomeOf } from "../../find/shard-reads.ts";
 import { type Knn, parseSearchQuery, typeName, type Where } from "./query-syntax.ts";
 import type { Returned, SearchArguments } from "./search-arguments.ts";
 
@@ -26,8 +24,6 @@ const BUILD_POLL_MS = 10;
 const ITEM_BYTES = 64;
 /** Other clients get a turn after RETURN has searched through so many bytes. */
 const TURN_BYTES = 2 * 1024 * 1024;
-const QUOTE = 0x22;
-const ELEMENTS: Segment = { isDeep: false, selectors: [{ kind: "all" }] };
 
 interface Hit {
   readonly key: Uint8Array;
@@ -36,13 +32,6 @@ interface Hit {
 }
 
 type Column = readonly [name: string, read: (hit: Hit) => Uint8Array | string | undefined];
-
-/** Waits for a function of server/find/, and throws its error. */
-export function* outcomeOf<Value>(start: (done: Done<Value>) => void): Waiting<Value> {
-  const outcome = yield* awaited<Value | EnvelopeError>(start);
-  if (outcome instanceof EnvelopeError) throw outcome;
-  return outcome;
-}
 
 export class SearchRun {
   /** The size of the reply so far. */
@@ -166,10 +155,10 @@ export class SearchRun {
     if (source === this.#knn?.distanceName) return [name, distanceOf];
     if (source === "$") return [name, ({ value }) => value];
     const field = this.#index.fields.find((one) => one.name === source && !source.startsWith("$"));
-    if (field !== undefined) return [name, ({ value }) => shown(firstAt(withoutMark(value), field.path))];
+    if (field !== undefined) return [name, ({ value }) => shown(documentOf(value)?.firstAt(field.path))];
     if (!source.startsWith("$")) return [name, () => undefined];
     const { segments } = parseQuery(source);
-    return [name, ({ value }) => shown(partsOf(withoutMark(value), segments)[0])];
+    return [name, ({ value }) => shown(firstMatch(value, segments))];
   }
 
   #field(name: string, type: string | null): IndexField {
@@ -192,29 +181,9 @@ function distanceOf({ distance }: Hit): string {
   return String(Number(distance!.toPrecision(12)));
 }
 
-/** The first value at the path of a field. The path enters arrays by itself, as it does in the index. */
-function firstAt(json: Uint8Array, path: readonly PathStep[]): Uint8Array | undefined {
-  const [step, ...rest] = path;
-  if (step === undefined) return json;
-  const isEntering = typeof step === "string" && json[0] === OPEN_BRACKET;
-  for (const part of partsOf(json, isEntering ? [ELEMENTS] : [{ isDeep: false, selectors: [selectorOf(step)] }])) {
-    const found = firstAt(part, isEntering ? path : rest);
-    if (found !== undefined) return found;
-  }
-  return undefined;
-}
-
-function selectorOf(step: PathStep): Segment["selectors"][number] {
-  return typeof step === "number" ? { kind: "index", index: step } : { kind: "name", name: step, bytes: utf8(step) };
-}
-
-function partsOf(json: Uint8Array, segments: readonly Segment[]): readonly Uint8Array[] {
-  return new PathSearch(json).find(segments).map(({ start, end }) => json.subarray(start, end));
-}
-
-/** An indexed document may begin with a byte order mark. */
-function withoutMark(json: Uint8Array): Uint8Array {
-  return json[0] === 0xef ? json.subarray(3) : json;
+function firstMatch(json: Uint8Array, segments: readonly Segment[]): Uint8Array | undefined {
+  const [place] = new PathSearch(json).find(segments);
+  return place && json.subarray(place.start, place.end);
 }
 
 /** A string is shown without its quotes. Other parts are copied, so that their documents can be freed. */

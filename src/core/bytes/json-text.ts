@@ -2,16 +2,16 @@
  * JSON as bytes. Nothing here builds a value, so a command that changes one field leaves the bytes of all others as
  * they are. Only `jsonProblem` takes untrusted input; the other functions need a text that it has accepted. Any thread.
  */
-import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { byteString } from "../../core/bytes/bytes.ts";
+import type { ByteWriter } from "./byte-writer.ts";
+import { byteString } from "./bytes.ts";
 
 const JSON_DEPTH_MAX = 512;
 
-const QUOTE = 0x22;
+export const QUOTE = 0x22;
 export const COMMA = 0x2c;
 export const OPEN_BRACKET = 0x5b;
 export const BACKSLASH = 0x5c;
-const CLOSE_BRACKET = 0x5d;
+export const CLOSE_BRACKET = 0x5d;
 export const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 const COLON = 0x3a;
@@ -32,16 +32,24 @@ export interface Layout {
   readonly space: Uint8Array;
 }
 
-/** Completes the sentence "The value is …" for a text that is no JSON in UTF-8. Otherwise null. */
-export function jsonProblem(bytes: Uint8Array): string | null {
+/** Two offsets for each member or element: that of its name (in an array: of its value), and that of its value. */
+export type Children = number[];
+
+/**
+ * Completes the sentence "The value is …" for a text that is no JSON in UTF-8. Otherwise it returns null, and has added
+ * the children of the outermost value to the given list.
+ */
+export function jsonProblem(bytes: Uint8Array, children: Children | null = null): string | null {
   let depth = 0;
   let at = skipSpace(bytes, 0);
   for (;;) {
+    const nameAt = at;
     if (depth > 0 && CLOSERS[depth - 1] === CLOSE_BRACE) {
       const end = bytes[at] === QUOTE ? checkedStringEnd(bytes, at) : -1;
       if (end < 0 || bytes[skipSpace(bytes, end)] !== COLON) return problemAt(at);
       at = skipSpace(bytes, skipSpace(bytes, end) + 1);
     }
+    if (depth === 1) children?.push(nameAt, at);
     const first = bytes[at];
     if (first === OPEN_BRACE || first === OPEN_BRACKET) {
       if (depth === JSON_DEPTH_MAX) return `nested deeper than ${JSON_DEPTH_MAX}`;
@@ -136,6 +144,19 @@ export function valueEnd(bytes: Uint8Array, start: number): number {
     at++;
   } while (depth > 0);
   return at;
+}
+
+/** The children of the object or array that begins at `opening`. */
+export function childrenOf(bytes: Uint8Array, opening: number): Children {
+  const children: Children = [];
+  for (let first = skipSpace(bytes, opening + 1); bytes[first] !== bytes[opening]! + CLOSING; ) {
+    const isNamed = bytes[opening] === OPEN_BRACE;
+    const start = isNamed ? skipSpace(bytes, skipSpace(bytes, valueEnd(bytes, first)) + 1) : first;
+    children.push(first, start);
+    first = skipSpace(bytes, valueEnd(bytes, start));
+    if (bytes[first] === COMMA) first = skipSpace(bytes, first + 1);
+  }
+  return children;
 }
 
 /** Writes a text with only the white space of the layout. False if it stopped because it had written `bytesMax`. */
