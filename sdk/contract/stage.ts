@@ -33,9 +33,9 @@ export class Stage implements AsyncDisposable {
     return name;
   }
 
-  /** Leaves only the empty bucket "0". */
+  /** Leaves only the numbered buckets, and empties "0". */
   async clear(): Promise<void> {
-    const names = (await this.db.buckets.list()).map(({ name }) => name).filter((name) => name !== "0");
+    const names = (await this.db.buckets.list()).map(({ name }) => name).filter((name) => !/^\d+$/.test(name));
     await Promise.all(names.map((name) => this.db.buckets.drop(name, { force: true })));
     await this.db.buckets.empty("0");
   }

@@ -1,0 +1,356 @@
+"""A bucket outside a transaction, with its batches and watches."""
+
+import os
+import struct
+from collections import deque
+from collections.abc import AsyncIterator, Iterable, Mapping
+from time import monotonic
+from typing import Any, Generic, Literal, Self, TypeVar, Unpack, overload
+
+from .. import _arguments as arguments
+from .. import _asyncio as runtime
+from .. import _wire as wire
+from .._arguments import Condition, Duration, Level, Operation, PutOptions, Range, Read, Terms
+from ..errors import (
+    DuplicateError,
+    EnvelopeError,
+    InvalidArgumentError,
+    NoIndexError,
+    NoKeyError,
+    ProofError,
+    ProtocolError,
+    TooLargeError,
+)
+from ..keys import ESCAPE, Key, bound_bytes, key_bytes
+from ..proofs import NONCE_BYTES, verify_proof
+from ..values import Codec, Entry, Event, Neighbour, Versioned, time_of
+from ._caller import Call, Caller, Effect, Pages, too_late
+from ._keys import Keys
+
+T = TypeVar("T")
+D = TypeVar("D")
+StepResult = bool | int | EnvelopeError | None
+
+_SCAN_CREDITS, _WATCH_CREDITS = 2, 32
+_FIND_PAGE_ENTRIES = 256
+_INDEX_READY, _INDEX_POLL_MAX = 2, 0.5
+_EVENT_TYPES: dict[int, Literal["put", "delete", "expire"]] = {1: "put", 2: "delete", 3: "expire"}
+
+
+class Bucket(Keys[T]):
+    """A handle of a bucket, from `Database.bucket`. It is cheap, and never changes."""
+
+    def __init__(self, caller: Caller, name: str, codec: Codec[T], terms: Terms) -> None:
+        super().__init__(name, codec)
+        self._caller, self._terms = caller, terms
+
+    def with_options(
+        self, *, timeout: Duration | None = None, level: Level | None = None, read: Read | None = None
+    ) -> "Bucket[T]":
+        """Returns a handle with another timeout, level of a quorum bucket, or read mode."""
+        return Bucket(self._caller, self.name, self.codec, self._terms.changed(timeout, level, read))
+
+    def _call(self, operation: Operation) -> Call:
+        terms, key = self._terms, operation[1]
+        if operation[0] != wire.GET:
+            fields = [self.name, 1, 0, None, operation, operation[0] == wire.PUT, terms.level]
+            return Call(self._caller, Effect.WRITE, wire.OPERATION, fields, terms.timeout, self.name, key)
+        if not (terms.needs_leader or operation[2] or self._caller.is_quorum(self.name)):
+            key = None
+        fields = [self.name, terms.mode, terms.stale_ms, None, operation, False, terms.level]
+        return Call(self._caller, Effect.READ, wire.OPERATION, fields, terms.timeout, self.name, key)
+
+    async def _operate(self, operation: Operation) -> wire.Reply:
+        return await self._call(operation).finish()
+
+    async def _ask(self, kind: int, fields: list[Any], answer: int, effect: Effect = Effect.READ) -> list[Any]:
+        key = b"" if self._caller.is_quorum(self.name) else None
+        call = Call(self._caller, effect, kind, [self.name, *fields], self._terms.timeout, self.name, key)
+        return wire.expect(await call.finish(), answer)
+
+    async def _pages(self, keys: Range, keys_only: bool) -> AsyncIterator[list[Any]]:
+        def fields() -> list[Any]:
+            return [self.name, *keys.fields(keys_only), 0, _SCAN_CREDITS, self._terms.level]
+
+        pages = Pages(self._caller, wire.SCAN, fields, self.name)
+        try:
+            while not keys.is_over:
+                is_last, entries = wire.expect(await pages.next(self._terms.timeout), wire.PAGE)[:2]
+                keys.advance(entries, is_last)
+                yield entries
+        finally:
+            pages.close()
+
+    async def get_versioned(self, key: Key) -> Versioned[T] | None:
+        """Returns the value with its expiry, and with its version for `if_version`."""
+        raw = key_bytes(key)
+        reply = await self._operate([wire.GET, raw, True])
+        if reply.type == wire.ABSENT:
+            return None
+        stored, expiry_ms, version = wire.expect(reply, wire.VALUE)[:3]
+        return Versioned(raw, self._decode(raw, stored), time_of(expiry_ms), version)
+
+    @overload
+    async def get_many(self, keys: Iterable[Key]) -> list[T | None]: ...
+    @overload
+    async def get_many(self, keys: Iterable[Key], default: D) -> list[T | D]: ...
+    async def get_many(self, keys: Iterable[Key], default: Any = None) -> list[Any]:
+        """Returns the values in the order of the keys. They are read separately, not at one moment."""
+        if isinstance(keys, str | bytes):
+            raise InvalidArgumentError("get_many takes a list of keys, not one key")
+        raws = [key_bytes(key) for key in keys]
+        values: list[Any] = []
+        async for outcome in self._caller.pipeline(self._call([wire.GET, raw, False]) for raw in raws):
+            if isinstance(outcome, EnvelopeError):
+                raise outcome
+            values.append(self._value(raws[len(values)], outcome, default))
+        return values
+
+    async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None) -> int:
+        """Returns the number of entries that a scan would yield."""
+        return int(
+            (await self._ask(wire.COUNT, [*Range(prefix, start, end).bounds(), self._terms.level], wire.INTEGER))[0]
+        )
+
+    def batch(self) -> "Batch[T]":
+        return Batch(self)
+
+    async def watch(
+        self, key: Key | None = None, *, prefix: Key | None = None, since: str | None = None, previous: bool = False
+    ) -> "Watch[T]":
+        """Follows the changes of a key, or of a prefix, from now or after the token `since`."""
+        watch = Watch(self, key, prefix, since, previous)
+        try:
+            await watch._fetch(self._terms.timeout)
+        except BaseException:
+            watch.close()
+            raise
+        return watch
+
+    async def create_index(
+        self,
+        name: str,
+        fields: Mapping[str, str | Mapping[str, Any]],
+        *,
+        unique: bool = False,
+        prefix: Key | None = None,
+        wait: bool = True,
+    ) -> None:
+        """Creates an index of these paths and types, and waits until it is built. An equal index is no error."""
+        definition = arguments.query(prefix, fields=dict(fields), unique=unique)
+        indexes = await self._ask(wire.CREATE_INDEX, [arguments.name_of("an index", name), *definition], wire.INDEXES)
+        pause = 0.002
+        while wait:
+            index = next((one for one in indexes[0] if one[0] == name), None)
+            if index is None:
+                raise NoIndexError(f"the index {name!r} was dropped during its build")
+            if index[7] is not None:
+                raise (TooLargeError if " entries" in index[7] and "at most" in index[7] else DuplicateError)(index[7])
+            if index[3] == _INDEX_READY:
+                return
+            await runtime.sleep(pause := min(2 * pause, _INDEX_POLL_MAX))
+            indexes = await self._ask(wire.LIST_INDEXES, [], wire.INDEXES)
+
+    async def drop_index(self, name: str) -> None:
+        await self._ask(wire.DROP_INDEX, [arguments.name_of("an index", name)], wire.DONE, Effect.ADMIN)
+
+    async def find(
+        self,
+        where: Mapping[str, Any] | None = None,
+        *,
+        order_by: str | None = None,
+        reverse: bool = False,
+        limit: int | None = None,
+        prefix: Key | None = None,
+        index: str | None = None,
+        scan: bool = False,
+    ) -> AsyncIterator[Entry[T]]:
+        """Yields the entries whose JSON values match. With `scan`, it reads all keys if no index fits."""
+        left = 2**53 if limit is None else arguments.whole("limit", limit, 0, 2**53)
+        options = {"where": where, "order_by": order_by, "reverse": reverse, "index": index, "scan": scan}
+        cursor = None
+        while left > 0:
+            query = arguments.query(prefix, **options, limit=min(left, _FIND_PAGE_ENTRIES), after=cursor)
+            entries, cursor = (await self._ask(wire.FIND, query, wire.FOUND))[:2]
+            left = 0 if cursor is None else left - len(entries)
+            for fields in entries:
+                yield self._entry(fields)
+
+    async def nearest(
+        self,
+        field: str,
+        vector: Iterable[float],
+        *,
+        k: int = 10,
+        where: Mapping[str, Any] | None = None,
+        prefix: Key | None = None,
+        index: str | None = None,
+        ef_search: int | None = None,
+    ) -> list[Neighbour[T]]:
+        """Returns the `k` entries whose vector in an indexed field is nearest, the nearest first."""
+        try:
+            numbers = list(vector)
+            packed = struct.pack(f"<{len(numbers)}f", *numbers)
+        except (struct.error, TypeError, OverflowError) as cause:
+            raise InvalidArgumentError("a vector is a sequence of numbers that fit into float32") from cause
+        query = arguments.query(prefix, k=k, where=where, index=index, ef_search=ef_search)
+        hits = (await self._ask(wire.NEAREST, [arguments.name_of("a field", field), packed, *query], wire.NEIGHBOURS))[
+            0
+        ]
+        return [Neighbour(hit[0], self._decode(hit[0], hit[2]), time_of(hit[1]), float(hit[3])) for hit in hits]
+
+    @overload
+    async def get_verified(self, key: Key) -> T | None: ...
+    @overload
+    async def get_verified(self, key: Key, default: D) -> T | D: ...
+    async def get_verified(self, key: Key, default: Any = None) -> Any:
+        """Like `get` in a ledger or a state bucket, but the value comes from a proof. A failure raises ProofError."""
+        caller, raw, deadline = self._caller, key_bytes(key), monotonic() + self._terms.timeout
+        last = caller.heads.get(self.name)
+        if last is not None and last.integrity == "state":
+            stored = await self._prove(raw, deadline)
+        else:
+            # Two heads of a ledger could extend the last one and still contradict each other, so reads take turns.
+            turn = caller.verifying.setdefault(self.name, runtime.Mutex())
+            if not await turn.acquire(deadline):
+                raise too_late(False)
+            try:
+                stored = await self._prove(raw, deadline)
+            finally:
+                turn.release()
+        return default if stored is None else self._decode(raw, stored)
+
+    async def _prove(self, key: bytes, deadline: float) -> bytes | None:
+        caller, nonce = self._caller, os.urandom(NONCE_BYTES)
+        if caller.trust is None:
+            raise InvalidArgumentError("a verified read needs connect(trust=…), with the output of `envelopedb trust`")
+        last = caller.heads.get(self.name)
+        fields = [self.name, key, nonce, last.size if last else 0]
+        try:
+            reply = await Call(caller, Effect.READ, wire.PROVE, fields, deadline - monotonic(), self.name, key).finish()
+        except NoKeyError as cause:
+            raise ProofError("the node says that the ledger lacks this key, and nothing can prove that") from cause
+        except InvalidArgumentError as cause:
+            if last is None:
+                raise
+            raise ProofError(f"the bucket had a verified head, but the node says: {cause}") from cause
+        proof = wire.expect(reply, wire.DOCUMENT)[0]
+        caller.heads[self.name], stored = verify_proof(proof, caller.trust, self.name, key, nonce, last)
+        return stored
+
+
+class Batch(Generic[T]):
+    """Writes that are sent together. Each method checks its arguments at once, and returns the batch."""
+
+    def __init__(self, bucket: Bucket[T]) -> None:
+        self._bucket = bucket
+        self._operations: list[Operation] = []
+
+    def put(self, key: Key, value: T, **options: Unpack[PutOptions[T]]) -> Self:
+        return self._add(arguments.put(key, value, self._bucket.codec, options))
+
+    def delete(self, key: Key, **condition: Unpack[Condition[T]]) -> Self:
+        return self._add(arguments.delete(key, self._bucket.codec, condition))
+
+    def increment(self, key: Key, by: int = 1) -> Self:
+        return self._add(arguments.increment(key, by))
+
+    def check(self, key: Key, **condition: Unpack[Condition[T]]) -> Self:
+        """Adds a condition on a key that an atomic batch does not write."""
+        return self._add(arguments.check(key, self._bucket.codec, condition))
+
+    def _add(self, operation: Operation) -> Self:
+        self._operations.append(operation)
+        return self
+
+    async def commit(self, *, atomic: bool = False) -> list[StepResult]:
+        """Sends the steps and empties the batch. A step that fails alone has its error as its result.
+
+        The other results are None for a put or a check, and those of `delete` and `increment`. In an atomic batch,
+        a condition that fails raises ConflictError, and nothing is written.
+        """
+        bucket, operations = self._bucket, self._operations
+        if not atomic and any(operation[0] == wire.CHECK for operation in operations):
+            raise InvalidArgumentError("a batch with a check is committed with atomic=True")
+        self._operations = []
+        if not atomic or not operations:
+            return [_step_result(one) async for one in bucket._caller.pipeline(map(bucket._call, operations))]
+        terms = bucket._terms
+        fields = [bucket.name, 1, 0, None, True, operations, False, terms.level]
+        call = Call(bucket._caller, Effect.WRITE, wire.BATCH, fields, terms.timeout, bucket.name, operations[0][1])
+        return [_step_result(wire.Reply(*one[:2])) for one in wire.expect(await call.finish(), wire.RESULTS)[0]]
+
+
+def _step_result(outcome: wire.Reply | EnvelopeError) -> StepResult:
+    if isinstance(outcome, EnvelopeError):
+        return outcome
+    if outcome.type == wire.ERROR:
+        return wire.error_in(outcome)
+    return outcome.body[0] if outcome.type in (wire.FLAG, wire.INTEGER) else None
+
+
+class Watch(Generic[T]):
+    """An iterator of changes, which resumes by itself after a failure. It ends when it or the database is closed."""
+
+    token: str
+    """A watch with this token as `since` continues after the last event that was returned."""
+
+    def __init__(
+        self, bucket: Bucket[T], key: Key | None, prefix: Key | None, since: str | None, previous: bool
+    ) -> None:
+        if key is not None and prefix is not None:
+            raise InvalidArgumentError("a watch has a key or a prefix, not both")
+        raw = bound_bytes(b"" if prefix is None else prefix) if key is None else key_bytes(key)
+        self._bucket = bucket
+        self._since = since if since is None else arguments.name_of("since", since)
+        # The node compares bytes, so it also sends ("a\0",) for the prefix ("a",).
+        self._skipped = raw + ESCAPE if isinstance(prefix, tuple) else None
+        self._changes: deque[list[Any]] = deque()
+        self._is_closed = False
+
+        def fields() -> list[Any]:
+            return [bucket.name, raw, key is None, self._since, bool(previous), _WATCH_CREDITS]
+
+        self._pages = Pages(bucket._caller, wire.WATCH, fields, bucket.name)
+
+    async def _fetch(self, timeout: float | None) -> None:
+        token, changes = wire.expect(await self._pages.next(timeout), wire.CHANGES)[:2]
+        self._since = token
+        self._changes.extend(changes)
+        if not changes:
+            self.token = token
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Event[T]:
+        bucket = self._bucket
+        while not self._is_closed:
+            if not self._changes:
+                try:
+                    await self._fetch(None)
+                except EnvelopeError:
+                    is_expected = self._is_closed or bucket._caller.nodes.is_closed
+                    self.close()
+                    if not is_expected:
+                        raise
+                continue
+            # The token is set before decoding, so that a program can continue after a value that its codec refuses.
+            kind, key, value, previous, expiry_ms, version, self.token = self._changes.popleft()[:7]
+            if kind not in _EVENT_TYPES:
+                raise ProtocolError(f"the node reports a change of type {kind}")
+            if self._skipped is None or not key.startswith(self._skipped):
+                value, previous = (None if one is None else bucket._decode(key, one) for one in (value, previous))
+                return Event(key, _EVENT_TYPES[kind], value, previous, time_of(expiry_ms), version, self.token)
+        raise StopAsyncIteration
+
+    def close(self) -> None:
+        """Ends the watch, and a loop that is waiting for it."""
+        self._is_closed = True
+        self._pages.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

@@ -1,0 +1,156 @@
+"""The nodes that a client knows, from its settings and from other nodes, with one connection to each."""
+
+import itertools
+import random
+import threading
+from collections.abc import Container
+from time import monotonic
+from typing import Any
+
+from .. import _asyncio as runtime
+from .._routes import Topology, token_of
+from .._settings import Settings, split_address
+from ..errors import EnvelopeError, ProtocolError, ShuttingDownError, UnavailableError, error_of
+from ._connection import Connection
+
+_CLOSED = "the database was closed"
+_LOOK_MIN, _LOOK_MAX = 0.001, 0.05
+
+
+def pause_of(attempt: int, most: float = 1.0) -> float:
+    """Exponential backoff with full jitter, so that many clients do not return at the same moment."""
+    return random.random() * min(most, 0.025 * 2.0 ** min(attempt, 10))
+
+
+class _Node:
+    def __init__(self, address: tuple[str, int], name: str | None = None) -> None:
+        self.address = address
+        self.name = name
+        self.connection: Connection | None = None
+        self.greeting: Connection | None = None
+        # Held from the start of an attempt to connect until the end of that connection.
+        self.active = threading.Lock()
+        self.failure: EnvelopeError | None = None
+        self.failures = 0
+        self.retry_at = 0.0
+
+
+class Nodes:
+    def __init__(self, settings: Settings) -> None:
+        self.topology = Topology([0, 0, 0, [], []])
+        self.is_closed = False
+        self._settings = settings
+        # The list is replaced, never changed, so readers need no lock.
+        self._nodes = [_Node(address) for address in settings.addresses]
+        self._learning = threading.Lock()
+        self._turns = itertools.count()
+
+    def pick(self, name: str | None, avoided: Container[str] = ()) -> Connection | None:
+        """An open connection: to this node if possible, otherwise to another, which forwards the request."""
+        if name is not None and name not in avoided:
+            for node in self._nodes:
+                if node.name == name and (connection := self._connection_to(node)):
+                    return connection
+        others = [one for one in map(self._connection_to, self._nodes) if one and one.node not in avoided]
+        return others[next(self._turns) % len(others)] if others else None
+
+    def near(self, key: bytes) -> str | None:
+        """The node for a key of a quorum bucket. It is in a rack that the settings name, which defines LOCAL_QUORUM."""
+        nodes, racks = self._nodes, self.topology.racks
+        own = {racks.get(node.name or "") for node in nodes if node.address in self._settings.addresses}
+        near = [node.name for node in nodes if racks.get(node.name or "") in own and self._connection_to(node)]
+        return near[token_of(key, 0) % len(near)] if near else None
+
+    async def wait(self, deadline: float, is_hasty: bool = False) -> Connection | None:
+        """Waits for any connection, and returns None at the deadline.
+
+        Raises the refusal of a login, and if `is_hasty` also the failure of one attempt to reach each node.
+        """
+        look, tried = _LOOK_MIN, {node: node.failures for node in self._nodes}
+        while (connection := self.pick(None)) is None:
+            if self.is_closed:
+                raise ShuttingDownError(_CLOSED, "never")
+            failures = [node.failure for node, count in tried.items() if node.failure and node.failures != count]
+            if len(failures) == len(tried) or (is_hasty and monotonic() >= deadline):
+                for failure in failures:
+                    if failure.retry == "never":
+                        raise error_of(failure.code, str(failure), "never")
+                if is_hasty:
+                    reasons = "; ".join(map(str, failures)) or "no greeting in time"
+                    raise UnavailableError(f"no node can be reached: {reasons}")
+            if monotonic() >= deadline:
+                return None
+            await runtime.sleep(look)
+            look = min(look * 1.5, _LOOK_MAX)
+        return connection
+
+    def close(self) -> None:
+        self.is_closed = True
+        for node in self._nodes:
+            if connection := node.connection or node.greeting:
+                connection.close(_CLOSED)
+
+    def after_fork(self) -> None:
+        """The connections belong to the parent, and their threads do not exist here."""
+        inherited, self._nodes = self._nodes, [_Node(node.address, node.name) for node in self._nodes]
+        self._learning = threading.Lock()
+        for node in inherited:
+            if connection := node.connection or node.greeting:
+                connection.stream.close()
+                connection.fail("the process has forked")
+
+    def _connection_to(self, node: _Node) -> Connection | None:
+        connection = node.connection
+        if connection is None and not self.is_closed and monotonic() >= node.retry_at and node.active.acquire(False):
+            try:
+                runtime.spawn(self._run, node)
+            except Exception:
+                node.active.release()
+                raise
+        return connection
+
+    async def _run(self, node: _Node) -> None:
+        label = "{}:{}".format(*node.address)
+        failure: EnvelopeError = UnavailableError(f"{label}: the connection was interrupted")
+        connection = None
+        try:
+            timeout = self._settings.connect_timeout
+            credentials, deadline = self._settings.credentials(), monotonic() + timeout
+            connection = node.greeting = Connection(
+                label, await runtime.dial(node.address, self._settings.tls, timeout)
+            )
+            topology = await connection.greet(credentials, deadline)
+            node.name = connection.node
+            self._learn(topology)
+            node.connection, node.failure, node.failures = connection, None, 0
+            if not self.is_closed:
+                await connection.serve(self._learn)
+        except Exception as cause:
+            # No caller waits here, so every error is kept for the next one, also that of a token function.
+            reason = str(cause) or type(cause).__name__
+            failure = UnavailableError(f"{label}: {reason}")
+            if isinstance(cause, EnvelopeError) and not isinstance(cause, ProtocolError):
+                failure = error_of(cause.code, str(failure), cause.retry)
+            if connection is not None:
+                node.connection = None
+                connection.fail(reason)
+        finally:
+            node.connection = node.greeting = None
+            if connection is not None:
+                connection.stream.close()
+                connection.fail("the connection was interrupted")
+            node.failure, node.retry_at = failure, monotonic() + pause_of(node.failures, 2.0)
+            node.failures += 1
+            node.active.release()
+
+    def _learn(self, fields: list[Any]) -> None:
+        with self._learning:
+            self.topology = Topology(fields, self.topology)
+            members = {name: split_address(address) for name, address in self.topology.addresses.items()}
+            wanted = [*self._settings.addresses, *members.values()]
+            nodes = [node for node in self._nodes if node.active.locked() or node.address in wanted]
+            for name, address in members.items():
+                # A node may be connected under another address than the one that the cluster knows.
+                if address and not any(n.address == address or (n.name == name and n.active.locked()) for n in nodes):
+                    nodes.append(_Node(address, name))
+            self._nodes = nodes
