@@ -8,5 +8,5 @@ import type { CompactorData } from "../src/shard/maintenance/compactor-protocol.
 
 const data = workerData as CompactorData;
 lowerPriority();
-runCompactor(diskUnder(data.hold), data, THREAD_GARBAGE);
+runCompactor(diskUnder(data.hold, data.dataKey), data, THREAD_GARBAGE);
 parentPort?.once("message", () => closeCompactor(data));

@@ -7,5 +7,9 @@ import type { GraphThreadData } from "../src/shard/vectors/graph-protocol.ts";
 import { runGraphs } from "../src/shard/vectors/graph-thread.ts";
 
 const data = workerData as GraphThreadData;
-const env = { disk: diskUnder(data.options.hold), clock: new RealClock(), garbage: THREAD_GARBAGE };
+const env = {
+  disk: diskUnder(data.options.hold, data.options.dataKey),
+  clock: new RealClock(),
+  garbage: THREAD_GARBAGE,
+};
 runGraphs(env, data, () => Bun.gc(true));

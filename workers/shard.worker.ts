@@ -17,6 +17,13 @@ const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("stora
 const compactors = new Compactors(data.compactors);
 const blockCache = new BlockCache(data.blockCacheBytes);
 runWorker(
-  { disk: diskUnder(data.hold), clock: new RealClock(), log, compactors, blockCache, garbage: THREAD_GARBAGE },
+  {
+    disk: diskUnder(data.hold, data.dataKey),
+    clock: new RealClock(),
+    log,
+    compactors,
+    blockCache,
+    garbage: THREAD_GARBAGE,
+  },
   data,
 );

@@ -1,5 +1,6 @@
 # Three nodes on one machine, with the user admin:
 #   ENVELOPEDB_PASSWORD=… docker compose -f deploy/docker/compose.yaml up -d --wait
+# For encryption at rest, also set MASTER_KEY to the output of keygen, and enable the lines with master-key.
 name: envelopedb
 
 x-node: &node
@@ -11,7 +12,9 @@ x-node: &node
   cap_drop: [ALL]
   ulimits:
     nofile: 65536
-  secrets: [password]
+  secrets:
+    - password
+    # - master-key
 
 x-settings: &settings
   ENVELOPEDB_PEER: 0.0.0.0:9101
@@ -19,6 +22,7 @@ x-settings: &settings
   ENVELOPEDB_SHARDS: "3"
   ENVELOPEDB_INITIAL_USER: admin
   ENVELOPEDB_INITIAL_PASSWORD_FILE: /run/secrets/password
+  # ENVELOPEDB_ENCRYPTION_KEY_FILE: /run/secrets/master-key
 
 services:
   n1:
@@ -51,3 +55,4 @@ volumes:
 secrets:
   password:
     environment: ENVELOPEDB_PASSWORD
+  # master-key: { environment: MASTER_KEY }

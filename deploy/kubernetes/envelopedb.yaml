@@ -133,6 +133,9 @@ spec:
               value: admin
             - name: ENVELOPEDB_INITIAL_PASSWORD_FILE
               value: /etc/envelopedb/password
+            # For encryption at rest, create the secret with --from-file=master.key too, and enable this:
+            # - name: ENVELOPEDB_ENCRYPTION_KEY_FILE
+            #   value: /etc/envelopedb/master.key
           ports:
             - { name: client, containerPort: 9001 }
             - { name: peer, containerPort: 9101 }

@@ -7,7 +7,7 @@ import { crc32 } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { fileName, filesOf, Folder, type Part, sha256Of, type StoredFile } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
-import { joinRows, packRows, patchOf } from "./parts.ts";
+import { joinRows, patchOf } from "./parts.ts";
 import { orDamage, type Repository } from "./repository.ts";
 
 /** A part whose patch would be larger than this share of it is stored whole. */
@@ -55,9 +55,9 @@ export class PartWriter {
   }
 
   async #store(rows: Uint8Array, mayReuse: boolean): Promise<StoredFile> {
-    const { file, packed } = await packRows(rows);
+    const { file, packed } = await this.#repository.pack(rows);
     if (mayReuse && (await this.#areStored([file]))) return file;
-    await this.#repository.location.write(fileName(file), packed);
+    await this.#repository.write(fileName(file), packed);
     this.storedBytes += file.bytes;
     return file;
   }

@@ -7,13 +7,11 @@ import { decodeRows, encodeRow, type Row } from "../core/reports/backup-row-form
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { compareBytes, concatBytes } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
-import { sha256Of, type StoredFile } from "./manifest-format.ts";
 
 const PART_BYTES_MEAN = 1024 * 1024;
 const PART_BYTES_MAX = 4 * 1024 * 1024;
 /** No bucket has this seed, so the ends do not depend on the shard. */
 const END_SEED = 0xfeed_beef;
-const ZSTD_LEVEL = 3;
 
 export async function* splitIntoParts(
   pages: AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>,
@@ -40,11 +38,6 @@ function endsPart({ key, bytes, timeMs }: Row): boolean {
 
 export function joinRows(rows: readonly Row[]): Uint8Array {
   return concatBytes(rows.map(({ bytes }) => bytes));
-}
-
-export async function packRows(rows: Uint8Array): Promise<{ readonly file: StoredFile; readonly packed: Uint8Array }> {
-  const packed = await Bun.zstdCompress(rows, { level: ZSTD_LEVEL });
-  return { file: { sha256: sha256Of(packed), bytes: packed.length }, packed };
 }
 
 /** The encoded rows that turn `base` into `rows`. */

@@ -1,7 +1,14 @@
-/** Reads the backups and segments of a location. Every read checks its checksum, and every error names its file. */
+/**
+ * Reads the backups and segments of a location. Every read checks its checksum, and every error names its file.
+ *
+ * With a key, every file except the locks is sealed (env/encryption/sealed-format.ts), and the checksums in names are
+ * HMACs: equal content still has one name, but a name does not confirm a guess about the content. Each run reads a
+ * manifest before it writes or removes files, so a location never gets files of a second key.
+ */
+import { createHmac } from "node:crypto";
 import { zstdDecompressSync } from "node:zlib";
 import { decodeRows, type Row } from "../core/reports/backup-row-format.ts";
-import { plainBytes } from "../core/bytes/bytes.ts";
+import { plainBytes, text } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Location } from "./locations/location.ts";
 import {
@@ -27,15 +34,36 @@ import {
 import { overlapped } from "./overlapped.ts";
 import { joinRows, patched } from "./parts.ts";
 import { outcomeOf } from "../env/retries.ts";
+import { derived, isSealed, seal, SEAL_BYTES, unseal } from "../env/encryption/sealed-format.ts";
 
 /** More than a full part followed by the longest key and value. */
 const UNPACKED_BYTES_MAX = 128 * 1024 * 1024;
+const ZSTD_LEVEL = 3;
+const PLAIN_MANIFEST = '{"format":';
 
 export class Repository {
   readonly location: Location;
+  readonly #key: Uint8Array | undefined;
 
-  constructor(location: Location) {
+  constructor(location: Location, key?: Uint8Array) {
     this.location = location;
+    this.#key = key;
+  }
+
+  /** Compresses rows. `file` has the length that they have once they are stored. */
+  async pack(rows: Uint8Array): Promise<{ readonly file: StoredFile; readonly packed: Uint8Array }> {
+    const packed = await Bun.zstdCompress(rows, { level: ZSTD_LEVEL });
+    const bytes = packed.length + (this.#key === undefined ? 0 : SEAL_BYTES);
+    return { file: { sha256: this.#checksumOf(packed), bytes }, packed };
+  }
+
+  /** The bytes of a file with this content. */
+  stored(name: string, content: Uint8Array): Uint8Array {
+    return this.#key === undefined ? content : seal(this.#key, name, content);
+  }
+
+  write(name: string, content: Uint8Array): Promise<void> {
+    return this.location.write(name, this.stored(name, content));
   }
 
   /**
@@ -62,7 +90,7 @@ export class Repository {
 
   async backup(id: string): Promise<Backup> {
     const path = this.pathOf(backupName(id));
-    const backup = decodeManifest(await this.#read(backupName(id)), BACKUP, path);
+    const backup = decodeManifest(this.#contentOf(backupName(id), await this.#read(backupName(id))), BACKUP, path);
     if (backup.id !== id) throw damaged(path, "it is the manifest of another backup");
     return backup;
   }
@@ -106,7 +134,7 @@ export class Repository {
 
   async segment(span: Span): Promise<Segment> {
     const name = segmentName(span);
-    const segment = decodeManifest(await this.#read(name), SEGMENT, this.pathOf(name));
+    const segment = decodeManifest(this.#contentOf(name, await this.#read(name)), SEGMENT, this.pathOf(name));
     if (segmentName(segment) !== name) throw damaged(this.pathOf(name), "it is the manifest of another segment");
     return segment;
   }
@@ -134,12 +162,36 @@ export class Repository {
     const name = fileName(file, span);
     const bytes = await this.#read(name);
     if (bytes.length !== file.bytes) throw damaged(this.pathOf(name), `${bytes.length} bytes instead of ${file.bytes}`);
-    if (sha256Of(bytes) !== file.sha256) throw damaged(this.pathOf(name), "its checksum is wrong");
-    return bytes;
+    const packed = this.#contentOf(name, bytes);
+    if (this.#checksumOf(packed) !== file.sha256) throw damaged(this.pathOf(name), "its checksum is wrong");
+    return packed;
   }
 
   pathOf(name: string): string {
     return `${this.location.shown}/${name}`;
+  }
+
+  #checksumOf(packed: Uint8Array): string {
+    if (this.#key === undefined) return sha256Of(packed);
+    return createHmac("sha256", derived(this.#key, "backup names", 32))
+      .update(packed)
+      .digest("hex");
+  }
+
+  /** Throws CONFIG for a missing or wrong key, which `orDamage` does not take for damage. */
+  #contentOf(name: string, bytes: Uint8Array): Uint8Array {
+    const refusal = (why: string): EnvelopeError => new EnvelopeError("CONFIG", `${this.pathOf(name)} is ${why}`);
+    if (this.#key === undefined) {
+      if (isSealed(bytes)) throw refusal("encrypted, and no key was given");
+      return bytes;
+    }
+    if (text(bytes.subarray(0, PLAIN_MANIFEST.length)) === PLAIN_MANIFEST)
+      throw refusal("not encrypted: give no key, or use a new location for encrypted backups");
+    const content = unseal(this.#key, name, bytes);
+    if (content === "wrong key") throw refusal("encrypted with another key");
+    if (content === "damaged") throw damaged(this.pathOf(name), "its checksum is wrong");
+    if (content !== "newer format") return content;
+    throw new EnvelopeError("NEWER_FORMAT", `${this.pathOf(name)} has a later format; use the release that wrote it`);
   }
 
   async #read(name: string): Promise<Uint8Array> {

@@ -66,9 +66,10 @@ export async function takeBackup(run: BackupSource, pin: PinnedMoment, request: 
     ...((await isExtra(run, request)) && { isExtra: true }),
   };
   await lock.confirm();
-  await writeListed(location, backupName(backup.id), encodeManifest(backup));
+  const name = backupName(backup.id);
+  await writeListed(location, name, repository.stored(name, encodeManifest(backup)));
   await lock.confirm().catch(async (cause: unknown) => {
-    await location.remove(backupName(backup.id));
+    await location.remove(name);
     throw cause;
   });
   progress.finish(run.keys);

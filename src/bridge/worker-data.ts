@@ -33,6 +33,8 @@ export interface HeldDirectory {
 
 export interface WorkerData<Options> {
   readonly hold?: HeldDirectory | undefined;
+  /** Present if the directory is encrypted (env/disk.ts). */
+  readonly dataKey?: { readonly id: Uint8Array; readonly secret: Uint8Array } | undefined;
   readonly rings: RingPair;
   /** Limit of replies that are queued outside the ring; above it the worker waits. */
   readonly queueBytesMax: number;

@@ -6,7 +6,8 @@ import { basename, dirname, resolve } from "node:path";
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import type { FilePart, Finding } from "../core/reports/file-report.ts";
 import { visibleJson, visibleLines } from "../core/text/visible-text.ts";
-import { RealDisk } from "../env/disk/real-disk.ts";
+import type { KeySettings } from "../node/directory-keys.ts";
+import { diskForReading } from "./security/encryption.ts";
 import { inspectFile } from "../tools/inspect.ts";
 import { type CheckpointFlags, checkpointOf } from "./ledger/checkpoint-file.ts";
 import { ProgressLine } from "./progress.ts";
@@ -15,17 +16,17 @@ import { lockForReading } from "../env/disk/directory-lock.ts";
 import { isShardDirectory, verifyDirectory, type VerifySummary } from "../tools/verify.ts";
 import { writeSync } from "node:fs";
 
-export interface InspectFlags {
+export interface InspectFlags extends KeySettings {
   readonly json: boolean;
   readonly entries: boolean;
   /** Number of printed parts; the rest are read and counted. */
   readonly limit?: number;
 }
 
-export function runInspect(path: string, { json, entries, limit = Infinity }: InspectFlags): number {
+export function runInspect(path: string, { json, entries, limit = Infinity, ...key }: InspectFlags): number {
   const inspect = (print: (line: string) => void): boolean => {
     let partCount = 0;
-    const damage = inspectFile(new RealDisk(), path, { withEntries: entries }, (part) => {
+    const damage = inspectFile(diskForReading(path, key), path, { withEntries: entries }, (part) => {
       if (++partCount <= limit) print(json ? asJson(part) : asText(part));
     });
     const hiddenCount = Math.max(0, partCount - limit);
@@ -48,6 +49,7 @@ function adviceFor(path: string, { code, message }: EnvelopeError): string | nul
   if (/^audit\.(log(\.\d+)?|head)$/.test(basename(path))) {
     return `${path} belongs to the audit log, which is text: read it as it is, or check it with ${typedCommand(`audit verify ${directory}`)}`;
   }
+  if (basename(path) === "keys.meta") return `${path} has only the sealed keys of the directory`;
   return basename(path) === "LOCK" ? `${path} only marks the data directory as in use` : null;
 }
 
@@ -61,7 +63,7 @@ function asText({ kind, depth, offset, fields }: FilePart): string {
   return visibleLines(`${"  ".repeat(depth)}${kind} ${said.join(" ")}`);
 }
 
-export interface VerifyFlags extends CheckpointFlags {
+export interface VerifyFlags extends CheckpointFlags, KeySettings {
   readonly json: boolean;
   readonly shallow: boolean;
 }
@@ -73,8 +75,8 @@ export async function runVerify(path: string, { json, shallow, ...files }: Verif
   const onRecord = (count: number, size: number): void =>
     count < size ? progress.update(count, count / size) : progress.endLine();
   const directory = resolve(path);
-  const disk = new RealDisk();
   return runCheck((print) => {
+    const disk = diskForReading(directory, files);
     // The lock belongs to the node's directory, so a shard's check locks its parent.
     const lock = lockForReading(isShardDirectory(disk, directory) ? dirname(directory) : directory);
     try {

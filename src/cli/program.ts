@@ -20,7 +20,8 @@ import { ENGINE_PROFILES } from "../sim/engine/engine-profiles.ts";
 import { WEATHERS } from "../sim/weathers.ts";
 import { misfortuneNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
 import type { PromptOptions } from "./prompt/prompt.ts";
-import { addAudit, addCerts } from "./security/security-commands.ts";
+import { addKeyOptions } from "./security/key-options.ts";
+import { addAudit, addCerts, addEncryption } from "./security/security-commands.ts";
 import { type Level, LEVELS, parseLevel, unknownLevel } from "../core/levels.ts";
 import { TOPICS } from "../core/settings/setting-table.ts";
 import { printWarning, unsetEmptyVariables, warnOfVariables } from "./surroundings.ts";
@@ -57,7 +58,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .exitOverride()
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
-  for (const add of [addTerminalViews, addLedger]) add(program, finish);
+  for (const add of [addTerminalViews, addLedger, addEncryption]) add(program, finish);
   for (const add of [addInspect, addVerify, addTrust, addSim, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   try {
@@ -144,6 +145,8 @@ function addCluster(parent: Command): void {
     )
     .option("--workers <count>", "threads of each node that host shards (default: see node)", wholeNumber(0, 256))
     .option("--config <file>", "TOML file with settings for all nodes")
+    .option("--encryption-key-file <file>", "encrypt the data of all nodes with the master key in this file")
+    .option("--encryption-key-command <command>", "shell command that prints that key")
     .option("--tls", "TLS on all ports, with certificates that are made for it (see certs)", false)
     .option("--verbose", "show all log lines of the nodes, not only warnings and errors", false)
     .action(async (options: ClusterOptions) => {
@@ -226,8 +229,7 @@ function addBench(parent: Command): void {
 }
 
 function addInspect(parent: Command): void {
-  parent
-    .command("inspect")
+  addKeyOptions(parent.command("inspect"))
     .description("print a file of a data directory (segment, hint, table, manifest, hard state, identity)")
     .argument("<file>", "which is only read")
     .option("--json", "print JSON lines instead of text, one per part of the file", false)
@@ -240,7 +242,7 @@ function addInspect(parent: Command): void {
 }
 
 function addVerify(parent: Command): void {
-  addCheckpointOptions(parent.command("verify"))
+  addKeyOptions(addCheckpointOptions(parent.command("verify")))
     .description("check every byte of a data directory, or one shard's, that no process uses; changes nothing")
     .argument("<directory>", "of a node, or of one shard in it")
     .option("--json", "print JSON lines instead of text, one per finding and one for the summary", false)
@@ -261,7 +263,12 @@ function addSim(parent: Command): void {
         .default("cluster"),
     )
     .option("--seeds <count>", "runs, each with the next seed", wholeNumber(1, 1e9), 1)
-    .option("--seed <number>", "the first seed", wholeNumber(0, 4_294_967_295), 1)
+    .option(
+      "--seed <number>",
+      "the first seed; from 4000000000 on, the disks are encrypted",
+      wholeNumber(0, 4_294_967_295),
+      1,
+    )
     .addOption(
       new Option("--profile <name>", "kind of faults in the engine")
         .choices(ENGINE_PROFILES)

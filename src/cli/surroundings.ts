@@ -7,9 +7,12 @@ import { settingDocs } from "../node/config.ts";
 
 const PREFIX = "ENVELOPEDB_";
 const SECRETS = ["PASSWORD", "TOKEN", "SOURCE_PASSWORD"].map((name) => PREFIX + name);
-const OTHERS = ["CONFIG", "HISTORY", "USER"].map((name) => PREFIX + name);
+const OTHERS = ["BACKUP_KEY_FILE", "CONFIG", "HISTORY", "USER"].map((name) => PREFIX + name);
 /** An empty value means nothing for these. Empty variables of settings are judged by their schemas. */
-const NEVER_EMPTY = ["ENVELOPEDB_CONFIG", "ENVELOPEDB_USER", "AWS_ENDPOINT_URL"];
+const NEVER_EMPTY = [
+  ...["CONFIG", "USER", "ENCRYPTION_KEY_FILE", "ENCRYPTION_KEY_COMMAND"].map((name) => PREFIX + name),
+  "AWS_ENDPOINT_URL",
+];
 
 export type Warn = (text: string) => void;
 

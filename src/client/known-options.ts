@@ -103,7 +103,15 @@ const OPTIONS = {
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
   "buckets.drop": { ...CALL, force: true },
-  backup: { buckets: true, full: true, signal: true, onProgress: true, s3Endpoint: true, s3Region: true },
+  backup: {
+    buckets: true,
+    full: true,
+    signal: true,
+    onProgress: true,
+    s3Endpoint: true,
+    s3Region: true,
+    encryptionKey: true,
+  },
   connect: CONNECT,
   tls: TLS,
 };

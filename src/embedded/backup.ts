@@ -21,6 +21,7 @@ import type { NodeCore } from "../node/node-core.ts";
 import { type Done, type ErrorResult, isError } from "../record/result.ts";
 import { stampDigits } from "../record/system/backup-runs-format.ts";
 import type { BackupInfo, BackupOptions } from "./database.ts";
+import { parseKey } from "../env/encryption/master-key.ts";
 
 /** The pin of a killed process ends after this time. Each report renews it. */
 const LEASE_MS = 300_000;
@@ -38,7 +39,8 @@ export async function backUp(
   if (options.buckets?.length === 0)
     throw new EnvelopeError("INVALID_ARGUMENT", "buckets is empty; leave it out to save all");
   const retries = { giveUpAfterMs: GIVE_UP_AFTER_MS, signal, onRetry: () => undefined };
-  const repository = new Repository(locationOf({ ...options, location: checkedText(location) }, retries));
+  const key = options.encryptionKey === undefined ? undefined : parseKey(options.encryptionKey, "encryptionKey");
+  const repository = new Repository(locationOf({ ...options, location: checkedText(location) }, retries), key);
   const node = new LocalSource(core, caller, retries);
   const id = newBackupId();
   const task = { ...retries, repository, progress: { update: (keys: number) => onProgress(keys), finish: onProgress } };

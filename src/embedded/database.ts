@@ -32,6 +32,8 @@ export interface BackupOptions {
   readonly onProgress?: (keys: number) => void;
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
+  /** Encrypts the backup: 32 bytes, or the text of `envelopedb keygen`. The key of `open` does not apply here. */
+  readonly encryptionKey?: string | Uint8Array;
 }
 
 export interface BackupInfo {

@@ -39,6 +39,7 @@ import { adoptDirectory, type Claim, type NodeCore, openCore } from "../node/nod
 import { connectionsWithin, embeddedServices, openPorts, type OpenPorts } from "../node/node-ports.ts";
 import { openNetworks } from "../node/node-tls.ts";
 import { resolve } from "node:path";
+import { parseKey } from "../env/encryption/master-key.ts";
 
 /** Replaces the codec `bytes`: every value that is read inside the process is a copy already. */
 const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
@@ -46,7 +47,7 @@ const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
 /**
  * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
  * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
- * damaged, and with CONFIG for invalid settings.
+ * damaged, and with CONFIG for invalid settings or a missing or wrong key.
  */
 export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> {
   const release = holdProcess();
@@ -54,12 +55,13 @@ export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> 
     const client = clientSettings(options);
     const settings = nodeSettings(options);
     const isInMemory = options.path === IN_MEMORY;
+    const key = options.encryptionKey === undefined ? undefined : parseKey(options.encryptionKey, "encryptionKey");
     // Another `open` that waited for the same directory may have opened it now.
     while (options.replace === true && isOpenHere(settings.data)) await closeOpenHere(settings.data);
     const log = options.log === undefined ? pinoLog(settings.logLevel, {}) : unfailingLog(options.log);
     const onDisk = realEnvironment(log);
     const environment = isInMemory ? { ...onDisk, disk: new MemoryDisk() } : onDisk;
-    const claim = adopted(settings, environment);
+    const claim = adopted(settings, environment, isInMemory ? undefined : key);
     const opening = openClaimed(claim, environment, client);
     // A database in memory has its own name, so it can never be replaced, and the list would keep it for ever.
     if (!isInMemory) enter(settings.data, opening);
@@ -82,9 +84,9 @@ function enter(directory: string, opening: Promise<OpenDatabase>): void {
 }
 
 /** Adds advice to the error if this program itself has the directory open. */
-function adopted(settings: NodeSettings, environment: Environment): Claim {
+function adopted(settings: NodeSettings, environment: Environment, masterKey: Uint8Array | undefined): Claim {
   try {
-    return adoptDirectory(settings, environment);
+    return adoptDirectory(settings, environment, masterKey);
   } catch (cause) {
     const isOwn = cause instanceof EnvelopeError && cause.code === "DIRECTORY_IN_USE" && isOpenHere(settings.data);
     if (!isOwn) throw cause;

@@ -16,6 +16,11 @@ export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "wait
    * finished. Use it with `bun --hot`, which runs the program again in the same process.
    */
   readonly replace?: boolean;
+  /**
+   * The master key that encrypts the directory: 32 bytes, or the text that `envelopedb keygen` prints. A new directory
+   * becomes encrypted; `envelopedb rekey` converts an existing one.
+   */
+  readonly encryptionKey?: string | Uint8Array;
   /** The integrity of buckets that are created without one (default: "none"). */
   readonly defaultIntegrity?: "none" | "state";
   /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */

@@ -46,11 +46,15 @@ const MEMORY_MEMTABLE_BYTES_MIN = 4 * 1024 * 1024;
 const CLIENT_DEFAULTS: ConnectOptions = { nodes: ["this process"], exactlyOnce: false, clientName: "embedded" };
 
 /** Throws CONFIG, and INVALID_ARGUMENT if `path` is missing: a server's default does not apply. */
-export function nodeSettings({ path, log: _, replace: _replace, ...options }: DatabaseOptions): NodeSettings {
+export function nodeSettings(all: DatabaseOptions): NodeSettings {
+  const { path, log: _, replace: _replace, encryptionKey, ...options } = all;
   if (typeof path !== "string") throw new InvalidArgumentError(`path is the data directory, not ${typeof path}`);
   const given = chosen(options, OPEN_SETTINGS, "open", CLIENT_SETTINGS);
   const defaults = path === IN_MEMORY ? { ...DEFAULTS, ...MEMORY_DEFAULTS } : DEFAULTS;
-  const settings = settingsFrom({ ...defaults, ...given, data: path }, "open", availableParallelism(), memoryLimit());
+  // As with the key of a server, memory is planned for tables that are not mapped.
+  const reading: SettingValues = encryptionKey === undefined || path === IN_MEMORY ? {} : { tableIo: "direct" };
+  const values = { ...defaults, ...given, ...reading, data: path };
+  const settings = settingsFrom(values, "open", availableParallelism(), memoryLimit());
   const complete = { ...settings, areShardsSaid: given.shards !== undefined };
   return path === IN_MEMORY ? inMemory(complete, given.memtableBytes !== undefined) : complete;
 }

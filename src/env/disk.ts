@@ -1,8 +1,8 @@
 /**
  * The interface of storage to the disk. It is synchronous, because a shard owns its thread. Three implementations:
- * `real-disk.ts`, `memory-disk.ts` and the simulator's. Every failure is an EnvelopeError of code IO, DISKFULL,
- * MISSING_FILE or DIRECTORY_IN_USE with the path in its message. Written data is durable only after a sync of the file,
- * and a name (created, renamed, removed) only after `syncDirectory`.
+ * `real-disk.ts`, `memory-disk.ts` and the simulator's; `encrypted-disk.ts` wraps them. Every failure is an
+ * EnvelopeError of code IO, DISKFULL, MISSING_FILE or DIRECTORY_IN_USE with the path in its message. Written data is
+ * durable only after a sync of the file, and a name (created, renamed, removed) only after `syncDirectory`.
  */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { DirectoryHold } from "./disk/directory-hold.ts";
@@ -48,7 +48,23 @@ export interface DirectoryLock {
   release(): void;
 }
 
+/** The key from which those of all files in an encrypted directory are derived. It is never logged. */
+export interface DataKey {
+  readonly id: Uint8Array;
+  readonly secret: Uint8Array;
+}
+
+export interface DiskEncryption {
+  readonly key: DataKey;
+  /** The disk with the files as they are stored. */
+  readonly stored: Disk;
+  /** Whether a file can be read although a part of its header, or one of two copies in it, is damaged. */
+  hasDamagedCopy(path: string): boolean;
+}
+
 export interface Disk {
+  /** Present if files are encrypted. `map` then copies the whole file, so a node reads instead. */
+  readonly encryption?: DiskEncryption;
   open(path: string, mode: OpenMode): DiskFile;
   /** The whole file in memory. */
   readWhole(path: string): Uint8Array;

@@ -23,7 +23,7 @@ export function compactorThreads(
   count: number,
   hostCount: number,
   log: Logger,
-  hold?: CompactorData["hold"],
+  directory: Pick<CompactorData, "hold" | "dataKey"> = {},
 ): CompactorThreads {
   const ends: CompactorEnd[][] = Array.from({ length: hostCount }, () => []);
   const threads = Array.from({ length: count }, () => {
@@ -34,7 +34,7 @@ export function compactorThreads(
       end.push({ port: port1, state });
       ports.push(port2);
     }
-    return { ports, state, hold };
+    return { ports, state, ...directory };
   });
   let workers: Worker[] = [];
   let isStopping = false;

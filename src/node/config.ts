@@ -156,7 +156,10 @@ function resolved(find: (key: SettingName) => Found | null, machine: Machine): N
     values[key] = parsed.data;
   }
   // Each value has been parsed by its own schema.
-  return complete(values as ParsedSettings, origins, machine);
+  const parsed = values as ParsedSettings;
+  // Encrypted tables cannot be mapped, so they need the memory and the descriptors of tables that are read directly.
+  const isEncrypted = (parsed.encryptionKeyFile ?? parsed.encryptionKeyCommand) !== undefined;
+  return complete(isEncrypted ? { ...parsed, tableIo: "direct" } : parsed, origins, machine);
 }
 
 /** Checks the rules between settings and fills in computed defaults. */

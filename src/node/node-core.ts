@@ -12,7 +12,7 @@ import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
 import type { Clock } from "../env/clock.ts";
-import type { DirectoryLock } from "../env/disk.ts";
+import type { DataKey, DirectoryLock } from "../env/disk.ts";
 import { NodeLogs } from "./node-logs.ts";
 import type { Environment } from "../env/environment.ts";
 import { HeldDisk } from "../env/disk/held-disk.ts";
@@ -25,6 +25,8 @@ import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
 import { parseDurability, SYNC } from "../core/durability.ts";
 import { splitAddress } from "../core/address.ts";
+import { withDataKey } from "../env/encryption/encrypted-disk.ts";
+import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
 
 const POLL_MS = 5;
 /** A small database opens within a few turns of the event loop, so conditions are first checked after each turn. */
@@ -33,22 +35,27 @@ const EAGER_MS = 5;
 const STOP_MS_MAX = 4_000;
 const JOIN_SLACK_MS = 1_000;
 
+/** The lock of a data directory, with its key if it is encrypted. */
+export interface KeyedLock extends DirectoryLock {
+  readonly dataKey?: DataKey | undefined;
+}
+
 /** A locked data directory and the identity in it. */
 export interface Claim {
   /** The given settings, with the values that are fixed in the directory. */
   readonly settings: NodeSettings;
   readonly identity: Identity;
-  readonly lock: DirectoryLock;
+  readonly lock: KeyedLock;
   /** True if the process may continue after a defect of the node. */
   readonly isEmbedded: boolean;
 }
 
 /**
  * Locks the directory, and joins a cluster if the node is to join one. Throws DIRECTORY_IN_USE, FOREIGN_DIRECTORY,
- * NEWER_FORMAT, CORRUPTION, IO, or the reason why it cannot join.
+ * NEWER_FORMAT, CORRUPTION, IO, CONFIG for a wrong key, or the reason why it cannot join.
  */
 export async function claimDirectory(given: NodeSettings, environment: Environment): Promise<Claim> {
-  const lock = lockedDirectory(given, environment);
+  const lock = lockedDirectory(given, environment, masterKeyOf(given, given.data));
   try {
     const identity = await memberOf(given, underLock(lock, environment));
     return { settings: settingsForShards(given, identity.shardCount), identity, lock, isEmbedded: false };
@@ -59,8 +66,8 @@ export async function claimDirectory(given: NodeSettings, environment: Environme
 }
 
 /** Locks the directory of a node without other members, whatever its name is. Throws as `claimDirectory` does. */
-export function adoptDirectory(given: NodeSettings, environment: Environment): Claim {
-  const lock = lockedDirectory(given, environment);
+export function adoptDirectory(given: NodeSettings, environment: Environment, masterKey?: Uint8Array): Claim {
+  const lock = lockedDirectory(given, environment, masterKey);
   try {
     const identity = claimedBy(given, underLock(lock, environment), true);
     const { nodeName: id, shardCount: shards, members } = identity;
@@ -75,16 +82,34 @@ export function adoptDirectory(given: NodeSettings, environment: Environment): C
   }
 }
 
-function lockedDirectory({ data }: NodeSettings, { disk, log }: Environment): DirectoryLock {
+function lockedDirectory({ data }: NodeSettings, environment: Environment, masterKey?: Uint8Array): KeyedLock {
+  const { disk, log } = environment;
   disk.makeDirectory(data);
-  const lock = disk.lock(data);
+  const lock = lockWithKey(data, environment, masterKey, createDataKey);
   if (disk instanceof RealDisk) closeToOthers(data, log);
   return lock;
 }
 
-/** If the kernel does not guard the directory: an environment whose disk checks that it is still held. */
-export function underLock({ hold }: DirectoryLock, environment: Environment): Environment {
-  return hold === undefined ? environment : { ...environment, disk: new HeldDisk(hold) };
+/** A wrong key is refused before the lock changes its file. `rekey` may have run until the lock is taken. */
+export function lockWithKey(
+  directory: string,
+  environment: Environment,
+  masterKey: Uint8Array | undefined,
+  dataKeyOf = findDataKey,
+): KeyedLock {
+  findDataKey(environment.disk, directory, masterKey);
+  const lock = environment.disk.lock(directory);
+  try {
+    return Object.assign(lock, { dataKey: dataKeyOf(underLock(lock, environment).disk, directory, masterKey) });
+  } catch (cause) {
+    lock.release();
+    throw cause;
+  }
+}
+
+/** An environment whose disk encrypts if there is a key, and checks the hold if the kernel has no lock. */
+export function underLock({ hold, dataKey }: KeyedLock, environment: Environment): Environment {
+  return { ...environment, disk: withDataKey(hold === undefined ? environment.disk : new HeldDisk(hold), dataKey) };
 }
 
 /** Resolves when all shards have recovered. Otherwise releases the directory and throws the reason. */

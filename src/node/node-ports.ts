@@ -8,10 +8,10 @@ import { RealClock } from "../env/real-clock.ts";
 import { splitAddress } from "../core/address.ts";
 import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { CertificateStatus } from "../env/credentials.ts";
+import type { PortState } from "./own-figures.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Logger } from "../env/environment.ts";
-import { NodeAccess } from "./node-access.ts";
+import { isLoopback, NodeAccess } from "./node-access.ts";
 import { NodeMonitor } from "./node-monitor.ts";
 import type { NodeCore } from "./node-core.ts";
 import type { NodeNetworks } from "./node-tls.ts";
@@ -111,8 +111,10 @@ export async function openPorts(
       http = new httpCode.HttpPort(wanted.http, core.gated(networks.http), served);
     }
     const addresses = { client, http: http?.address ?? null, peer: wanted.peer };
-    const status = (): NodeStatus => statusOf(core.node, settings, addresses, networks.certificate());
-    monitor.start(clients, () => ({ addresses, certificate: networks.certificate() }));
+    const encryption = encryptionOf(core, settings, addresses);
+    const state = (): PortState => ({ addresses, certificate: networks.certificate(), encryption });
+    const status = (): NodeStatus => statusOf(core.node, settings, state());
+    monitor.start(clients, state);
     log.info("serving", { ...addresses, shards: settings.shards });
     return { addresses, status, onShutdown, close, end };
   } catch (cause) {
@@ -122,15 +124,25 @@ export async function openPorts(
   }
 }
 
-function statusOf(
-  node: ClusterNode,
-  settings: NodeSettings,
-  addresses: PortAddresses,
-  certificate: CertificateStatus | null,
-): NodeStatus {
+/** Warns if the node encrypts its files but not its connections. */
+function encryptionOf({ environment }: NodeCore, settings: NodeSettings, addresses: PortAddresses) {
+  if (environment.disk.encryption === undefined) return undefined;
+  const tls = { client: settings.tlsClient, peer: settings.tlsPeer, http: settings.tlsHttp };
+  const plainPorts = (["client", "peer", "http"] as const).filter((port) => {
+    const address = addresses[port];
+    return address !== null && tls[port] === "off" && !isLoopback(splitAddress(address).hostname);
+  });
+  if (plainPorts.length > 0)
+    environment.log.warn("the files are encrypted, but some ports have no TLS", { plainPorts });
+  return { plainPorts };
+}
+
+function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): NodeStatus {
+  const { addresses, certificate, encryption = null } = ports;
   const { obstacle } = node.founding;
   return {
     certificate,
+    encryption,
     node: settings.id,
     cluster: settings.cluster,
     version: packageJson.version,

@@ -19,14 +19,14 @@ import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { logIndex, term } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
-import type { Disk, DirectoryLock } from "../env/disk.ts";
 import type { Environment } from "../env/environment.ts";
-import { type Claim, openCore, underLock } from "./node-core.ts";
+import { type Claim, type KeyedLock, lockWithKey, openCore, underLock } from "./node-core.ts";
 import { shardsOnThisThread } from "./node-shards.ts";
 import { encodeConfiguration } from "../record/configuration-format.ts";
 import { configurationEntry } from "../record/entry-format.ts";
 import { CATALOG_COPY_FILE } from "../record/system/ring-format.ts";
 import { restoreRing } from "./ring-recovery.ts";
+import { type KeySettings, masterKeyOf } from "./directory-keys.ts";
 
 const POLL_MS = 5;
 const NO_THREADS = { shard: null, compactor: null, graphs: null };
@@ -106,8 +106,13 @@ export async function recoverDirectory(
  * Assigns a copied directory to another cluster. All copies with the same label belong together, separate from the
  * original. Returns the node's name. Throws DIRECTORY_IN_USE, MISSING_FILE, CORRUPTION.
  */
-export function forkDirectory(directory: string, label: string, environment: Environment): string {
-  const lock = lockedDirectory(directory, environment.disk);
+export function forkDirectory(
+  directory: string,
+  label: string,
+  environment: Environment,
+  key: KeySettings = {},
+): string {
+  const lock = lockedDirectory(directory, environment, key);
   try {
     const identity = Identity.open(underLock(lock, environment).disk, directory);
     identity.branchOff(label);
@@ -117,14 +122,15 @@ export function forkDirectory(directory: string, label: string, environment: Env
   }
 }
 
-function lockedDirectory(directory: string, disk: Disk): DirectoryLock {
+function lockedDirectory(directory: string, environment: Environment, key: KeySettings): KeyedLock {
   // Locking a missing directory would create it.
-  if (!disk.exists(directory)) throw new EnvelopeError("MISSING_FILE", `there is no directory ${directory}`);
-  return disk.lock(directory);
+  if (!environment.disk.exists(directory))
+    throw new EnvelopeError("MISSING_FILE", `there is no directory ${directory}`);
+  return lockWithKey(directory, environment, masterKeyOf(key, directory));
 }
 
 function takeDirectory(given: NodeSettings, nodeName: string, environment: Environment): Claim {
-  const lock = lockedDirectory(given.data, environment.disk);
+  const lock = lockedDirectory(given.data, environment, given);
   try {
     const identity = Identity.open(underLock(lock, environment).disk, given.data);
     if (identity.nodeName !== nodeName) {

@@ -82,8 +82,8 @@ export interface WorkerEvents {
 
 /** `stir` asks for a turn of a shard that has got work from another thread. */
 export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => void): RunningShards {
-  const { environment, settings, code, hold } = housing;
-  const threads = compactorThreads(code.compactor, settings.compactors, 1, environment.log, hold);
+  const { environment, settings, code } = housing;
+  const threads = compactorThreads(code.compactor, settings.compactors, 1, environment.log, accessOf(housing));
   const blockCache = new BlockCache(settings.blockCacheBytes);
   const local: Shard[] = [];
   const options = { graphs: graphOptions(housing) };
@@ -110,10 +110,16 @@ export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => v
 
 /** Assigns shards to workers in turn. A worker opens its shards when it starts. */
 export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: NodeLogs): RunningShards {
-  const { environment, settings, code, hold } = housing;
+  const { environment, settings, code } = housing;
   assert(code.shard !== null, "shards in workers have code to run");
   const workerCount = Math.min(settings.workers, settings.shards);
-  const threads = compactorThreads(code.compactor, settings.compactors, workerCount, environment.log, hold);
+  const threads = compactorThreads(
+    code.compactor,
+    settings.compactors,
+    workerCount,
+    environment.log,
+    accessOf(housing),
+  );
   const options = {
     entry: code.shard,
     ringBytes: settings.ringBytes,
@@ -121,7 +127,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     logLevel: logs.levels.memory,
     onEvent: logs.note,
     logFields: { node: settings.id },
-    hold,
+    ...accessOf(housing),
   };
   const newWorker = (compactors: readonly CompactorEnd[], blockCacheBytes: number): ShardWorker =>
     new ShardWorker({ ...options, compactors, blockCacheBytes }, events.died, events.repliesCame);
@@ -153,9 +159,16 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
   };
 }
 
-function graphOptions({ environment, settings, code, hold }: Housing): GraphOptions {
+/** The input from which another thread makes its disk. */
+function accessOf({ environment, hold }: Housing) {
+  return { hold, dataKey: environment.disk.encryption?.key };
+}
+
+function graphOptions(housing: Housing): GraphOptions {
+  const { environment, settings, code } = housing;
+  const areSaved = (environment.disk.encryption?.stored ?? environment.disk) instanceof RealDisk;
   const memory = { bytesMax: settings.vectorBytes, reserved: new SharedArrayBuffer(8) };
-  return { ...memory, code: code.graphs?.href ?? null, areSaved: environment.disk instanceof RealDisk, hold };
+  return { ...memory, code: code.graphs?.href ?? null, areSaved, ...accessOf(housing) };
 }
 
 function sizesOf({ settings, identity }: ShardOwner, shard: number): LocalPlan {

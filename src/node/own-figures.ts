@@ -21,9 +21,11 @@ import type { NodeCore } from "./node-core.ts";
 export interface PortState {
   readonly addresses: NodeFigures["addresses"];
   readonly certificate: CertificateStatus | null;
+  readonly encryption?: NodeFigures["encryption"];
 }
 
-export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certificate }: PortState): NodeFigures {
+export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): NodeFigures {
+  const { addresses, certificate, encryption } = ports;
   const { clock, disk } = core.environment;
   const { coordinator } = core.node;
   const { series, slow, spans } = port.operations;
@@ -48,6 +50,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
     openFiles: openDescriptorCount(),
     openFilesMax: Number.isFinite(openFilesMax) ? openFilesMax : null,
     certificateExpiryMs: certificate === null ? null : Date.parse(certificate.until),
+    ...(encryption !== undefined && { encryption }),
     disk: disk instanceof MemoryDisk ? null : diskSpace(core.settings.data),
     residentBytes: rss,
     memoryBytes: {

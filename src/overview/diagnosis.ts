@@ -53,7 +53,11 @@ export function diagnose(earlier: Figures | null, figures: Figures): readonly Ch
   const nodes = figures.nodes.flatMap(({ name, report }) => (report === null ? [] : { ...report, name }));
   const ring = ringOf(figures);
   const evidence = { earlier, figures, nodes, shards: shardRows(figures), ring };
-  const checks = ring === null ? CHECKS : { ...CHECKS, "quorum-buckets": () => quorumFindings(figures, ring) };
+  const checks = {
+    ...CHECKS,
+    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring) }),
+    ...(nodes.some((node) => node.encryption !== undefined) && { encryption }),
+  };
   return Object.entries(checks).map(([check, find]) => {
     const findings = [...find(evidence)];
     return { check, status: statusOf(findings), findings };
@@ -284,6 +288,19 @@ function* shardBalance({ nodes, shards }: Evidence): Iterable<Finding> {
     `Shards are unbalanced: shard ${first.shard} holds ${showBytes(first.bytes)}, the others ${showBytes(meanBytes)} on average.`,
     "Keys with the same {tag} share a shard: use more tags or none. Find large prefixes with envelopedb explore",
   );
+}
+
+/** This check exists only if at least one node encrypts its files. */
+function* encryption({ nodes }: Evidence): Iterable<Finding> {
+  for (const { name, encryption: own } of nodes) {
+    if (own === undefined) {
+      const advice = "Stop it, convert its directory with envelopedb rekey, and start it with the key.";
+      yield warning(name, `${name} stores its data unencrypted, unlike other members.`, advice);
+    } else if (own.plainPorts.length > 0) {
+      const message = `${name} encrypts its files, but these ports have no TLS: ${own.plainPorts.join(", ")}.`;
+      yield warning(name, message, "Turn on tlsClient, tlsPeer and tlsHttp.");
+    }
+  }
 }
 
 function* certificates({ nodes }: Evidence): Iterable<Finding> {

@@ -32,6 +32,7 @@ import { addressOf, CLUSTER, COMPARE_BYTES_PER_SECOND, INDEX_VISITS, settingsOf 
 import { openSimShard, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { Trace } from "./world/trace.ts";
 import type { SimClusterShape } from "./weathers.ts";
+import { diskOfRun } from "./world/sim-encryption.ts";
 
 const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
@@ -64,6 +65,7 @@ interface Life {
 export class SimNode {
   readonly name: string;
   readonly disk: SimDisk;
+  readonly files: Environment["disk"];
   readonly #world: NodeWorld;
   readonly #clockRate: number;
   readonly #logs = new Map<number, NodeLog>();
@@ -99,6 +101,7 @@ export class SimNode {
     const sync = { scheduler, delayMs: syncDelayMs };
     const seed = random.u32();
     this.disk = new SimDisk(seed, { capacityBytes: CAPACITY_BYTES, sync, copiesOnWrite: seed % 3 === 0 });
+    this.files = diskOfRun(this.disk, scheduler.seed, seed);
   }
 
   get isUp(): boolean {
@@ -203,10 +206,10 @@ export class SimNode {
     const secrets = new Random(seed);
     const secret = (length: number): Uint8Array => Uint8Array.from({ length }, () => secrets.below(256));
     const log = this.#world.trace.logger(this.name);
-    const env: Environment = { disk: this.disk, network, clock, log, seed, secret };
+    const env: Environment = { disk: this.files, network, clock, log, seed, secret };
     this.disk.makeDirectory(DIRECTORY);
     this.disk.lock(DIRECTORY);
-    const identity = Identity.claim(this.disk, {
+    const identity = Identity.claim(this.files, {
       directory: DIRECTORY,
       clusterName: CLUSTER,
       nodeName: this.name,

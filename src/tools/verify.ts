@@ -52,7 +52,7 @@ const SHARD_FILE =
 /** An incomplete file of a process that has ended, or a spare file. */
 const UNFINISHED = /\.(next|new)$/;
 const NODE_FILE =
-  /^((node|ring|catalog)\.meta|signing\.key|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
+  /^((node|ring|catalog|keys)\.meta|signing\.key|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {
@@ -79,6 +79,9 @@ export function verifyDirectory(
   const { checkpoint } = check.ledgers;
   if (checkpoint !== null && !check.hasMetCheckpoint)
     check.damage(directory, `ledger ${checkpoint.bucket}: the tables lack it or cannot be read (${AFTER_CRASH})`);
+  for (const path of files)
+    if (disk.encryption?.hasDamagedCopy(path))
+      check.note(path, "one copy of its encryption header is damaged; rekey --new-data-key writes it again");
   const byteCount = files.reduce((sum, path) => sum + withFile(disk, path, (file) => file.size()), 0);
   return {
     shardCount,

@@ -25,6 +25,7 @@ const GUIDES = [
   "schemas",
   "vectors",
   "quorum-buckets",
+  "encryption",
 ];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];
 /** Sends the commands of examples to the test's node instead of the default port. */

@@ -21,6 +21,10 @@ test("a seed replays the same run, another seed is another run", async () => {
   expect((await runClusterSim(4, "mixed")).fingerprint).not.toBe(first.fingerprint);
 });
 
+test.each(["mixed", "rot", "divergence"] as const)("%s: encrypted nodes break no promise", async (weather) => {
+  expect((await runClusterSim(4_000_000_000, weather)).violations).toEqual([]);
+});
+
 test("crashes, partitions and lost messages break no promise", async () => {
   const result = await runSeeds("mixed", SEED_COUNT);
   expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);

@@ -31,6 +31,8 @@ export interface CommonFlags {
   readonly signal: AbortSignal;
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
+  /** Present if the location is encrypted. */
+  readonly key?: Uint8Array | undefined;
   /** Milliseconds, like all durations. */
   readonly giveUpAfter: number;
   readonly json: boolean;
@@ -177,6 +179,7 @@ function taskOf(label: string, flags: CommonFlags): Task & Disposable {
   };
   const repository = new Repository(
     locationOf({ ...flags, location: homePath(flags.location, Folder.backups) }, retries),
+    flags.key,
   );
   return { ...retries, progress, repository, [Symbol.dispose]: () => progress.endLine() };
 }

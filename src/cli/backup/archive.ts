@@ -22,7 +22,7 @@ import {
   stampTime,
 } from "../../backup/manifest-format.ts";
 import { overlapped } from "../../backup/overlapped.ts";
-import { joinRows, packRows, splitIntoParts } from "../../backup/parts.ts";
+import { joinRows, splitIntoParts } from "../../backup/parts.ts";
 import { Pin } from "./pin.ts";
 import { orDamage } from "../../backup/repository.ts";
 import { outcomeOf } from "../../env/retries.ts";
@@ -97,7 +97,7 @@ export class Archive {
   async #commit(run: Run, pin: Pin, since: Pin, content: Content): Promise<Segment> {
     const segment = { ...spanBetween(run, since, pin), pin: pin.token, ...content };
     if (!this.#isEnding) await pin.keep(this.#holdMs);
-    await run.task.repository.location.write(segmentName(segment), encodeManifest(segment));
+    await run.task.repository.write(segmentName(segment), encodeManifest(segment));
     run.momentMs = stampMs(pin.stamp);
     return segment;
   }
@@ -130,8 +130,8 @@ async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
     }
   }
   const files = overlapped(parts(), async ({ bucket, rows }) => {
-    const { file, packed } = await packRows(joinRows(rows));
-    await run.task.repository.location.write(fileName(file, spanBetween(run, since, pin)), packed);
+    const { file, packed } = await run.task.repository.pack(joinRows(rows));
+    await run.task.repository.write(fileName(file, spanBetween(run, since, pin)), packed);
     run.storedBytes += file.bytes;
     return { ...file, bucket };
   });

@@ -4,6 +4,7 @@ import { duration, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { addTargetOptions } from "../target-options.ts";
 import { parseKeepFor, type Schedule } from "./schedule.ts";
+import { homePath } from "../surroundings.ts";
 
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/;
 
@@ -60,11 +61,19 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
       new Option("--s3-endpoint <url>", "of a store other than Amazon's").env("AWS_ENDPOINT_URL").argParser(endpoint),
     )
     .option("--s3-region <name>", "region of the S3 bucket [AWS_REGION]")
+    .addOption(
+      new Option("--key-file <file>", "file with the key that encrypts the location; keygen makes one")
+        .env("ENVELOPEDB_BACKUP_KEY_FILE")
+        .argParser((path) => homePath(path)),
+    )
+    .option("--key-command <command>", "shell command that prints that key")
     .addOption(patience.argParser(durationWithin("0s", "1d")).default(60_000, "60s"))
     .option("--json", "print the result as one line of JSON", false)
     .action(async (location: string, flags) => {
       const actions = await import("./actions.ts");
-      finish(await actions[action]({ ...flags, location, signal: stopSignals() }));
+      const { loadKey } = await import("../../env/encryption/master-key.ts");
+      const key = loadKey(flags.keyFile, flags.keyCommand);
+      finish(await actions[action]({ ...flags, key, location, signal: stopSignals() }));
     });
 }
 

@@ -55,6 +55,8 @@ export async function prune(task: Task, request: PruneRequest): Promise<Pruned> 
   const { repository, progress, signal } = task;
   const { location } = repository;
   const { named = [], dryRun = false } = request;
+  // A wrong key must be noticed before anything is removed.
+  for (const id of named) await orDamage(repository.backup(id));
   // These go first, because another damaged manifest stops the rest.
   for (const id of dryRun ? [] : named) await location.remove(backupName(id));
   await using lock = dryRun ? null : await LocationLock.take(location, "prune");

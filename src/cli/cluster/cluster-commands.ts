@@ -6,6 +6,8 @@ import type { Command } from "commander";
 import { EnvelopeError } from "../../core/errors.ts";
 import { wholeNumber } from "../options.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "../target-options.ts";
+import type { KeySettings } from "../../node/directory-keys.ts";
+import { addKeyOptions } from "../security/key-options.ts";
 
 /** Without a subcommand, `cluster` starts one on this machine. */
 export function addClusterChanges(cluster: Command, finish: (exitCode: number) => void): void {
@@ -63,25 +65,23 @@ export function addClusterChanges(cluster: Command, finish: (exitCode: number) =
 function addDirectoryChanges(cluster: Command, finish: (exitCode: number) => void): void {
   // The option --config of `cluster` does not apply to its subcommands.
   cluster.enablePositionalOptions();
-  cluster
-    .command("recover")
+  addKeyOptions(cluster.command("recover"))
     .description("after the loss of a majority: make a stopped node the only member, with all data in its directory")
     .argument("<name>", "of the node")
     .argument("<directory>", "its data directory")
     .option("--config <file>", "the node's TOML file with settings")
     .option("--dry-run", "only describe the directory", false)
-    .action(async (name: string, directory: string, flags: { config?: string; dryRun: boolean }) => {
+    .action(async (name: string, directory: string, flags: KeySettings & { config?: string; dryRun: boolean }) => {
       const { recoverCluster } = await import("./cluster-directories.ts");
       const configFile = flags.config ?? process.env["ENVELOPEDB_CONFIG"] ?? null;
-      finish(await recoverCluster({ name, directory, configFile, isDryRun: flags.dryRun }));
+      finish(await recoverCluster({ name, directory, configFile, isDryRun: flags.dryRun, key: flags }));
     });
-  cluster
-    .command("fork")
+  addKeyOptions(cluster.command("fork"))
     .description("turn copied data directories into a separate cluster")
     .argument("<directory>", "the copy of a stopped node's directory")
     .argument("<label>", "one label for all copies of a cluster, and a new one for each set of copies")
-    .action(async (directory: string, label: string) => {
+    .action(async (directory: string, label: string, key: KeySettings) => {
       const { forkCluster } = await import("./cluster-directories.ts");
-      finish(forkCluster(directory, label));
+      finish(forkCluster(directory, label, key));
     });
 }

@@ -8,6 +8,7 @@ import { forkDirectory, type HeldShard, lookAtDirectory, recoverDirectory } from
 import { RING_FILE } from "../../record/system/ring-format.ts";
 import { settingsOf } from "../node-settings.ts";
 import { textTable } from "../text-table.ts";
+import type { KeySettings } from "../../node/directory-keys.ts";
 
 const PARTIAL_TRANSACTIONS =
   "If this node was behind the others, it may have only a part of the last transactions over several shards.\n";
@@ -21,11 +22,13 @@ export interface RecoverOptions {
   readonly configFile: string | null;
   /** Only describe the directory and change nothing. */
   readonly isDryRun: boolean;
+  readonly key?: KeySettings;
 }
 
 /** Makes a node the only member of its own cluster. Throws if the directory cannot be opened or recovered. */
-export async function recoverCluster({ name, directory, configFile, isDryRun }: RecoverOptions): Promise<number> {
-  const settings = settingsOf({ flags: { data: directory }, configFile });
+export async function recoverCluster({ name, directory, configFile, isDryRun, key }: RecoverOptions): Promise<number> {
+  const { encryptionKeyFile, encryptionKeyCommand } = key ?? {};
+  const settings = settingsOf({ flags: { data: directory, encryptionKeyFile, encryptionKeyCommand }, configFile });
   const environment = realEnvironment(pinoLog("warn", { node: name }));
   // Timers of the environment do not keep a process alive.
   const letGo = holdProcess();
@@ -45,8 +48,8 @@ export async function recoverCluster({ name, directory, configFile, isDryRun }: 
 }
 
 /** Assigns a copied directory to another cluster, which all copies with the same label form. */
-export function forkCluster(directory: string, label: string): number {
-  const name = forkDirectory(directory, label, realEnvironment(pinoLog("warn", {})));
+export function forkCluster(directory: string, label: string, key: KeySettings): number {
+  const name = forkDirectory(directory, label, realEnvironment(pinoLog("warn", {})), key);
   process.stdout.write(`${name} belongs to the cluster of copies called ${label} now\n`);
   return 0;
 }

@@ -17,6 +17,10 @@ import { ownProcess, typedCommand } from "../own-command.ts";
 import { stopSignals, whenAborted } from "../stop-signals.ts";
 import { textTable } from "../text-table.ts";
 import { LOG_WARN, parseLogLine, readableEntry } from "../../core/text/log-line.ts";
+import { RealDisk } from "../../env/disk/real-disk.ts";
+import { flagName } from "../../node/config.ts";
+import { findDataKey, type KeySettings, masterKeyOf } from "../../node/directory-keys.ts";
+import { homePath } from "../surroundings.ts";
 
 const READY_MS_MAX = 120_000;
 const STOP_MS_MAX = 5_000;
@@ -31,9 +35,9 @@ const CERTIFICATE_DAYS = 365;
 const TLS_EVERYWHERE = ["--tls-client", "on", "--tls-peer", "on", "--tls-http", "on"];
 
 /** These options are passed on to every node. */
-const NODE_OPTIONS = ["shards", "workers", "config"] as const;
+const NODE_OPTIONS = ["shards", "workers", "config", "encryptionKeyFile", "encryptionKeyCommand"] as const;
 
-export interface ClusterOptions extends Partial<Record<(typeof NODE_OPTIONS)[number], string | number>> {
+export interface ClusterOptions extends Partial<Record<"shards" | "workers" | "config", string | number>>, KeySettings {
   readonly nodes: number;
   readonly basePort: number;
   readonly data: string;
@@ -49,6 +53,7 @@ export interface ClusterOptions extends Partial<Record<(typeof NODE_OPTIONS)[num
 export async function runCluster(options: ClusterOptions): Promise<number> {
   const places = layOutCluster(options.nodes, options.basePort, options.data);
   await requireFreePorts(places);
+  requireKey(places, options);
   for (const { data } of places) prepareDirectory(data, options.clear);
   const certificates = options.tls ? await certificatesFor(places) : null;
   const children = places.map((place) => new NodeProcess(place, places, options, certificates));
@@ -67,6 +72,22 @@ export async function runCluster(options: ClusterOptions): Promise<number> {
   } finally {
     await Promise.all(children.map((child) => child.stop()));
   }
+}
+
+/** Refuses a wrong key before anything is deleted or started. The nodes check a key from their other settings. */
+function requireKey(places: readonly NodePlace[], options: ClusterOptions): void {
+  const { encryptionKeyFile: file, encryptionKeyCommand } = options;
+  const source = { encryptionKeyFile: file === undefined ? file : homePath(file), encryptionKeyCommand };
+  const variables = [process.env["ENVELOPEDB_ENCRYPTION_KEY_FILE"], process.env["ENVELOPEDB_ENCRYPTION_KEY_COMMAND"]];
+  const hasOtherSettings = [options.config, process.env["ENVELOPEDB_CONFIG"], ...variables].some(Boolean);
+  for (const { data } of places) {
+    const key = masterKeyOf(source, data);
+    if (!options.clear && (key !== undefined || !hasOtherSettings)) findDataKey(new RealDisk(), data, key);
+  }
+}
+
+function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
+  return name === "config" ? "--config" : flagName(name);
 }
 
 /**
@@ -88,7 +109,7 @@ class NodeProcess {
   constructor(place: NodePlace, all: readonly NodePlace[], options: ClusterOptions, certificates: string | null) {
     this.place = place;
     const tls = certificates === null ? [] : [...certificateFlags(certificates, place.id), ...TLS_EVERYWHERE];
-    const passed = NODE_OPTIONS.flatMap((name) => (name in options ? [`--${name}`, String(options[name])] : []));
+    const passed = NODE_OPTIONS.flatMap((name) => (name in options ? [flagOf(name), String(options[name])] : []));
     this.flags = [...nodeFlags(place, all), ...tls, ...passed];
     this.#child = Bun.spawn(ownProcess(["node", ...this.flags, "--exit-with-parent"]), {
       stdin: "pipe",

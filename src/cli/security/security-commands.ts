@@ -1,7 +1,10 @@
-/** The security subcommands: `certs` creates certificates, `audit` verifies the audit log. */
-import type { Command } from "commander";
+/** The options of the security subcommands: `certs`, `audit`, `keygen` and `rekey`. */
+import { type Command, Option } from "commander";
 import { nameList, wholeNumber } from "../options.ts";
 import type { CertsOptions } from "./certs.ts";
+import type { RekeyFlags } from "./encryption.ts";
+import { addKeyOptions } from "./key-options.ts";
+import { homePath } from "../surroundings.ts";
 
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
@@ -18,6 +21,25 @@ export function addCerts(parent: Command, finish: (exitCode: number) => void): v
     .action(async (flags: CertsOptions) => {
       const { runCerts } = await import("./certs.ts");
       finish(await runCerts(flags));
+    });
+}
+
+export function addEncryption(parent: Command, finish: (exitCode: number) => void): void {
+  parent
+    .command("keygen")
+    .description("print a new key for encrypting a data directory or backups")
+    .action(async () => finish((await import("./encryption.ts")).runKeygen()));
+  const decrypt = new Option("--decrypt", "turn encryption off");
+  addKeyOptions(parent.command("rekey"))
+    .description("encrypt or decrypt the data directory of a stopped node, or change its keys; can be run again")
+    .argument("<directory>", "data directory of the node")
+    .option("--new-key-file <file>", "file with the master key from now on", (path) => homePath(path))
+    .option("--new-key-command <command>", "shell command that prints that key")
+    .option("--new-data-key", "rewrite all files with a new data key")
+    .addOption(decrypt.conflicts(["newKeyFile", "newKeyCommand", "newDataKey"]))
+    .action(async (directory: string, flags: RekeyFlags) => {
+      const { runRekey } = await import("./encryption.ts");
+      finish(runRekey(directory, flags));
     });
 }
 

@@ -1,5 +1,5 @@
 /** One trial: a new node on an empty directory and free local ports is filled, warmed up, measured and removed. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseTargets } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -12,6 +12,7 @@ import { filling, Load, type LoadOptions } from "../bench/bench-load.ts";
 import { newCounts, throwFirstError } from "../bench/bench.ts";
 import { ownProcess } from "../own-command.ts";
 import type { Sample } from "./verdict.ts";
+import { newKeyText } from "../security/encryption.ts";
 
 const DATA_BYTES_MAX = 32_000_000;
 const ANY_PORT = "127.0.0.1:0";
@@ -31,6 +32,14 @@ export interface Bench {
   readonly stop: AbortSignal;
 }
 
+/** The trials for an encrypted node are encrypted too, with a temporary key. */
+function keyFlags(directory: string, { encryptionKeyFile, encryptionKeyCommand }: NodeSettings): string[] {
+  if ((encryptionKeyFile ?? encryptionKeyCommand) === undefined) return [];
+  const file = join(directory, "trial.key");
+  writeFileSync(file, newKeyText());
+  return [flagName("encryptionKeyFile"), file];
+}
+
 /**
  * Takes `ms`, or more after a slow start. Throws UNAVAILABLE if the node does not start, an operation fails, or `stop`
  * ends the node.
@@ -42,6 +51,7 @@ export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSe
     ...["node", "--exit-with-parent", "--log-level", "error", "--data", data],
     ...["--client", ANY_PORT, "--peer", ANY_PORT, "--http", ANY_PORT],
     ...INHERITED.map((name) => `${flagName(name)}=${settings[name]}`),
+    ...keyFlags(directory, settings),
   ]);
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("ENVELOPEDB_")));
   const node = Bun.spawn(command, { env, stdin: "pipe", stderr: "inherit", signal: stop, killSignal: "SIGKILL" });

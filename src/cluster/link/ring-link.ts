@@ -30,6 +30,7 @@ export interface ShardWorkerOptions {
   readonly onEvent?: (event: Omit<NodeEvent, "id">) => void;
   readonly compactors: readonly CompactorEnd[];
   readonly hold?: WorkerData<unknown>["hold"];
+  readonly dataKey?: WorkerData<unknown>["dataKey"];
 }
 
 export class ShardWorker {
@@ -66,7 +67,7 @@ export class ShardWorker {
   /** Starts the thread, which opens its shards. From now on replies arrive as events. */
   start(): void {
     assert(this.#worker === null, "a worker is started once");
-    const { entry, queueBytesMax, blockCacheBytes, logLevel, logFields, compactors, hold } = this.#options;
+    const { entry, queueBytesMax, blockCacheBytes, logLevel, logFields, compactors, hold, dataKey } = this.#options;
     const workerData: WorkerData<unknown> = {
       rings: this.#rings,
       queueBytesMax,
@@ -76,6 +77,7 @@ export class ShardWorker {
       shards: this.#shards,
       compactors,
       hold,
+      dataKey,
     };
     const worker = new Worker(entry, { workerData, transferList: compactors.map((end) => end.port) });
     worker.on("message", (event) => this.#options.onEvent?.(event));

@@ -51,6 +51,12 @@ export interface OperationFigures {
   readonly latencies: Latencies;
 }
 
+/** Describes a node whose files are encrypted. */
+export interface NodeEncryption {
+  /** The ports that other machines can reach without TLS: `client`, `peer` or `http`. */
+  readonly plainPorts: readonly string[];
+}
+
 export interface NodeFigures {
   readonly version: string;
   readonly bunVersion: string;
@@ -64,6 +70,8 @@ export interface NodeFigures {
   readonly openFilesMax: number | null;
   /** Null without TLS. */
   readonly certificateExpiryMs: number | null;
+  /** Absent if the node's files are plain. */
+  readonly encryption?: NodeEncryption;
   /** Null for a database in memory. */
   readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
   readonly residentBytes: number;

@@ -23,6 +23,7 @@ import {
   path,
   peers,
   rack,
+  shellCommand,
   userName,
 } from "./setting-types.ts";
 
@@ -242,6 +243,10 @@ export const SETTINGS = {
     help: "size at which the audit log continues in a new file" },
   auditFilesKept: { type: count(1, 10_000).default(16), topic: "logs", live: null, option: "serve",
     help: "older files of the audit log that are kept" },
+  encryptionKeyFile: { type: FILE, topic: "access", live: null, option: null,
+    help: "file with the master key that encrypts the data directory; keygen makes one (default: no encryption)" },
+  encryptionKeyCommand: { type: shellCommand.optional(), topic: "access", live: null, option: null,
+    help: "shell command that prints the master key, for example from a vault; it runs once at the start" },
   tlsCertificate: { type: FILE, topic: "access", live: null, option: "serve",
     help: "PEM file with this node's certificate and its intermediate certificates; read again when it changes" },
   tlsKey: { type: FILE, topic: "access", live: null, option: "serve",

@@ -38,6 +38,8 @@ export const path = z.string("must be a path").min(1, { error: "must not be empt
 /** A file that the node reads. The command line expands `~/` in settings of exactly this type. */
 export const FILE = path.optional();
 
+export const shellCommand = z.string("must be text").min(1, { error: "must not be empty" });
+
 export const rack = z
   .string("must be text")
   .regex(/^(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63})?$/, { error: "must be up to 64 letters, digits, '.', '_' or '-'" });

@@ -5,12 +5,13 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { DirectoryHold, type HoldShare } from "./directory-hold.ts";
-import type { Disk, DiskFile, OpenMode } from "../disk.ts";
+import type { DataKey, Disk, DiskFile, OpenMode } from "../disk.ts";
 import { RealDisk } from "./real-disk.ts";
+import { withDataKey } from "../encryption/encrypted-disk.ts";
 
 /** The disk for a thread of the process that owns the directory. `hold` is undefined if the kernel's lock guards it. */
-export function diskUnder(hold: HoldShare | undefined): Disk {
-  return hold === undefined ? new RealDisk() : new HeldDisk(new DirectoryHold(hold));
+export function diskUnder(hold: HoldShare | undefined, dataKey?: DataKey): Disk {
+  return withDataKey(hold === undefined ? new RealDisk() : new HeldDisk(new DirectoryHold(hold)), dataKey);
 }
 
 export class HeldDisk extends RealDisk {

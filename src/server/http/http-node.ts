@@ -3,6 +3,7 @@ import type { MemberStatus, ShardStatus } from "../../cluster/health/status.ts";
 import type { FeatureStatus } from "../../cluster/members/feature-agreement.ts";
 import type { CertificateStatus } from "../../env/credentials.ts";
 import type { ClientPort } from "../client-port.ts";
+import type { NodeEncryption } from "../../core/reports/node-figures.ts";
 
 export interface NodeStatus {
   readonly node: string;
@@ -15,6 +16,8 @@ export interface NodeStatus {
   readonly figures: Readonly<Record<string, number>>;
   /** The TLS certificate; null without TLS. */
   readonly certificate: CertificateStatus | null;
+  /** Null if the node's files are plain. */
+  readonly encryption: NodeEncryption | null;
   /** The features of the members' builds. */
   readonly features: readonly FeatureStatus[];
   readonly allFeatures: readonly FeatureStatus[];

@@ -15,6 +15,7 @@ import type { FrozenRule } from "../../storage/compaction/job.ts";
 import type { TableRecord } from "../../storage/manifest-format.ts";
 import type { OlderRanges } from "../../storage/compaction/older-ranges.ts";
 import type { TreeIdentity, TreeOptions } from "../../storage/tree-options.ts";
+import type { DataKey } from "../../env/disk.ts";
 
 export const CompactorState = { idle: 0, taken: 1, dead: 2 } as const;
 export const JobControl = { running: 0, cancelled: 1, ended: 2 } as const;
@@ -57,4 +58,5 @@ export interface CompactorData {
   readonly ports: readonly MessagePort[];
   readonly state: SharedArrayBuffer;
   readonly hold?: HeldDirectory | undefined;
+  readonly dataKey?: DataKey | undefined;
 }

@@ -17,6 +17,7 @@ import {
   variants,
   words,
 } from "../../core/bytes/message-fields.ts";
+import type { DataKey } from "../../env/disk.ts";
 
 const decimal: Field<number> = {
   write: (value, into) => into.text(String(value)),
@@ -82,6 +83,7 @@ export interface GraphOptions {
   /** False if the shards have no real disk. */
   readonly areSaved: boolean;
   readonly hold: HeldDirectory | undefined;
+  readonly dataKey?: DataKey | undefined;
 }
 
 /** The start data of the thread of the graphs. */

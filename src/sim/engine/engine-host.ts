@@ -18,6 +18,8 @@ import { SimClock } from "../world/sim-clock.ts";
 import { SimDisk, SimulatedCrash } from "../world/sim-disk.ts";
 import type { Survival } from "../world/sim-inode.ts";
 import type { Trace } from "../world/trace.ts";
+import type { Disk } from "../../env/disk.ts";
+import { diskOfRun } from "../world/sim-encryption.ts";
 
 export const DIRECTORY = "/shard-0000";
 const CAPACITY_BYTES = 1 << 28;
@@ -39,6 +41,8 @@ export type Condition =
 
 export class EngineHost {
   readonly disk: SimDisk;
+  /** The disk as the engine sees it, which may encrypt. */
+  readonly #files: Disk;
   readonly #scheduler: Scheduler;
   readonly #trace: Trace;
   readonly #options: ShardOptions;
@@ -75,6 +79,7 @@ export class EngineHost {
     const sync = random.chance(0.8) ? { scheduler, delayMs } : null;
     const seed = random.u32();
     this.disk = new SimDisk(seed, { capacityBytes: CAPACITY_BYTES, sync, copiesOnWrite: seed % 3 === 0 });
+    this.#files = diskOfRun(this.disk, scheduler.seed);
     const tableIo = random.chance(READING_DIRECTLY) ? "direct" : "mmap";
     this.#options = { ...shape, tree: { ...shape.tree, tableIo } };
   }
@@ -209,7 +214,7 @@ export class EngineHost {
 
   #environment(name: string): ShardEnvironment {
     const log = this.#trace.logger(name);
-    return { disk: this.disk, clock: this.#clock(), log, blockCache: new BlockCache(8 * KIB) };
+    return { disk: this.#files, clock: this.#clock(), log, blockCache: new BlockCache(8 * KIB) };
   }
 
   #clock(): SimClock {

@@ -92,12 +92,17 @@ export class Divergence {
 
   /** False if no table has the value yet. */
   #tamper(victim: SimNode): boolean {
-    const { disk, name } = victim;
+    const { disk, files, name } = victim;
     for (const path of disk.isDead ? [] : disk.files().filter((file) => file.endsWith(".sst"))) {
-      const offset = Buffer.from(disk.spare(() => disk.readWhole(path))).indexOf(VALUE);
+      const content = Buffer.from(disk.spare(() => files.readWhole(path)));
+      const offset = content.indexOf(VALUE);
       if (offset < 0) continue;
-      for (const [place, byte] of POLYNOMIAL.entries())
-        for (let bit = 0; bit < 8; bit++) if ((byte >> bit) & 1) disk.flipBit(path, offset + place, bit);
+      const changed = Uint8Array.from(POLYNOMIAL, (byte, place) => content[offset + place]! ^ byte);
+      disk.spare(() => {
+        const file = files.open(path, "write");
+        file.write(changed, offset);
+        file.sync();
+      });
       this.#trace.note(`${name}: a value in ${path} is changed, with valid checksums`);
       this.#hasDiverged = true;
       victim.hasDiverged = true;

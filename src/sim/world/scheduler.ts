@@ -43,6 +43,7 @@ export class SimProcess {
 }
 
 export class Scheduler {
+  readonly seed: number;
   readonly random: Random;
   readonly #heap = new DeadlineHeap<Event>((a, b) => (a.dueMs - b.dueMs || a.sequence - b.sequence) < 0);
   #nowMs = 0;
@@ -52,6 +53,7 @@ export class Scheduler {
   #running: SimProcess | null = null;
 
   constructor(seed: number) {
+    this.seed = seed;
     this.random = new Random(seed);
   }
 

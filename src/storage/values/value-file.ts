@@ -2,7 +2,8 @@
  * A file to which tables point: a segment of the log, the same segment after it has left the log (`.kept.evp`), or a
  * value segment. While it belongs to the log it may still grow after the values, and is read with ordinary reads. After
  * that it never changes and is read through a mapping. Every read is verified by the checksum in the pointer, because a
- * page may be read from disk again long after its first use.
+ * page may be read from disk again long after its first use. An encrypted file cannot be mapped. It is opened for each
+ * read, so that thousands of files need no descriptors.
  *
  * Reference-counted: each table that points to it holds it. The last release closes the file, and deletes it if the
  * manifest does not list it any more. Views of values then become invalid. Shard thread.
@@ -102,7 +103,7 @@ export class ValueFile {
   readCommand(offset: number, byteCount: number, checksum: number): CommandReader | null {
     const reader = this.#reader;
     let start = offset;
-    if (this.#isInLog) {
+    if (!this.#isMapped) {
       reader.over(this.#bytes(offset, byteCount));
       start = 0;
     } else if (reader.bytes !== this.#map) {
@@ -115,16 +116,24 @@ export class ValueFile {
     return isSound ? reader : null;
   }
 
+  get #isMapped(): boolean {
+    return !this.#isInLog && this.#disk.encryption === undefined;
+  }
+
   #bytes(offset: number, byteCount: number): Uint8Array {
-    if (!this.#isInLog) {
+    if (this.#isMapped) {
       const map = this.#map ?? this.#mapFile();
       if (offset + byteCount > map.length) throw corruption(this.#path, offset, "a value cut short");
       return map.subarray(offset, offset + byteCount);
     }
     this.#file ??= this.#disk.open(this.#path, "read");
     const bytes = new Uint8Array(byteCount);
-    if (this.#file.read(bytes, offset) !== byteCount) throw corruption(this.#path, offset, "a value cut short");
-    return bytes;
+    try {
+      if (this.#file.read(bytes, offset) !== byteCount) throw corruption(this.#path, offset, "a value cut short");
+      return bytes;
+    } finally {
+      if (!this.#isInLog) this.#close();
+    }
   }
 
   #mapFile(): Uint8Array {

@@ -17,6 +17,11 @@ test("a listener is shown the whole trace", () => {
   expect(lines.slice(-run.tail.length)).toEqual([...run.tail]);
 });
 
+test.each(["faults", "crash", "bitrot"] as const)("%s: no promise is broken on an encrypted disk", async (profile) => {
+  const campaign = { profile, firstSeed: 4_000_000_000, seedCount: 4, listener: null, report: () => undefined };
+  expect((await runEngineCampaign(campaign)).map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
+});
+
 const CAMPAIGNS: readonly (readonly [EngineProfile, number])[] = [
   ["mixed", 20],
   ["crash", 12],

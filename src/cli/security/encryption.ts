@@ -1,0 +1,79 @@
+/** `keygen` prints a new key, `rekey` changes the encryption of a stopped node, and tools find their disk here. */
+import { fchmodSync, fstatSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { invalidArgument } from "../../core/errors.ts";
+import { showBytes } from "../../core/text/quantities.ts";
+import type { Disk } from "../../env/disk.ts";
+import { diskUnder } from "../../env/disk/held-disk.ts";
+import { RealDisk } from "../../env/disk/real-disk.ts";
+import { isPlainFile, withDataKey } from "../../env/encryption/encrypted-disk.ts";
+import { KEYRING_FILE } from "../../env/encryption/keyring-format.ts";
+import { MASTER_KEY_BYTES, randomBytes } from "../../env/encryption/master-key.ts";
+import { findDataKey, type KeySettings, masterKeyOf, readKeyring } from "../../node/directory-keys.ts";
+import { rekeyDirectory } from "../../node/rekey.ts";
+import { hasDatabase } from "../node-settings.ts";
+import { ProgressLine } from "../progress.ts";
+
+const STANDARD_OUTPUT = 1;
+const MIB = 1024 * 1024;
+/** The deepest files are those of a snapshot in a generation of a shard. */
+const DEPTH_MAX = 4;
+
+export function newKeyText(): string {
+  return `${randomBytes(MASTER_KEY_BYTES).toHex()}\n`;
+}
+
+export function runKeygen(): number {
+  // The shell has created the file with its usual rights, which let others read it.
+  const output = fstatSync(STANDARD_OUTPUT);
+  if (output.isFile() && output.size === 0 && output.uid === process.geteuid?.()) fchmodSync(STANDARD_OUTPUT, 0o600);
+  process.stdout.write(newKeyText());
+  return 0;
+}
+
+export interface RekeyFlags extends KeySettings {
+  readonly newKeyFile?: string;
+  readonly newKeyCommand?: string;
+  readonly newDataKey?: true;
+  readonly decrypt?: true;
+}
+
+export function runRekey(directory: string, flags: RekeyFlags): number {
+  if (!hasDatabase(directory)) throw invalidArgument(`${directory} is not the data directory of a node`);
+  const next = { encryptionKeyFile: flags.newKeyFile, encryptionKeyCommand: flags.newKeyCommand };
+  const masterKeys = [flags, next].flatMap((source) => masterKeyOf(source, directory) ?? []);
+  const disk = new RealDisk();
+  // A wrong key is refused before the lock changes its file.
+  readKeyring(disk, directory, masterKeys);
+  const lock = disk.lock(directory);
+  const progress = new ProgressLine("rekey", "MiB", process.stderr);
+  let byteCount = 0;
+  const onProgress = (copiedBytes: number, totalBytes: number): void => {
+    byteCount = copiedBytes;
+    progress.update(Math.floor(copiedBytes / MIB), copiedBytes / totalBytes);
+  };
+  try {
+    const dataKey = flags.decrypt ? "remove" : flags.newDataKey ? "renew" : "keep";
+    const fileCount = rekeyDirectory(diskUnder(lock.hold?.share), directory, { masterKeys, dataKey, onProgress });
+    if (fileCount > 0) progress.finish(Math.floor(byteCount / MIB));
+    const state = flags.decrypt ? "not encrypted" : `encrypted with the ${masterKeys.length > 1 ? "new" : "given"} key`;
+    process.stdout.write(`${directory} is ${state}; ${fileCount} files (${showBytes(byteCount)}) were rewritten\n`);
+    return 0;
+  } finally {
+    progress.endLine();
+    lock.release();
+  }
+}
+
+/** The disk for reading a data directory or anything in it. Throws CONFIG if that needs another key. */
+export function diskForReading(path: string, flags: KeySettings): Disk {
+  const disk = new RealDisk();
+  let directory = resolve(path);
+  if (isPlainFile(directory)) return disk;
+  for (let depth = 0; depth <= DEPTH_MAX; depth++, directory = dirname(directory)) {
+    if (disk.exists(`${directory}/${KEYRING_FILE}`))
+      return withDataKey(disk, findDataKey(disk, directory, masterKeyOf(flags, directory)));
+    if (hasDatabase(directory)) return withDataKey(disk, findDataKey(disk, directory, undefined));
+  }
+  return disk;
+}
