@@ -184,6 +184,23 @@ export const SCENARIOS: readonly Scenario[] = [
     },
   },
   {
+    name: "a value that is longer than the buffers of a socket passes through TLS",
+    async run(call) {
+      const entry = { client: "ann", bucket: "orders", key: `eu:${crypto.randomUUID()}` };
+      const value = "0123456789".repeat(600_000);
+      await call("connect", {
+        client: "ann",
+        nodes: "$secureNodes",
+        ca: "$ca",
+        token: "$token",
+        timeoutMs: PATIENT_MS,
+      });
+      await call("put", { ...entry, value });
+      await call("get", { ...entry, ok: { value } });
+      await call("close", { client: "ann" });
+    },
+  },
+  {
     name: "transactions of 8 tasks on one key lose no update",
     async run(call) {
       const counts = await call("countUp", { key: "n", tasks: 8, times: 10, transactional: true });

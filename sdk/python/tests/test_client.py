@@ -79,6 +79,21 @@ def test_a_silent_node_is_given_up_and_the_write_happens_once(node, db, bucket):
     assert bucket.get("n") == 2
 
 
+def test_a_batch_sends_nothing_more_after_a_timeout(node, bucket):
+    bucket.put("first", 0)
+    batch = bucket.with_options(timeout=0.2).batch()
+    for i in range(1000):
+        batch.put(("k", i), i)
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        results = batch.commit()
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    assert {error.code for error in results} == {"DEADLINE_EXCEEDED"}
+    assert (results[0].retry, results[-1].retry) == ("unknown", "safe")
+    assert bucket.count(("k",)) <= sum(error.retry == "unknown" for error in results)
+
+
 def test_a_session_that_has_ended_is_replaced(db, bucket):
     bucket.increment("n")
     [session] = db._caller.sessions.open

@@ -100,7 +100,7 @@ class Bucket(Keys[T]):
             raise InvalidArgumentError("get_many takes a list of keys, not one key")
         raws = [key_bytes(key) for key in keys]
         values: list[Any] = []
-        async for outcome in self._caller.pipeline(self._call([wire.GET, raw, False]) for raw in raws):
+        for outcome in await self._caller.pipeline(self._call([wire.GET, raw, False]) for raw in raws):
             if isinstance(outcome, EnvelopeError):
                 raise outcome
             values.append(self._value(raws[len(values)], outcome, default))
@@ -274,7 +274,7 @@ class Batch(Generic[T]):
             raise InvalidArgumentError("a batch with a check is committed with atomic=True")
         self._operations = []
         if not atomic or not operations:
-            return [_step_result(one) async for one in bucket._caller.pipeline(map(bucket._call, operations))]
+            return [_step_result(one) for one in await bucket._caller.pipeline(map(bucket._call, operations))]
         terms = bucket._terms
         fields = [bucket.name, 1, 0, None, True, operations, False, terms.level]
         call = Call(bucket._caller, Effect.WRITE, wire.BATCH, fields, terms.timeout, bucket.name, operations[0][1])

@@ -4,7 +4,7 @@ import contextlib
 import enum
 import itertools
 import math
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import Callable, Iterable
 from time import monotonic
 from typing import Any
 
@@ -68,29 +68,41 @@ class Caller:
         """Performs a request that any node may answer."""
         return wire.expect(await Call(self, effect, kind, fields, timeout).finish(), answer)
 
-    async def pipeline(self, calls: Iterable["Call"]) -> AsyncIterator[wire.Reply | EnvelopeError]:
-        """Sends calls in waves, and yields their outcomes in order. Writes of one key are never in the same wave."""
+    async def pipeline(self, calls: Iterable["Call"]) -> list[wire.Reply | EnvelopeError]:
+        """Sends calls in waves, and returns their outcomes in order. Writes of one key are never in the same wave."""
+        outcomes: list[wire.Reply | EnvelopeError] = []
         wave: list[Call] = []
         written: set[bytes | None] = set()
+
+        async def finish_wave() -> bool:
+            ended = [await call.outcome() for call in wave]
+            outcomes.extend(ended)
+            wave.clear()
+            written.clear()
+            return not any(isinstance(outcome, DeadlineExceededError) for outcome in ended)
+
+        is_answering = True
         try:
-            for call in itertools.chain(calls, [None]):
+            for call in calls:
                 # A call waits for a sequence only while this loop holds none, or loops could block each other.
-                if call is None or len(wave) == _WAVE_CALLS_MAX or call.key in written or not call.start():
-                    for sent in wave:
-                        yield await sent.outcome()
-                    wave, written = [], set()
-                    if call is None:
-                        return
+                is_sent = is_answering and len(wave) < _WAVE_CALLS_MAX and call.key not in written and call.start()
+                if not is_sent and is_answering:
+                    is_answering = await finish_wave()
                     call.renew()
-                    if not call.start():
-                        yield await call.outcome()
-                        continue
+                # After a timeout the rest is not sent, because each call would wait as long again.
+                if not is_answering:
+                    outcomes.append(too_late(False))
+                    continue
                 wave.append(call)
-                if call.effect is Effect.WRITE:
+                if not is_sent and not call.start():
+                    is_answering = await finish_wave()
+                elif call.effect is Effect.WRITE:
                     written.add(call.key)
+            await finish_wave()
+            return outcomes
         finally:
-            for sent in wave:
-                sent.end()
+            for call in wave:
+                call.end()
 
     def is_quorum(self, bucket: str | None) -> bool:
         return bucket in self.nodes.topology.quorum_buckets
@@ -149,6 +161,7 @@ class Caller:
                     await call.finish()
         finally:
             self.nodes.close()
+        await self.nodes.ended()
 
 
 class Attempts:

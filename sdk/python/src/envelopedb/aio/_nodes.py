@@ -14,7 +14,7 @@ from ..errors import EnvelopeError, ProtocolError, ShuttingDownError, Unavailabl
 from ._connection import Connection
 
 _CLOSED = "the database was closed"
-_LOOK_MIN, _LOOK_MAX = 0.001, 0.05
+_LOOK_MIN, _LOOK_MAX, _END_WAIT = 0.001, 0.05, 1.0
 
 
 def pause_of(attempt: int, most: float = 1.0) -> float:
@@ -27,7 +27,8 @@ class _Node:
         self.address = address
         self.name = name
         self.connection: Connection | None = None
-        self.greeting: Connection | None = None
+        # The same connection, already during its login.
+        self.dialed: Connection | None = None
         # Held from the start of an attempt to connect until the end of that connection.
         self.active = threading.Lock()
         self.failure: EnvelopeError | None = None
@@ -87,15 +88,21 @@ class Nodes:
     def close(self) -> None:
         self.is_closed = True
         for node in self._nodes:
-            if connection := node.connection or node.greeting:
+            if connection := node.dialed:
                 connection.close(_CLOSED)
+
+    async def ended(self) -> None:
+        """Waits until the connections that `close` has interrupted have closed their sockets."""
+        deadline = monotonic() + _END_WAIT
+        while any(node.dialed for node in self._nodes) and monotonic() < deadline:
+            await runtime.sleep(_LOOK_MIN)
 
     def after_fork(self) -> None:
         """The connections belong to the parent, and their threads do not exist here."""
         inherited, self._nodes = self._nodes, [_Node(node.address, node.name) for node in self._nodes]
         self._learning = threading.Lock()
         for node in inherited:
-            if connection := node.connection or node.greeting:
+            if connection := node.dialed:
                 connection.stream.close()
                 connection.fail("the process has forked")
 
@@ -116,9 +123,7 @@ class Nodes:
         try:
             timeout = self._settings.connect_timeout
             credentials, deadline = self._settings.credentials(), monotonic() + timeout
-            connection = node.greeting = Connection(
-                label, await runtime.dial(node.address, self._settings.tls, timeout)
-            )
+            connection = node.dialed = Connection(label, await runtime.dial(node.address, self._settings.tls, timeout))
             topology = await connection.greet(credentials, deadline)
             node.name = connection.node
             self._learn(topology)
@@ -135,7 +140,7 @@ class Nodes:
                 node.connection = None
                 connection.fail(reason)
         finally:
-            node.connection = node.greeting = None
+            node.connection = node.dialed = None
             if connection is not None:
                 connection.stream.close()
                 connection.fail("the connection was interrupted")
