@@ -72,6 +72,7 @@ test("three nodes with different keys store nothing that was planted, and return
     for (const name of ["ring", "state"]) await db.bucket(name).put(`planted ${from}`, "planted");
     await db.bucket("trail").add(`planted ${from}`, "planted");
   };
+  await command(0, "CONFIG", "SET", "compareBytesPerSecond", "2MiB");
   await write(0);
   const leader = await cluster.leader();
   const away = (leader + 1) % 3;
@@ -114,7 +115,7 @@ test("three nodes with different keys store nothing that was planted, and return
   for (const ending of [".graph", ".sst", ".evp", "signing.key", "catalog.meta"])
     expect(files.map(([path]) => path.slice(-ending.length))).toContain(ending);
   const plain = files.filter(([, bytes]) => bytes.toString("latin1", 0, 6) !== "EVPN\x00\x01");
-  expect(plain.map(([path]) => basename(path)).filter((name) => !/^(LOCK|keys|audit)|manifest$/.test(name))).toEqual(
+  expect(plain.map(([path]) => basename(path)).filter((name) => !/^(LOCK|keys|audit|settings)|manifest$/.test(name))).toEqual(
     [],
   );
   const [table] = files.find(([path]) => path.startsWith(cluster.dataOf(1)) && /shard.*\.sst$/.test(path))!;
