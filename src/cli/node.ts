@@ -22,6 +22,7 @@ import {
 import { type GivenSettings, settingsOf } from "./node-settings.ts";
 import { stopSignals, whenAborted } from "./stop-signals.ts";
 import { printWarning, warnOfVariables } from "./surroundings.ts";
+import { masterKeyOf } from "../node/directory-keys.ts";
 
 const STOP_MS_MAX = 5_000;
 const STANDARD_OUTPUT = 1;
@@ -53,6 +54,8 @@ export async function runNode(command: NodeCommand): Promise<number> {
   }
   const others = member === null ? [] : establishedOthers(member, settings.data);
   if (member?.clear) {
+    // A malformed key must be refused before the data is deleted.
+    masterKeyOf(settings, settings.data);
     await checkMayRejoin(others);
     prepareDirectory(settings.data, true);
   }

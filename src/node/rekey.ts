@@ -47,12 +47,15 @@ export function rekeyDirectory(disk: Disk, directory: string, request: RekeyRequ
   const keys = found === null || (dataKey === "renew" && old.length === 1) ? [newDataKey(), ...old] : old;
   const keyring = { keys, hasPlainFiles: (found?.hasPlainFiles ?? true) || dataKey === "remove" };
   const target = dataKey === "remove" ? undefined : keys[0];
-  writeKeyring(disk, directory, keyring, masterKey);
-
   const others = filesIn(disk, directory, (name) => name !== IDENTITY_FILE && isNodeFile(name));
   const identity = `${directory}/${IDENTITY_FILE}`;
   const paths = target === undefined ? [...others, identity] : [identity, ...others];
   const conversions = paths.flatMap((path) => conversionOf(disk, path, keyring, target) ?? []);
+  const largestBytes = conversions.reduce((most, { byteCount }) => Math.max(most, byteCount), 0);
+  if (largestBytes > disk.freeBytes(directory))
+    throw new EnvelopeError("DISKFULL", `rekey needs ${largestBytes} free bytes in ${directory} for the largest file`);
+
+  writeKeyring(disk, directory, keyring, masterKey);
   const totalBytes = conversions.reduce((sum, { byteCount }) => sum + byteCount, 0);
   const to = withDataKey(disk, target);
   let copiedBytes = 0;

@@ -79,9 +79,6 @@ export function verifyDirectory(
   const { checkpoint } = check.ledgers;
   if (checkpoint !== null && !check.hasMetCheckpoint)
     check.damage(directory, `ledger ${checkpoint.bucket}: the tables lack it or cannot be read (${AFTER_CRASH})`);
-  for (const path of files)
-    if (disk.encryption?.hasDamagedCopy(path))
-      check.note(path, "one copy of its encryption header is damaged; rekey --new-data-key writes it again");
   const byteCount = files.reduce((sum, path) => sum + withFile(disk, path, (file) => file.size()), 0);
   return {
     shardCount,
@@ -241,10 +238,14 @@ function noteQuarantine(check: Check, directory: string, name: string, identity:
 
 /** Notes the files with unknown names, and returns the paths of all. */
 function listFiles(check: Check, directory: string, names: readonly string[], known: RegExp): string[] {
+  const { encryption } = check.disk;
   for (const name of names) {
+    const path = `${directory}/${name}`;
+    if (known.test(name) && check.attempt(path, () => encryption?.hasDamagedCopy(path)))
+      check.note(path, "one copy of its encryption header is damaged; rekey --new-data-key writes it again");
     if (known.test(name)) continue;
     const what = UNFINISHED.test(name) ? "unfinished or spare; the next start removes it" : "not a file of EnvelopeDB";
-    check.note(`${directory}/${name}`, what);
+    check.note(path, what);
   }
   return names.map((name) => `${directory}/${name}`);
 }

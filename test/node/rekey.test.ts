@@ -84,6 +84,14 @@ test.each([
   }
 });
 
+test("without room for the largest file, nothing is changed", () => {
+  const stored = directory(undefined);
+  stored.leaveRoom(8000);
+  const request: RekeyRequest = { masterKeys: [NEW], dataKey: "keep", onProgress: () => undefined };
+  expect(() => rekeyDirectory(stored, "/d", request)).toThrow("needs 8192 free bytes");
+  expectWhole(stored, undefined);
+});
+
 test("a missing keys.meta, and that of another directory, are not taken for a wrong key", () => {
   const stored = directory(OLD);
   stored.remove("/d/keys.meta");

@@ -87,6 +87,16 @@ test.each([
   expect(findingsOf(now)).toEqual([expect.stringMatching(finding)]);
 });
 
+test("an encrypted node draws warnings for plain members and for its ports without TLS", () => {
+  const now = figuresAt(1000);
+  Object.assign(now.nodes[0].report, { encryption: { plainPorts: [] } });
+  Object.assign(now.nodes[1].report, { encryption: { plainPorts: ["peer"] } });
+  expect(findingsOf(now)).toEqual([
+    expect.stringMatching(/^encryption: n2 .* no TLS: peer/),
+    expect.stringMatching(/^encryption: n3 stores its data unencrypted/),
+  ]);
+});
+
 test("a slow answer is no clock skew, and uneven leaders get a command", () => {
   const now = figuresAt(1000);
   Object.assign(now.nodes[1], { clockAheadMs: 400, roundTripMs: 800 });

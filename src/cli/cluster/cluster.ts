@@ -86,6 +86,11 @@ function requireKey(places: readonly NodePlace[], options: ClusterOptions): void
   }
 }
 
+/** Quotes a word with blanks or other characters that a shell would interpret, such as a key command. */
+function shellWord(word: string): string {
+  return /^[\w./:=,~@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
 function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
   return name === "config" ? "--config" : flagName(name);
 }
@@ -221,7 +226,7 @@ function reportDeath(child: NodeProcess, stop: AbortSignal): void {
   if (stop.aborted || child.isStopping) return;
   const { id } = child.place;
   process.stderr.write(
-    `${id} has died (${child.ending}). Start it again with:\n  ${typedCommand(`node ${child.flags.join(" ")}`)}\n`,
+    `${id} has died (${child.ending}). Start it again with:\n  ${typedCommand(`node ${child.flags.map(shellWord).join(" ")}`)}\n`,
   );
 }
 

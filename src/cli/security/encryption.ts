@@ -1,5 +1,5 @@
 /** `keygen` prints a new key, `rekey` changes the encryption of a stopped node, and tools find their disk here. */
-import { fchmodSync, fstatSync } from "node:fs";
+import { fchmodSync, fstatSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { invalidArgument } from "../../core/errors.ts";
 import { showBytes } from "../../core/text/quantities.ts";
@@ -40,6 +40,8 @@ export interface RekeyFlags extends KeySettings {
 
 export function runRekey(directory: string, flags: RekeyFlags): number {
   if (!hasDatabase(directory)) throw invalidArgument(`${directory} is not the data directory of a node`);
+  if (process.geteuid?.() === 0 && statSync(`${directory}/node.meta`).uid !== 0)
+    throw invalidArgument(`run rekey as the user who owns ${directory}, or the node could not read the new files`);
   const next = { encryptionKeyFile: flags.newKeyFile, encryptionKeyCommand: flags.newKeyCommand };
   const masterKeys = [flags, next].flatMap((source) => masterKeyOf(source, directory) ?? []);
   const disk = new RealDisk();

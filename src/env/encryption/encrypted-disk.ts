@@ -57,21 +57,26 @@ class EncryptedDisk implements Disk {
   /** `readDirect` uses the page cache here: it is how tables are read without a mapping. */
   open(path: string, mode: OpenMode): DiskFile {
     if (isPlainFile(path)) return this.#disk.open(path, mode);
-    const isRead = mode === "read" || mode === "readDirect";
-    const file = this.#disk.open(path, isRead ? "read" : mode === "create" ? mode : "write");
+    if (mode !== "read" && mode !== "readDirect") return this.#openForWriting(path, mode);
+    const file = this.#disk.open(path, "read");
+    return new EncryptedFile(file, () => this.#cipherOf(this.#saltOf(file) ?? NO_SALT));
+  }
+
+  #openForWriting(path: string, mode: OpenMode): DiskFile {
+    const file = this.#disk.open(path, mode === "create" ? mode : "write");
     let cipher: Xts;
     try {
       const salt = mode === "create" ? null : this.#saltOf(file);
-      cipher = this.#cipherOf(salt ?? (isRead ? NO_SALT : this.#writeHeader(file, mode)));
+      cipher = this.#cipherOf(salt ?? this.#writeHeader(file, mode));
     } catch (cause) {
       file.close();
       // On a plain disk, a creation that fails leaves no file.
       if (mode === "create") this.#disk.remove(path);
       throw cause;
     }
-    if (mode !== "writeDirect") return new EncryptedFile(file, cipher);
+    if (mode !== "writeDirect") return new EncryptedFile(file, () => cipher);
     file.close();
-    return new EncryptedFile(this.#disk.open(path, mode), cipher);
+    return new EncryptedFile(this.#disk.open(path, mode), () => cipher);
   }
 
   #saltOf(file: DiskFile): Uint8Array | null {

@@ -18,7 +18,8 @@ let scratch: Uint8Array | null = null;
 export class EncryptedFile implements DiskFile {
   readonly path: string;
   readonly #file: DiskFile;
-  readonly #cipher: Xts;
+  readonly #findCipher: () => Xts;
+  #found: Xts | null = null;
   /** The length of the content after the last successful write; -1 before the first write. */
   #size = -1;
   /** The stored file is not longer than this. A failed write may have left some of its bytes. */
@@ -26,10 +27,11 @@ export class EncryptedFile implements DiskFile {
   /** The incomplete last block, if known. A failed write may tear the stored one, and its repetition needs it. */
   #tail: Uint8Array | null = null;
 
-  constructor(file: DiskFile, cipher: Xts) {
+  /** The cipher is asked for at its first use, so an unreadable header fails a read, as any bad sector does. */
+  constructor(file: DiskFile, findCipher: () => Xts) {
     this.path = file.path;
     this.#file = file;
-    this.#cipher = cipher;
+    this.#findCipher = findCipher;
   }
 
   size(): number {
@@ -46,7 +48,7 @@ export class EncryptedFile implements DiskFile {
       const fileEnd = FILE_HEADER_BYTES + start + this.#file.read(stored, FILE_HEADER_BYTES + start);
       const found = Math.min(end, contentBytes(fileEnd));
       if (found <= position + done) break;
-      this.#cipher.decrypt(new Int32Array(stored.buffer, 0, (blockEnd(found) - start) / 4), start);
+      this.#cipher().decrypt(new Int32Array(stored.buffer, 0, (blockEnd(found) - start) / 4), start);
       into.set(stored.subarray(position + done - start, found - start), done);
       done = found - position;
       if (found < end) break;
@@ -89,6 +91,11 @@ export class EncryptedFile implements DiskFile {
     this.#file.close();
   }
 
+  #cipher(): Xts {
+    this.#found ??= this.#findCipher();
+    return this.#found;
+  }
+
   #beginWriting(): void {
     if (this.#size >= 0) return;
     this.#storedBytesMax = this.#file.size();
@@ -109,7 +116,7 @@ export class EncryptedFile implements DiskFile {
     stored.set(bytes, position - start);
     stored.fill(0, blockBytes);
     const tail = blockEnd(end) > size ? stored.slice(blockBytes - BLOCK_BYTES, blockBytes) : null;
-    this.#cipher.encrypt(new Int32Array(stored.buffer, 0, blockBytes / 4), start);
+    this.#cipher().encrypt(new Int32Array(stored.buffer, 0, blockBytes / 4), start);
     this.#storedBytesMax = Math.max(this.#storedBytesMax, storedBytes(size));
     this.#file.write(stored, FILE_HEADER_BYTES + start);
     // The file shrinks when its last block becomes complete.

@@ -115,9 +115,9 @@ test("three nodes with different keys store nothing that was planted, and return
   for (const ending of [".graph", ".sst", ".evp", "signing.key", "catalog.meta"])
     expect(files.map(([path]) => path.slice(-ending.length))).toContain(ending);
   const plain = files.filter(([, bytes]) => bytes.toString("latin1", 0, 6) !== "EVPN\x00\x01");
-  expect(plain.map(([path]) => basename(path)).filter((name) => !/^(LOCK|keys|audit|settings)|manifest$/.test(name))).toEqual(
-    [],
-  );
+  expect(
+    plain.map(([path]) => basename(path)).filter((name) => !/^(LOCK|keys|audit|settings)|manifest$/.test(name)),
+  ).toEqual([]);
   const [table] = files.find(([path]) => path.startsWith(cluster.dataOf(1)) && /shard.*\.sst$/.test(path))!;
   expect(await succeed("inspect", table, ...withKey(1))).toContain("sound");
   await succeed("cluster", "fork", cluster.dataOf(2), "copy", ...withKey(2));
@@ -169,6 +169,17 @@ test("a missing, wrong or malformed key ends with exit code 2 and one sentence, 
   expect(await db.bucket("0").get("planted")).toBe(1);
   expect((await runMain(["rekey", data, ...withKey(1), "--decrypt"])).err).toContain("DIRECTORY_IN_USE");
 }, 120_000);
+
+test("verify notes a damaged header and damaged keys, and rekey repairs both", async () => {
+  const data = await created("worn", keyText(0));
+  for (const path of [join(data, "keys.meta"), join(data, "node.meta")]) {
+    const bytes = readFileSync(path);
+    writeFileSync(path, bytes.with(9, bytes[9]! ^ 1));
+  }
+  expect(await succeed("verify", data, ...withKey(0))).toContain("0 damaged, 2 notes");
+  await succeed("rekey", data, ...withKey(0), "--new-data-key");
+  expect(await succeed("verify", data, ...withKey(0))).toContain("0 damaged, 0 notes");
+});
 
 test.skipIf(!isInHistory(LAST_PLAIN_RELEASE))("a release without encryption refuses the directory", async () => {
   using old = unpackBuild(LAST_PLAIN_RELEASE);
