@@ -1,0 +1,257 @@
+// This file has indexes and queries. The node checks their options, which travel as JSON.
+
+package envelopedb
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"envelopedb/internal/wire"
+)
+
+const (
+	// A loop may be left early, so its pages begin small and then double.
+	firstPageEntries = 128
+	pageEntriesMax   = 2048
+	indexPollMax     = 500 * time.Millisecond
+	indexReady       = 2
+)
+
+// Where maps the paths of fields to values or to conditions, all of which must hold:
+//
+//	Where{"city": "Oslo", "age": Where{"gte": 18}}
+type Where map[string]any
+
+// A Query selects JSON values by their fields.
+type Query[K Key] struct {
+	Where Where `json:"where,omitempty"`
+	// OrderBy names a field of the index. Values without it are left out, unless IncludeMissing puts them last.
+	OrderBy        string `json:"orderBy,omitempty"`
+	Reverse        bool   `json:"reverse,omitempty"`
+	IncludeMissing bool   `json:"includeMissing,omitempty"`
+	// Limit is the most entries. 0 means all for Find, and 100 for FindPage.
+	Limit int `json:"limit,omitempty"`
+	// After is a cursor from FindPage.
+	After string `json:"after,omitempty"`
+	// Prefix finds only keys that begin with its bytes.
+	Prefix K `json:"-"`
+	// Index names the only index that may be used.
+	Index string `json:"index,omitempty"`
+	// Scan allows reading all keys if no index fits.
+	Scan     bool `json:"scan,omitempty"`
+	KeysOnly bool `json:"keysOnly,omitempty"`
+}
+
+// query sends a request whose last fields are options and prefixes.
+func (b Bucket[K, V]) query(ctx context.Context, r *request, options any, prefix K) (*wire.Reply, *Error) {
+	text, jsonErr := json.Marshal(options)
+	if jsonErr != nil {
+		return nil, invalid("the options are not JSON: %w", jsonErr)
+	}
+	stored, err := boundBytes(prefix)
+	if err != nil {
+		return nil, err
+	}
+	prefixes := []any{}
+	if len(stored) > 0 {
+		prefixes = append(prefixes, stored)
+	}
+	r.fields = append(r.fields, string(text), prefixes)
+	return b.outside(ctx, "queries or indexes", r)
+}
+
+func (b Bucket[K, V]) find(ctx context.Context, q Query[K]) (*wire.Reply, *Error) {
+	return b.query(ctx, newRequest(wire.Find, reads, wire.Found, b.name), q, q.Prefix)
+}
+
+// Find iterates over the results of a query, page by page. It fails with [ErrNoIndex] if no index fits. An error ends
+// the loop, except for one about a key or value that cannot be decoded.
+func (b Bucket[K, V]) Find(ctx context.Context, query Query[K]) iter.Seq2[Entry[K, V], error] {
+	return func(yield func(Entry[K, V], error) bool) {
+		q, left := query, query.Limit
+		if left == 0 {
+			left = math.MaxInt
+		}
+		for size := firstPageEntries; ; size = min(2*size, pageEntriesMax) {
+			q.Limit = min(left, size)
+			page, err := b.find(ctx, q)
+			if err != nil {
+				yield(Entry[K, V]{}, err)
+				return
+			}
+			if left -= len(page.Entries); !b.yieldAll(page.Entries, q.KeysOnly, yield) || page.Text == "" || left <= 0 {
+				return
+			}
+			q.After = page.Text
+		}
+	}
+}
+
+// FindPage returns one page of a query, and the cursor for [Query].After. Only an empty cursor marks the end.
+func (b Bucket[K, V]) FindPage(ctx context.Context, q Query[K]) (entries []Entry[K, V], cursor string, err error) {
+	page, failed := b.find(ctx, q)
+	if failed != nil {
+		return nil, "", failed
+	}
+	entries = make([]Entry[K, V], len(page.Entries))
+	for i, stored := range page.Entries {
+		if entries[i], err = b.entryOf(stored, q.KeysOnly); err != nil {
+			return nil, "", err
+		}
+	}
+	return entries, page.Text, nil
+}
+
+// CountFound returns the number of results of a query, whatever its Limit and After.
+func (b Bucket[K, V]) CountFound(ctx context.Context, q Query[K]) (int64, error) {
+	q.Limit, q.After = 0, ""
+	reply, err := b.query(ctx, newRequest(wire.CountFound, reads, wire.Counted, b.name), q, q.Prefix)
+	if err != nil {
+		return 0, err
+	}
+	return reply.Int, nil
+}
+
+// NearestOptions are the options of [Bucket.Nearest]. Those that a [Query] has too mean the same.
+type NearestOptions[K Key] struct {
+	// K is the number of results. The default is 10.
+	K int `json:"k,omitempty"`
+	// EfSearch is the number of candidates that the search considers.
+	EfSearch int    `json:"efSearch,omitempty"`
+	Where    Where  `json:"where,omitempty"`
+	Prefix   K      `json:"-"`
+	Index    string `json:"index,omitempty"`
+	KeysOnly bool   `json:"keysOnly,omitempty"`
+}
+
+// A Neighbour is a result of [Bucket.Nearest].
+type Neighbour[K Key, V any] struct {
+	Entry[K, V]
+	Distance float64
+}
+
+// Nearest returns the values whose vectors in an indexed field are nearest to this one, the nearest first.
+func (b Bucket[K, V]) Nearest(ctx context.Context, field string, vector []float32, options NearestOptions[K]) (hits []Neighbour[K, V], err error) {
+	packed := make([]byte, 0, 4*len(vector))
+	for _, number := range vector {
+		packed = binary.LittleEndian.AppendUint32(packed, math.Float32bits(number))
+	}
+	reply, failed := b.query(ctx, newRequest(wire.Nearest, reads, wire.Neighbours, b.name, field, packed), options, options.Prefix)
+	if failed != nil {
+		return nil, failed
+	}
+	hits = make([]Neighbour[K, V], len(reply.Entries))
+	for i, stored := range reply.Entries {
+		hits[i].Distance = stored.Distance
+		if hits[i].Entry, err = b.entryOf(stored, options.KeysOnly); err != nil {
+			return nil, err
+		}
+	}
+	return hits, nil
+}
+
+// A Field is a part of an index. An option that is zero has the node's default.
+type Field struct {
+	Path string `json:"-"`
+	// Type is "string", "number", "boolean" or "vector".
+	Type string `json:"type"`
+	// IgnoreCase and Separator, which splits the text into several values, belong to a string.
+	IgnoreCase bool   `json:"-"`
+	Separator  string `json:"separator,omitempty"`
+	// The other options belong to a vector. Metric is "cosine", "l2" or "ip", and Algorithm is "hnsw" or "flat".
+	Dimensions     int    `json:"dimensions,omitempty"`
+	Metric         string `json:"metric,omitempty"`
+	Algorithm      string `json:"algorithm,omitempty"`
+	M              int    `json:"m,omitempty"`
+	EfConstruction int    `json:"efConstruction,omitempty"`
+	EfSearch       int    `json:"efSearch,omitempty"`
+}
+
+// An Index defines an index over the JSON values of a bucket.
+type Index[K Key] struct {
+	Fields []Field
+	// Unique refuses a write whose fields equal those of another key, with [ErrDuplicate].
+	Unique bool
+	// Prefix covers only the keys that begin with it.
+	Prefix K
+}
+
+// orderedFields is a JSON object that keeps the order of the index.
+type orderedFields []Field
+
+func (fields orderedFields) MarshalJSON() ([]byte, error) {
+	members := make([]string, len(fields))
+	for i, field := range fields {
+		options := struct {
+			Field
+			CaseSensitive *bool `json:"caseSensitive,omitempty"`
+		}{Field: field}
+		if field.IgnoreCase {
+			options.CaseSensitive = new(bool)
+		}
+		member, err := json.Marshal(map[string]any{field.Path: options})
+		if err != nil {
+			return nil, err
+		}
+		members[i] = string(member[1 : len(member)-1])
+	}
+	return []byte("{" + strings.Join(members, ",") + "}"), nil
+}
+
+// CreateIndex creates an index, and waits until it is ready or the context ends. The build continues in that case.
+// An index of the same name and definition is no error.
+func (b Bucket[K, V]) CreateIndex(ctx context.Context, name string, index Index[K]) error {
+	options := map[string]any{"fields": orderedFields(index.Fields), "unique": index.Unique}
+	// An equal definition changes nothing, so the request may be repeated like a read.
+	reply, err := b.query(ctx, newRequest(wire.CreateIndex, reads, wire.Indexes, b.name, name), options, index.Prefix)
+	for pause := 2 * time.Millisecond; err == nil; pause = min(2*pause, indexPollMax) {
+		at := slices.IndexFunc(reply.Indexes, func(one wire.Index) bool { return one.Name == name })
+		if at < 0 {
+			return failure(ErrNoIndex, RetryNever, "the index %q was dropped during its build", name)
+		}
+		switch built := reply.Indexes[at]; {
+		case strings.HasPrefix(built.Error, "a value has at most "):
+			return failure(ErrTooLarge, RetryNever, "%s", built.Error)
+		case built.Error != "":
+			return failure(ErrDuplicate, RetryDecide, "%s", built.Error)
+		case built.State == indexReady:
+			return nil
+		}
+		sleep(ctx, pause)
+		reply, err = b.db.perform(ctx, newRequest(wire.ListIndexes, reads, wire.Indexes, b.name))
+	}
+	return err
+}
+
+// IndexInfo describes an index that exists.
+type IndexInfo struct {
+	Name       string
+	Definition json.RawMessage
+	IsReady    bool
+	Failure    string // Why its build has failed, or empty.
+}
+
+// Indexes lists the indexes of the bucket.
+func (b Bucket[K, V]) Indexes(ctx context.Context) ([]IndexInfo, error) {
+	reply, err := b.outside(ctx, "indexes", newRequest(wire.ListIndexes, reads, wire.Indexes, b.name))
+	if err != nil {
+		return nil, err
+	}
+	infos := make([]IndexInfo, len(reply.Indexes))
+	for i, one := range reply.Indexes {
+		infos[i] = IndexInfo{one.Name, json.RawMessage(one.Definition), one.State == indexReady, one.Error}
+	}
+	return infos, nil
+}
+
+// DropIndex removes an index.
+func (b Bucket[K, V]) DropIndex(ctx context.Context, name string) error {
+	_, err := b.outside(ctx, "indexes", newRequest(wire.DropIndex, administers, wire.Done, b.name, name))
+	return err.orNil()
+}
