@@ -120,6 +120,9 @@ const OPTIONS = {
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
+/** These calls refuse unknown options. The others warn, because programs of earlier releases may pass some. */
+const STRICT: ReadonlySet<keyof typeof OPTIONS> = new Set(["count", "scanPage", "migrate"]);
+
 /** Throws INVALID_ARGUMENT if the options are not an object, or ask for a verification that the call cannot do. */
 export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
   if (typeof options !== "object" || options === null) {
@@ -129,6 +132,8 @@ export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
   for (const name in options) {
     if (Object.hasOwn(known, name)) continue;
     if (name === "verify") refuseVerify(options);
+    else if (STRICT.has(of))
+      throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
     else warnOfUnknown(of, name);
   }
 }

@@ -33,6 +33,10 @@ export class Values<T> {
     this.#schema = options.schema ?? null;
   }
 
+  get codecName(): string {
+    return this.#codec.name;
+  }
+
   /** Stores the output of the schema, which may have added defaults. */
   encode(value: T): Uint8Array | Promise<Uint8Array> {
     if (this.#schema === null) return this.encodeUnchecked(value);

@@ -50,7 +50,7 @@ export interface Coordinator {
   readonly backups: BackupAdmin;
   /** Signed heads, proofs and the records of ledgers. */
   readonly integrity: Integrity;
-  readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry" | "visitsMax">;
+  readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry" | "soon" | "visitsMax">;
   readonly schemas: Pick<SchemaAdmin, "change" | "versions">;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   readonly ledgerWaits: Pick<LedgerWaits, "until">;

@@ -139,7 +139,9 @@ function isStored(rows: Rows, entry: Entry, expiryMs: number): boolean {
 
 function hasAllFields({ fields }: IndexDefinition, document: Document): boolean {
   return fields.every((field) =>
-    field.type === "vector" ? document.vectorOf(field) !== null : document.valuesOf(field).length > 0,
+    field.type === "vector"
+      ? document.vectorOf(field) !== null
+      : document.fewValuesOf(field, ENTRIES_MAX)?.length !== 0,
   );
 }
 

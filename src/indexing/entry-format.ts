@@ -77,7 +77,8 @@ export function entriesOf({ index, head, fields }: Part, { key, document }: Keye
   }
   let rows = [""];
   for (const field of fields) {
-    const found = document.valuesOf(field);
+    const found = document.fewValuesOf(field, ENTRIES_MAX);
+    if (found === null) return [wideEntry(head, key)];
     if (found.length === 0 && field === fields[0]) return NO_ENTRIES;
     if (found.length <= 1) {
       for (let i = 0; i < rows.length; i++) rows[i] += cutValue(found[0] ?? MISSING);
@@ -85,8 +86,7 @@ export function entriesOf({ index, head, fields }: Part, { key, document }: Keye
     }
     const values = [...new Set(found)];
     const count = rows.length * values.length;
-    if (count > ENTRIES_MAX || (count - 1) * key.length > REPEATED_KEY_BYTES_MAX)
-      return [{ key: head + WIDE + key, value: shapeOf(WIDE.length, false) }];
+    if (count > ENTRIES_MAX || (count - 1) * key.length > REPEATED_KEY_BYTES_MAX) return [wideEntry(head, key)];
     rows = rows.flatMap((row) => values.map((value) => row + cutValue(value)));
   }
   return rows.map((row) => ({ key: head + row + key, value: shapeOf(row.length, rows.length === 1) }));
@@ -103,6 +103,10 @@ export function isOnlyEntry(value: Uint8Array): boolean {
 
 export function isWide({ key }: Entry): boolean {
   return key[HEAD_BYTES] === WIDE;
+}
+
+function wideEntry(head: string, key: string): Entry {
+  return { key: head + WIDE + key, value: shapeOf(WIDE.length, false) };
 }
 
 function shapeOf(valuesLength: number, isOnly: boolean): Uint8Array {

@@ -2,7 +2,7 @@
 import { unreachable } from "../core/assert.ts";
 import type { Field } from "./definition.ts";
 import type { Document } from "./json-document.ts";
-import { cutValue, foldCase, type Interval, isWithin } from "./value-format.ts";
+import { cutValue, type Interval, isWithin } from "./value-format.ts";
 
 export type Filter =
   | { readonly kind: "all" | "any"; readonly of: readonly Filter[] }
@@ -40,7 +40,7 @@ export function matches(filter: Filter, document: Document): boolean {
     case "within":
       return document.valuesOf(filter.field).some((value) => isWithin(filter.intervals, value));
     case "contains":
-      return document.valuesOf(filter.field).some((text) => wordsOf(text).includes(filter.needle));
+      return document.valuesOf(filter.field).some((words) => words.includes(filter.needle));
     default:
       return unreachable(filter);
   }
@@ -69,7 +69,8 @@ export function comesBefore(position: string, other: string, isReverse: boolean)
   return isReverse ? position > other : position < other;
 }
 
-/** The words of a text in lower case, each between two spaces. */
-export function wordsOf(text: string): string {
-  return ` ${foldCase(text)} `.replace(/[^\p{L}\p{M}\p{N}_]+/gu, " ");
+/** The conditions in a filter. */
+export function conditionCount(filter: Filter): number {
+  if (filter.kind === "not") return conditionCount(filter.of);
+  return "of" in filter ? filter.of.reduce((sum, one) => sum + conditionCount(one), 0) : 1;
 }

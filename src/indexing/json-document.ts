@@ -6,6 +6,7 @@
  * with one name the last counts, as in JSON.parse.
  */
 import { byteString, text } from "../core/bytes/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import { parseIfJson } from "../core/text/exact-json.ts";
 import type { PathStep } from "../core/text/json-path.ts";
 import {
@@ -21,14 +22,22 @@ import {
   valueEnd,
 } from "../core/bytes/json-text.ts";
 import type { Field, IndexField } from "./definition.ts";
-import { FALSE, foldCase, numberValue, OBJECT, plainStringValue, stringValue, TRUE } from "./value-format.ts";
+import { FALSE, foldCase, numberValue, OBJECT, plainStringValue, stringValue, TRUE, wordsOf } from "./value-format.ts";
 
+/** All conditions of a query together test so many values of one document. No step can end inside a document. */
+const TESTED_VALUES_MAX = 500_000;
+const LONG_BYTES = 4096;
+const VECTOR_PATH_ELEMENTS_MAX = 256;
+/** An element of a vector with the white space around it. */
+const NUMBER_BYTES_MAX = 128;
 const [LETTER_T, LETTER_F, LETTER_N] = [0x74, 0x66, 0x6e];
 
 /** The values of a key, as an index reads them. Another kind of value gets a class of its own. */
 export interface Document {
-  /** The values of the field (value-format.ts), or its texts if it has the type `text`. */
-  valuesOf(field: Field): string[];
+  /** The values of the field (value-format.ts), or its `wordsOf` if it has the type `text`. Throws TOO_LARGE. */
+  valuesOf(field: Field): readonly string[];
+  /** Null if the arrays on the field's path have more elements than this together. */
+  fewValuesOf(field: Field, countMax: number): readonly string[] | null;
   /** Null unless the field is a list of as many finite numbers as it has dimensions. */
   vectorOf(field: IndexField): Float32Array | null;
   /** A view of the JSON of the first value at the path. */
@@ -45,30 +54,44 @@ class JsonDocument implements Document {
   readonly #bytes: Uint8Array;
   readonly #start: number;
   readonly #children: Children;
+  /** Many indexes or conditions may read the same field, so a long document keeps what it has read. */
+  readonly #kept: { children: Map<number, Children>; values: Map<string, readonly string[] | null> } | null;
+  /** The elements of arrays that the present reading may still visit. */
+  #elementsLeft = 0;
+  #testedCount = 0;
 
   constructor(bytes: Uint8Array, start: number, children: Children) {
     this.#bytes = bytes;
     this.#start = start;
     this.#children = children;
+    this.#kept = bytes.length < LONG_BYTES ? null : { children: new Map(), values: new Map() };
   }
 
-  valuesOf(field: Field): string[] {
-    const values: string[] = [];
-    for (const at of this.#find(this.#start, field.path, 0, [])) {
-      if (this.#bytes[at] !== OPEN_BRACKET) this.#addValue(at, field, values);
-      else for (const element of this.#elements(at)) this.#addValue(element, field, values);
-    }
-    return values;
+  valuesOf(field: Field): readonly string[] {
+    const values = this.fewValuesOf(field, TESTED_VALUES_MAX);
+    this.#testedCount += values?.length ?? Number.POSITIVE_INFINITY;
+    if (values !== null && this.#testedCount <= TESTED_VALUES_MAX) return values;
+    throw new EnvelopeError("TOO_LARGE", `the query would test more than ${TESTED_VALUES_MAX} elements of one value`);
+  }
+
+  fewValuesOf(field: Field, countMax: number): readonly string[] | null {
+    if (this.#kept === null) return this.#read(field, countMax);
+    const name = JSON.stringify([field.path, field.type, field.folds, field.separator, countMax]);
+    if (!this.#kept.values.has(name)) this.#kept.values.set(name, this.#read(field, countMax));
+    return this.#kept.values.get(name) ?? null;
   }
 
   vectorOf({ path, vector }: IndexField): Float32Array | null {
+    this.#elementsLeft = VECTOR_PATH_ELEMENTS_MAX;
     const [at, other] = this.#find(this.#start, path, 0, []);
     if (at === undefined || other !== undefined || this.#bytes[at] !== OPEN_BRACKET) return null;
     // A list of numbers ends at its first bracket.
-    const numbers = parseIfJson(byteString(this.#bytes, at, this.#bytes.indexOf(CLOSE_BRACKET, at) + 1));
-    if (!Array.isArray(numbers) || numbers.length !== vector?.dimensions) return null;
-    const floats = new Float32Array(numbers.length);
-    for (let i = 0; i < floats.length; i++) {
+    const end = this.#bytes.indexOf(CLOSE_BRACKET, at) + 1;
+    const { dimensions } = vector!;
+    const numbers = end - at > dimensions * NUMBER_BYTES_MAX ? null : parseIfJson(byteString(this.#bytes, at, end));
+    if (!Array.isArray(numbers) || numbers.length !== dimensions) return null;
+    const floats = new Float32Array(dimensions);
+    for (let i = 0; i < dimensions; i++) {
       floats[i] = typeof numbers[i] === "number" ? numbers[i] : Number.NaN;
       if (!Number.isFinite(floats[i])) return null;
     }
@@ -76,8 +99,19 @@ class JsonDocument implements Document {
   }
 
   firstAt(path: readonly PathStep[]): Uint8Array | undefined {
+    this.#elementsLeft = TESTED_VALUES_MAX;
     const [at] = this.#find(this.#start, path, 0, []);
     return at === undefined ? undefined : this.#bytes.subarray(at, valueEnd(this.#bytes, at));
+  }
+
+  #read(field: Field, countMax: number): string[] | null {
+    const values: string[] = [];
+    this.#elementsLeft = countMax;
+    for (const at of this.#find(this.#start, field.path, 0, [])) {
+      if (this.#bytes[at] !== OPEN_BRACKET) this.#addValue(at, field, values);
+      else for (const element of this.#elements(at)) this.#addValue(element, field, values);
+    }
+    return this.#elementsLeft < 0 ? null : values;
   }
 
   /** Adds the offsets of the values to which the rest of the path leads from the value at `at`. */
@@ -85,26 +119,29 @@ class JsonDocument implements Document {
     const step = path[depth];
     const first = this.#bytes[at];
     if (step === undefined) found.push(at);
-    else if (first === OPEN_BRACKET) {
-      const elements = this.#elements(at);
-      if (typeof step === "string") for (const element of elements) this.#find(element, path, depth, found);
-      else if (step < elements.length) this.#find(elements[step]!, path, depth + 1, found);
-    } else if (first === OPEN_BRACE) {
+    else if (first === OPEN_BRACKET && typeof step === "string") {
+      for (const element of this.#elements(at)) this.#find(element, path, depth, found);
+    } else if (first === OPEN_BRACKET || first === OPEN_BRACE) {
       const children = this.#childrenOf(at);
-      const name = String(step);
-      let member = children.length - 2;
-      while (member >= 0 && !isNamed(this.#bytes, children[member]!, name)) member -= 2;
-      if (member >= 0) this.#find(children[member + 1]!, path, depth + 1, found);
+      let member = first === OPEN_BRACKET ? 2 * Number(step) : children.length - 2;
+      while (first === OPEN_BRACE && member >= 0 && !isNamed(this.#bytes, children[member]!, String(step))) member -= 2;
+      if (member >= 0 && member < children.length) this.#find(children[member + 1]!, path, depth + 1, found);
     }
     return found;
   }
 
   #childrenOf(at: number): Children {
-    return at === this.#start ? this.#children : childrenOf(this.#bytes, at);
+    if (at === this.#start) return this.#children;
+    const children = this.#kept?.children.get(at) ?? childrenOf(this.#bytes, at);
+    this.#kept?.children.set(at, children);
+    return children;
   }
 
+  /** None if there are too many. */
   #elements(at: number): number[] {
-    return this.#childrenOf(at).filter((_, place) => place % 2 === 1);
+    const children = this.#childrenOf(at);
+    this.#elementsLeft -= children.length / 2;
+    return this.#elementsLeft < 0 ? [] : children.filter((_, place) => place % 2 === 1);
   }
 
   #addValue(at: number, field: Field, values: string[]): void {
@@ -112,8 +149,8 @@ class JsonDocument implements Document {
     const first = bytes[at];
     const { type } = field;
     if (first === QUOTE) {
-      if (type === "text") values.push(stringAt(bytes, at));
-      else if (type === "string" || type === "any") addString(bytes, at, field, values);
+      if (type === "text") values.push(wordsOf(stringAt(bytes, at)));
+      else if (type === "string" || type === "any") this.#addString(at, field, values);
     } else if (first === LETTER_T || first === LETTER_F) {
       if (type === "boolean" || type === "any") values.push(first === LETTER_T ? TRUE : FALSE);
     } else if (first === OPEN_BRACE || first === OPEN_BRACKET) {
@@ -123,18 +160,19 @@ class JsonDocument implements Document {
       if (value !== null) values.push(value);
     }
   }
-}
 
-function addString(bytes: Uint8Array, at: number, { folds, separator }: Field, values: string[]): void {
-  let end = at + 1;
-  while (bytes[end] !== QUOTE && bytes[end] !== BACKSLASH) end++;
-  if (bytes[end] === QUOTE && !folds && separator === undefined) {
-    values.push(plainStringValue(bytes, at + 1, end));
-    return;
+  #addString(at: number, { folds, separator }: Field, values: string[]): void {
+    const bytes = this.#bytes;
+    let end = at + 1;
+    while (bytes[end] !== QUOTE && bytes[end] !== BACKSLASH) end++;
+    if (bytes[end] === QUOTE && !folds && separator === undefined)
+      return void values.push(plainStringValue(bytes, at + 1, end));
+    const whole = folds ? foldCase(stringAt(bytes, at)) : stringAt(bytes, at);
+    if (separator === undefined) return void values.push(stringValue(whole));
+    const pieces = whole.split(separator, Math.max(0, this.#elementsLeft) + 2);
+    this.#elementsLeft -= pieces.length - 1;
+    for (const piece of pieces) if (piece.trim() !== "") values.push(stringValue(piece.trim()));
   }
-  const whole = folds ? foldCase(stringAt(bytes, at)) : stringAt(bytes, at);
-  if (separator === undefined) values.push(stringValue(whole));
-  else for (const piece of whole.split(separator)) if (piece.trim() !== "") values.push(stringValue(piece.trim()));
 }
 
 function stringAt(bytes: Uint8Array, at: number): string {

@@ -14,7 +14,6 @@ import {
   fieldPath,
   flagOf,
   type IndexDefinition,
-  type IndexField,
   isOrdered,
   optionsOf,
   parsePrefixes,
@@ -72,7 +71,10 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, reada
   const indexes = name === undefined ? all : [indexNamed(all, name)];
   const asked = commonPrefixes(parsePrefixes(options["prefix"]), readable);
   const prefixes = name === undefined ? asked : commonPrefixes(asked, indexes[0]!.prefixes);
-  const filter = parseWhere(options["where"], (field) => ({ ...fieldNamed(indexes, field), type: "any" }));
+  const filter = parseWhere(options["where"], (field) => ({
+    ...fieldNamed(indexes, field, name !== undefined),
+    type: "any",
+  }));
   const isReverse = flagOf(options, "reverse");
   const terms = { filter, order: orderOf(indexes, options, filter, isReverse), isReverse, prefixes };
   const mayScan = flagOf(options, "scan");
@@ -104,14 +106,16 @@ export function indexNamed(indexes: readonly IndexDefinition[], name: unknown): 
   return index;
 }
 
-/** A name means the field of an index if there is one, and otherwise a path. */
-function fieldNamed(indexes: readonly IndexDefinition[], name: string): Field {
-  let found: IndexField | null = null;
-  for (const { fields } of indexes)
-    for (const field of fields) if (field.name === name && (found === null || found.folds)) found = field;
-  if (found === null) return { path: fieldPath(name), type: "any" };
-  const { path, type, folds, separator } = found;
-  return { path, type: isOrdered(found) ? type : "any", folds, separator };
+/**
+ * A name is a path, so the result of a query does not depend on which indexes exist. Only a query that names its index
+ * gets the names and options of that index's fields. Otherwise an index only tells the type to sort by.
+ */
+function fieldNamed(indexes: readonly IndexDefinition[], name: string, isNamed: boolean): Field {
+  const own = isNamed ? indexes[0]!.fields.find((field) => field.name === name) : undefined;
+  const field: Field = own ?? { path: fieldPath(name), type: "any" };
+  const indexed = own ?? indexes.flatMap(({ fields }) => fields).find((one) => isSameField(one, field));
+  const { path, folds, separator } = field;
+  return { path, type: indexed !== undefined && isOrdered(indexed) ? indexed.type : "any", folds, separator };
 }
 
 function orderOf(
@@ -123,7 +127,7 @@ function orderOf(
   const { orderBy } = options;
   if (orderBy === undefined) return null;
   if (typeof orderBy !== "string") throw invalidArgument("orderBy is the name of a field");
-  const field = fieldNamed(indexes, orderBy);
+  const field = fieldNamed(indexes, orderBy, options["index"] !== undefined);
   const intervals = conditionOn(field, filter)?.intervals ?? null;
   const last = isReverse ? MISSING : ABOVE_ALL;
   return { field, intervals, absent: intervals === null && flagOf(options, "includeMissing") ? last : null };
@@ -210,6 +214,16 @@ function noPlan(indexes: readonly IndexDefinition[], terms: Terms): EnvelopeErro
   const [first] = conjunctsOf(terms.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
   const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
   let why = "no index begins with a field that the query restricts to values or a range";
+  const special = indexes.find(({ fields }) =>
+    fields.some(
+      (one) =>
+        first !== undefined &&
+        !isSameField(one, first) &&
+        [pathText(one.path), `$.${one.name}`].includes(pathText(first.path)),
+    ),
+  );
+  if (special !== undefined)
+    why = `the index ${quoted(special.name)} reads ${pathText(first!.path)} in a way of its own; name it in the option index`;
   if (partial !== undefined)
     why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
   else if (other !== undefined && conditionOn({ ...other.fields[0]!, type: "any" }, terms.filter) !== undefined)

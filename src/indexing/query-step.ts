@@ -5,12 +5,14 @@
 import { bytesOfString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { covers } from "./definition.ts";
 import { HAS_WIDE, HEAD_BYTES, isOnlyEntry, keyStartOf } from "./entry-format.ts";
-import { comesBefore, type Filter, matches, type OrderField, sortedBy } from "./filter.ts";
+import { comesBefore, conditionCount, type Filter, matches, type OrderField, sortedBy } from "./filter.ts";
 import { documentOf } from "./json-document.ts";
 import { Budget, type QueriedRows, type Range, type Version, type Walk, walkStep } from "./rows.ts";
 
 /** A step ends when its hits have so many bytes. */
 const HIT_BYTES_MAX = 512 * 1024;
+/** Testing so many conditions costs about as much as parsing a document. */
+const CONDITIONS_PER_PARSE = 8;
 
 /** How a query finds and sorts its documents. */
 export interface Plan {
@@ -84,6 +86,7 @@ export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
 class StepHits {
   readonly hits: Hit[] = [];
   readonly budget: Budget;
+  readonly weight: number;
   matchCount = 0;
   readonly #step: QueryStep;
   #byteCount = 0;
@@ -91,6 +94,7 @@ class StepHits {
   constructor(step: QueryStep) {
     this.#step = step;
     this.budget = new Budget(step.visitsMax);
+    this.weight = 1 + conditionCount(step.plan.filter) / CONDITIONS_PER_PARSE;
   }
 
   /** The hit keeps the key and the value. */
@@ -108,7 +112,7 @@ class StepHits {
 
 function walkValues(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits): string | null {
   return walkStep(rows, walk, found.budget, (key, version) => {
-    found.budget.read(version);
+    found.budget.read(version, found.weight);
     const position = positionOf(plan, key, version.value, null);
     if (position !== null) found.add(position, bytesOfString(key), version.value.slice(), version.expiryMs);
   });
@@ -138,7 +142,7 @@ function walkEntries(
     const { entryKey, key, isOnly, stampHigh, stampLow } = candidates[at]!;
     const version = versions.next().value;
     if (!version) continue;
-    found.budget.read(version);
+    found.budget.read(version, found.weight);
     const met = entryKey.slice(HEAD_BYTES);
     // This version has written the entry, so its value need not be parsed.
     const isProven = isOnly && version.stampHigh === stampHigh && version.stampLow === stampLow;

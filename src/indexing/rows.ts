@@ -62,8 +62,9 @@ export class Budget {
     this.left = visits;
   }
 
-  read({ value }: Version): void {
-    this.left -= 1 + value.length / BYTES_PER_VISIT;
+  /** `weight` is the cost of the work on the value, as a multiple of parsing it. */
+  read({ value }: Version, weight = 1): void {
+    this.left -= weight * (1 + value.length / BYTES_PER_VISIT);
   }
 }
 

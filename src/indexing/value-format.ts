@@ -83,6 +83,11 @@ export function foldCase(text: string): string {
   );
 }
 
+/** The words of a text in lower case, each between two spaces. */
+export function wordsOf(text: string): string {
+  return ` ${foldCase(text)} `.replace(/[^\p{L}\p{M}\p{N}_]+/gu, " ");
+}
+
 /** The form of a value in an entry. */
 export function cutValue(value: string): string {
   if (value.length <= WHOLE_BYTES_MAX) return value;

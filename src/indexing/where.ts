@@ -9,7 +9,7 @@
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { isRawNumber } from "../core/text/exact-json.ts";
 import { type Field, isRecord, quoted } from "./definition.ts";
-import { EVERYTHING, type Filter, type Within, wordsOf } from "./filter.ts";
+import { EVERYTHING, type Filter, type Within } from "./filter.ts";
 import {
   ABOVE_ALL,
   endOf,
@@ -24,6 +24,7 @@ import {
   TAGS,
   TRUE,
   unionOf,
+  wordsOf,
 } from "./value-format.ts";
 
 const DEPTH_MAX = 32;

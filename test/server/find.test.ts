@@ -120,5 +120,43 @@ test("verify compares the tables of a stopped database, which keep no entry of a
   });
   expect(() => tamper(directory.path, "0dropped")).toThrow("no file");
   tamper(directory.path, '"second","n"', 1);
-  expect(await runMain(["verify", directory.path])).toMatchObject({ code: 1, out: expect.stringContaining("1 are stale") });
+  expect(await runMain(["verify", directory.path])).toMatchObject({
+    code: 1,
+    out: expect.stringContaining("1 are stale"),
+  });
+});
+
+test("an index with an alias or without case changes only the queries that name it", async () => {
+  await served.database.buckets.create("aliases");
+  const bucket = served.database.bucket("aliases");
+  await bucket.put("ann", { mail: "Ann@x", other: "b" });
+  await bucket.indexes.create("loose", { fields: { mail: { type: "string", caseSensitive: false } } });
+  await bucket.indexes.create("alias", { fields: { mail: { type: "string", path: "other" } } });
+  const count = (mail: string, options) => bucket.find({ where: { mail }, ...options }).count();
+  expect([await count("Ann@x", { scan: true }), await count("ann@x", { scan: true })]).toEqual([1, 0]);
+  expect([await count("ANN@x", { index: "loose" }), await count("b", { index: "alias" })]).toEqual([1, 1]);
+  await expect(count("ann@x", {})).rejects.toThrow("name it in the option index");
+});
+
+test("the event loop runs during a long query, and a query cannot test one value without end", async () => {
+  const bucket = await indexed("long");
+  await bucket.putMany(Array.from({ length: 12_000 }, (_, n) => [`k${n}`, { n }]));
+  let hasRun = false;
+  const counted = bucket.find({ where: { n: { gte: 0 } }, scan: true }).count();
+  setImmediate(() => (hasRun = true));
+  expect([await counted, hasRun]).toEqual([12_000, true]);
+  await bucket.put("wide", { n: Array.from({ length: 20_000 }, (_, n) => n) });
+  const where = { $and: Array.from({ length: 30 }, (_, n) => ({ n: { gte: n } })) };
+  await expect(bucket.find({ where, prefix: "wide", scan: true }).count()).rejects.toThrow("500000 elements");
+});
+
+test("a migration keeps the digits of long numbers, and new calls refuse what they would ignore", async () => {
+  const bucket = await indexed("digits");
+  await resp.ask('SET a {"id":9007199254740993,"text":"9007199254740992","z":2}');
+  await bucket.migrate((old) => ({ ...old, z: 3 }));
+  expect(await resp.ask("GET a")).toBe('{"id":9007199254740993,"text":"9007199254740992","z":3}');
+  await resp.ask("SET a [9007199254740993,9007199254740992]");
+  await expect(bucket.migrate((old) => [...old, 1])).rejects.toThrow('to one number (key "a")');
+  await expect(bucket.count({ where: { z: 3 } })).rejects.toThrow("count has no option 'where'");
+  await expect(bucket.setPath("a", "", 5)).rejects.toThrow("invalid path");
 });

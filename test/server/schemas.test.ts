@@ -1,7 +1,6 @@
 /** A bucket's schema holds for every way to write, on a node with four shards. */
 import { afterAll, expect, test } from "bun:test";
 import { z } from "zod";
-import { proto } from "../../lib/vendor/connect.js";
 import { connect, SchemaViolationError } from "../../src/client.ts";
 import { asker, basic, figure, serve } from "./http/served.ts";
 

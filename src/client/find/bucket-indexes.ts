@@ -2,7 +2,7 @@
 import type { ReplyIndex } from "../../wire/binary-reply-format.ts";
 import { checkedText } from "../codec.ts";
 import type { CallOptions } from "../database.ts";
-import { DuplicateError, NoIndexError, TooLargeError } from "../errors.ts";
+import { DuplicateError, InvalidArgumentError, NoIndexError, TooLargeError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
 import { plainCall, type RetryingCaller } from "../transport/retrying-caller.ts";
 import type { Indexes, IndexInfo, IndexOptions, IndexReport } from "./find-types.ts";
@@ -14,13 +14,17 @@ const VERIFY_MS = 3_600_000;
 export class BucketIndexes<T> implements Indexes<T> {
   readonly #caller: RetryingCaller;
   readonly #bucket: string;
+  readonly #codecName: string;
 
-  constructor(caller: RetryingCaller, bucket: string) {
+  constructor(caller: RetryingCaller, bucket: string, codecName = "json") {
+    this.#codecName = codecName;
     this.#caller = caller;
     this.#bucket = bucket;
   }
 
   async create(name: string, given: IndexOptions<T>): Promise<IndexInfo> {
+    if (this.#codecName === "structured")
+      throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
     const { wait: _, onProgress: __, ...definition } = checkedObject(given);
     return this.createFrom(checkedText(name), wireOptions(definition), given);
   }

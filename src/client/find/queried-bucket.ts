@@ -16,7 +16,7 @@ export class QueriedBucket<T> implements BucketQueries<T> {
   }
 
   get indexes(): Indexes<T> {
-    return new BucketIndexes(this.calls.caller, this.calls.bucket);
+    return new BucketIndexes(this.calls.caller, this.calls.bucket, this.values.codecName);
   }
 
   find(options: FindOptions<T> & { readonly keysOnly: true }): Query<KeyEntry>;

@@ -2,15 +2,17 @@
  * Rewrites the values of a bucket, page by page in the order of the keys. Each write depends on the version that was
  * read, so it never replaces another client's write and never brings a deleted key back.
  */
-import { equalBytes } from "../../core/bytes/bytes.ts";
+import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Bucket, MigrateOptions, Migration, MigrationProgress } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
+import { shownKey } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import type { Values } from "../values.ts";
 
 const PAGE_KEYS = 256;
 const ATTEMPTS_MAX = 100;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 /** `stored` is the same bucket with the codec `bytes`. */
 export async function migrate<T, Old>(
@@ -28,7 +30,9 @@ export async function migrate<T, Old>(
       if (seen === undefined) return false;
       // The function may change its argument, which can be a view of the bytes.
       const value = await change(values.decodeUnchecked(seen.value.slice(), key) as Old, values.keyOf(key));
-      const encoded = value === undefined ? seen.value : await values.encode(value);
+      if (value === undefined) return false;
+      const written = await values.encode(value);
+      const encoded = values.codecName === "json" ? withDigitsOf(seen.value, written, key) : written;
       if (equalBytes(encoded, seen.value)) return false;
       try {
         await stored.put(key, encoded, { ...calling, ifVersion: seen.version, keepTtl: true });
@@ -52,4 +56,27 @@ export async function migrate<T, Old>(
     await onProgress?.(progress);
   } while (progress.cursor !== null);
   return progress;
+}
+
+/**
+ * Decoding rounds a number with more digits than a double has, such as a 64-bit id. Where the new value has the rounded
+ * number, this puts the stored digits back. It throws if several stored numbers were rounded to that one.
+ */
+function withDigitsOf(stored: Uint8Array, written: Uint8Array, key: Uint8Array): Uint8Array {
+  const tokens = text(stored).match(STRING_OR_NUMBER) ?? [];
+  const numbers = [...new Set(tokens)].filter((token) => !token.startsWith('"'));
+  const rounded = (number: string): string => JSON.stringify(Number(number));
+  const isLong = (number: string): boolean => /(?:\d\.?){16}/.test(number) && rounded(number) !== number;
+  if (!numbers.some(isLong)) return written;
+  const sources = new Map<string, string[]>();
+  for (const number of numbers) sources.set(rounded(number), [...(sources.get(rounded(number)) ?? []), number]);
+  const restored = text(written).replace(STRING_OR_NUMBER, (token) => {
+    const [source = token, ...others] = sources.get(token) ?? [];
+    if (![source, ...others].some(isLong)) return token;
+    if (others.length === 0) return source;
+    throw new InvalidArgumentError(
+      `migrate would round ${source} and ${others[0]} to one number (key ${shownKey(key)})`,
+    );
+  });
+  return utf8(restored);
 }

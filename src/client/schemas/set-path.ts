@@ -20,7 +20,8 @@ export async function setPath(
 ): Promise<boolean> {
   checkOptions("key", options);
   const steps = parsePath(checkedText(path));
-  if (steps === null) throw new InvalidArgumentError("invalid path, write it like name, address.city or tags[0]");
+  if (steps === null || path === "")
+    throw new InvalidArgumentError("invalid path, write it like name, address.city or tags[0]");
   // Quoted steps name the same field as in `bucket.path`, even if a name is `*`.
   const exact = `$${steps.map((step) => `[${JSON.stringify(step)}]`).join("")}`;
   const call = { type: "call", key: keyBytes(key), name: "json.set" } as const;

@@ -45,7 +45,7 @@ export class NodeIndexes {
   constructor(node: RoutingParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
-    for (const { group } of node.lanes) group.indexes.onUnfinished = () => node.later(() => this.tend());
+    for (const { group } of node.lanes) group.indexes.onUnfinished = () => this.#tendSoon();
   }
 
   figures(): Readonly<Record<string, number>> {
@@ -78,6 +78,11 @@ export class NodeIndexes {
     return expiryBy(expiryMs, -this.#node.time.aheadMs);
   }
 
+  /** Calls `resume` after the waiting events of the process. */
+  soon(resume: () => void): void {
+    this.#node.time.soon(resume);
+  }
+
   /** Called regularly. A step that fails is tried again at the next call. */
   tend(): void {
     for (const { group } of this.#node.lanes) {
@@ -88,6 +93,10 @@ export class NodeIndexes {
           unfinished.delete(bucket);
       if (unfinished.size > 0 && group.accepting && !this.#tending.has(group.shard)) run(this.#tend(group));
     }
+  }
+
+  #tendSoon(): void {
+    this.soon(() => this.#node.later(() => this.tend()));
   }
 
   *#change(bucket: BucketRef, change: IndexChange, done: Done): Waiting {
@@ -131,6 +140,6 @@ export class NodeIndexes {
       this.#stepCount += 1;
     }
     this.#tending.delete(shard);
-    if (hasAdvanced) this.#node.later(() => this.tend());
+    if (hasAdvanced) this.#tendSoon();
   }
 }

@@ -6,6 +6,8 @@ import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
 import { type AuditCounts, type AuditStep, noCounts } from "../../indexing/audit.ts";
 import {
+  commonPrefixes,
+  covers,
   type IndexDefinition,
   parseDefinition,
   quoted,
@@ -24,7 +26,7 @@ export interface IndexStatus {
   readonly definition: ShownDefinition;
   /** `ready` once every shard has finished. */
   readonly state: "building" | "ready" | "failed";
-  /** The keys that the build has read so far. */
+  /** The keys that the build has read so far; 0 for a user who may not read them all. */
   readonly keysRead: number;
   readonly shardsReady: number;
   readonly shardCount: number;
@@ -83,11 +85,17 @@ export function dropIndex(asker: Asker, name: string, done: Done): void {
   });
 }
 
-/** Needs any right in the bucket. The indexes are in the order of their creation. */
+/** Needs any right in the bucket, and leaves out indexes on keys that do not concern the user. */
 export function listIndexes(asker: Asker, done: Done<readonly IndexStatus[]>): void {
   const task: Task = { command: "index|list", permits: (principal) => principal.sees(asker.bucket), isAct: false };
   performing(asker, task, done, function* (bucket) {
-    return (yield* statuses(asker, bucket)).map(({ status }) => status);
+    const all = yield* statuses(asker, bucket);
+    const { principal } = asker.actor;
+    const readable = principal.readablePrefixes(bucket.name);
+    const isAdmin = principal.may(Right.admin, bucket.name, null);
+    const isShown = ({ prefixes }: IndexDefinition): boolean =>
+      isAdmin || prefixes[0] === "" || commonPrefixes(prefixes, readable).length > 0;
+    return all.filter((_, at) => isShown(bucket.indexes[at]!)).map(({ status }) => status);
   });
 }
 
@@ -101,8 +109,7 @@ export function checkIndex(asker: Asker, name: string, depth: "count" | "verify"
   performing(asker, task, done, function* (bucket) {
     yield* lookUp(asker, bucket);
     const index = indexNamed(bucket.indexes, name);
-    const readable = actor.principal.readablePrefixes(bucket.name);
-    if (!index.prefixes.every((prefix) => readable.some((one) => prefix.startsWith(one)))) throw actor.refuse(task);
+    if (!mayReadAll(asker, index)) throw actor.refuse(task);
     const check = { ...noCounts(), faultyKey: null };
     for (const pass of depth === "count" ? [depth] : (["values", "entries"] as const))
       yield* audit(asker, bucket, { index, pass }, check);
@@ -136,14 +143,14 @@ function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: 
   yield* lookUp(asker, bucket);
   const queries = shardsOf(asker, bucket).map((shard) => ({ shard, query: () => ({ kind: "progress" }) as const }));
   const answers = bucket.indexes.length === 0 ? [] : yield* readShards(asker, bucket, queries);
-  const mayKnowKeys = asker.actor.principal.may(Right.read, bucket.name, null);
   return bucket.indexes.map((index) => {
     const { name, number } = index;
+    const mayKnowKeys = mayReadAll(asker, index);
     const shards = answers.flatMap((ofShard) => ofShard.find(({ definition }) => definition.number === number) ?? []);
     const shardsReady = shards.filter(({ state }) => state === "ready").length;
     const why = shards.find((one) => one.why !== null)?.why ?? null;
     const state = why !== null ? "failed" : shardsReady === queries.length ? "ready" : "building";
-    const keysRead = shards.reduce((sum, { keyCount }) => sum + keyCount, 0);
+    const keysRead = mayKnowKeys ? shards.reduce((sum, { keyCount }) => sum + keyCount, 0) : 0;
     const room = shards.some(({ isFull }) => isFull) ? FULL : null;
     const error = why === null ? room : mayKnowKeys ? why : HIDDEN_REASON;
     const progress = { state, keysRead, shardsReady, shardCount: queries.length, error } as const;
@@ -154,6 +161,11 @@ function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: 
 function* change({ actor }: Asker, bucket: BucketRef, changed: IndexChange): Waiting {
   const error = failureOf(yield* awaited<Result>((done) => actor.coordinator.indexes.change(bucket, changed, done)));
   if (error !== null) throw error;
+}
+
+function mayReadAll({ actor, bucket }: Asker, { prefixes }: IndexDefinition): boolean {
+  const readable = actor.principal.readablePrefixes(bucket);
+  return prefixes.every((prefix) => covers(readable, prefix));
 }
 
 function act({ bucket }: Asker, command: string, name: string): Task {

@@ -10,6 +10,9 @@ import { INVALID_BUCKET, isBucketName } from "../access/bucket-name.ts";
 import { type Actor, type Done, perform, type Task, waiterFor } from "../admin/actor.ts";
 import { pagedKeys, untilShare } from "../scan/key-walk.ts";
 
+/** The requests that have read shards before. */
+const BEGUN = new WeakSet<Asker>();
+
 /** A client's request about one bucket. */
 export interface Asker {
   readonly actor: Actor;
@@ -84,12 +87,16 @@ export function shardsOf({ actor }: Asker, { shard }: BucketRef): readonly numbe
 
 /** Sends the reads at once, when the user has a share of the node. Throws the first error. */
 export function* readShards<Query extends IndexQuery>(
-  { actor: { coordinator, pace }, isAbandoned }: Asker,
+  asker: Asker,
   bucket: BucketRef,
   queries: readonly ShardQuery<Query>[],
 ): Waiting<readonly IndexAnswer<Query>[]> {
+  const { coordinator, pace } = asker.actor;
+  // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
+  if (BEGUN.has(asker)) yield (resume) => coordinator.indexes.soon(resume);
+  else BEGUN.add(asker);
   yield* untilShare(pace);
-  if (isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
+  if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
   const ask = (at: number, answer: (answer: IndexAnswer<Query> | ErrorResult) => void): void =>
     coordinator.indexes.read(

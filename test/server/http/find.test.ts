@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { proto } from "../../../lib/vendor/connect.js";
 import { packVector } from "../../../src/wire/find-request-format.ts";
 import { grpcClient } from "../../process/ports/grpc-client.ts";
 import { asker, basic, serve, until } from "./served.ts";
@@ -57,6 +56,7 @@ test("REST creates, lists, verifies and drops indexes, and answers queries", asy
 test("a user finds and counts only the keys of the granted prefix, and changes no index", async () => {
   await using served = await filled();
   await served.database.bucket("0").indexes.create("by", { fields });
+  await served.database.bucket("0").indexes.create("foreign", { fields, prefix: "k1" });
   const redis = new Bun.RedisClient(`redis://${served.client}`);
   await redis.send("USER", "ADD root PASSWORD correct-horse ROLES admin,cluster".split(" "));
   await redis.send("AUTH", ["root", "correct-horse"]);
@@ -65,6 +65,7 @@ test("a user finds and counts only the keys of the granted prefix, and changes n
   const ask = asker(served.address, basic("ann", "correct-horse"));
   expect((await ask(`POST ${BUCKET}/find`, { where: { odd: true } })).json.entries).toMatchObject([{ key: "k3" }]);
   expect((await ask(`POST ${BUCKET}/count`, { where: { odd: true } })).json.count).toBe(1);
+  expect((await ask(`GET ${BUCKET}/indexes`)).json.indexes).toMatchObject([{ name: "by", keysRead: 0 }]);
   expect((await ask(`PUT ${BUCKET}/indexes/other`, { fields })).status).toBe(403);
   for (const line of [
     `DELETE ${BUCKET}/indexes/by`,
@@ -75,7 +76,6 @@ test("a user finds and counts only the keys of the granted prefix, and changes n
     expect([line, (await ask(line)).status]).toEqual([line, 403]);
 });
 
-// A node serves the methods of the bundle in lib/, which `bun run build:lib` renews.
 test("gRPC has the same calls", async () => {
   await using served = await filled();
   const client = grpcClient(served.address);
