@@ -47,7 +47,8 @@ export function* runQuery(
   /** The position of the first hit that the page has no room for. */
   let before: string | null = null;
   let matchCount = 0;
-  while (sources.length > 0) {
+  let roundCount = 0;
+  for (; sources.length > 0; roundCount++) {
     const terms = { after, before, limit: limit === 0 ? 0 : limit + 1, keysOnly };
     const answers = yield sources.map(({ shard, plan, from }) => ({ shard, step: { plan, from, ...terms } }));
     for (const answer of answers) matchCount += answer.matchCount;
@@ -57,7 +58,7 @@ export function* runQuery(
     before = all[count]?.position ?? before;
     sources = sources.flatMap((source, at) => nextSources(source, answers[at]!, before));
   }
-  return { hits, hasMore: before !== null, matchCount };
+  return { hits: roundCount > 1 ? distinct(hits) : hits, hasMore: before !== null, matchCount };
 }
 
 function nextSources({ shard, plan }: Source, { reached, hasWide }: QueryAnswer, before: string | null): Source[] {
@@ -69,15 +70,15 @@ function nextSources({ shard, plan }: Source, { reached, hasWide }: QueryAnswer,
   return [...next, { shard, plan: { ...plan, ranges, walked: [], sorted: plan.sorted ?? plan.walked }, from: null }];
 }
 
-/** A document that has changed between two steps may have been met twice. */
 function merged(lists: readonly (readonly Hit[])[], isReverse: boolean): readonly Hit[] {
   const filled = lists.filter(({ length }) => length > 0);
-  if (filled.length <= 1) return filled[0] ?? [];
-  const hits =
-    lists[0]!.length === 0
-      ? filled.flat()
-      : [...new Map(filled.flat().map((hit) => [byteString(hit.key), hit])).values()];
-  return sortHits(hits, isReverse);
+  return filled.length <= 1 ? (filled[0] ?? []) : sortHits(filled.flat(), isReverse);
+}
+
+/** A document that has changed between two steps may have been met twice. Its last hit stays, for the cursor. */
+function distinct(hits: readonly Hit[]): readonly Hit[] {
+  const last = new Map(hits.map((hit) => [byteString(hit.key), hit]));
+  return last.size === hits.length ? hits : hits.filter((hit) => last.get(byteString(hit.key)) === hit);
 }
 
 function fittingCount(hits: readonly Hit[], limit: number): number {
