@@ -131,14 +131,34 @@ async function runChecks({ name, language, project }: Driver): Promise<void> {
     await test(`${name} > ${check}`, () => run(command));
 }
 
-async function judgeAll(names: readonly string[], directory: string): Promise<void> {
-  // Compilers would starve the nodes, so the installations come first.
-  const drivers = (await Promise.all(names.map((name) => install(name, directory)))).flat();
+/** The kills mostly wait for elections, so each driver takes its turn while the others are still being compiled. */
+async function installAndKill(names: readonly string[], directory: string, drivers: Driver[]): Promise<void> {
   await using stage = new Stage();
-  await stage.start(directory);
-  const cases = filesIn("cases").flatMap((file) => dataOf("cases", file).map((one) => scenarioOf(file, one)));
-  const calm = [...cases, ...SCENARIOS.filter(({ kills }) => !kills)];
+  let turn = stage.startCluster();
+  await Promise.all([
+    turn,
+    ...names.map(async (name) => {
+      for (const driver of await install(name, directory)) {
+        drivers.push(driver);
+        turn = turn.then(async () => {
+          for (const scenario of SCENARIOS) if (scenario.kills) await play(driver, stage, scenario);
+        });
+        await Promise.all([turn, runChecks(driver)]);
+      }
+    }),
+  ]);
+}
+
+async function judgeAll(names: readonly string[], directory: string): Promise<void> {
+  const drivers: Driver[] = [];
   try {
+    await installAndKill(names, directory, drivers);
+    // The leaders of a new cluster are spread over its nodes, which the test of routing needs.
+    await using stage = new Stage();
+    await stage.startCluster();
+    await stage.startSecure(directory);
+    const cases = filesIn("cases").flatMap((file) => dataOf("cases", file).map((one) => scenarioOf(file, one)));
+    const calm = [...cases, ...SCENARIOS.filter(({ kills }) => !kills)];
     await Promise.all(
       drivers.map(async (driver) => {
         for (const scenario of calm) await play(driver, stage, scenario);
@@ -148,10 +168,6 @@ async function judgeAll(names: readonly string[], directory: string): Promise<vo
       await test(`${driver.name} > every language reads its values and tuples`, () => exchange(driver, drivers, stage));
       await runExamples(driver, stage);
     }
-    // The kills mostly wait for elections, which leaves the processor to the checks.
-    const checks = Promise.all(drivers.map(runChecks));
-    for (const driver of drivers) for (const one of SCENARIOS) if (one.kills) await play(driver, stage, one);
-    await checks;
   } finally {
     for (const { runner } of drivers) await runner.stop();
   }

@@ -10,7 +10,7 @@ export type Call = (op: string, fields?: Record<string, unknown>) => Promise<nev
 export interface Scenario {
   readonly name: string;
   readonly settings?: Record<string, string>;
-  /** It kills nodes, so it runs after the tests that need the leaders to stay. */
+  /** It kills nodes, so it runs alone, on another cluster than the other tests. */
   readonly kills?: true;
   run(call: Call, stage: Stage, bucket: string): Promise<void>;
 }

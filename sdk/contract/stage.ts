@@ -18,11 +18,6 @@ export class Stage implements AsyncDisposable {
   readonly #stops: (() => Promise<void>)[] = [];
   #bucketCount = 0;
 
-  async start(directory: string): Promise<void> {
-    await Promise.all([this.#startCluster(), this.#startSecure(directory)]);
-    this.variables.set("$deadNodes", [`127.0.0.1:${(await freePorts(1))[0]}`]);
-  }
-
   get nodes(): string[] {
     return this.cluster.targets.split(",");
   }
@@ -44,7 +39,7 @@ export class Stage implements AsyncDisposable {
     for (const stop of this.#stops.toReversed()) await stop();
   }
 
-  async #startCluster(): Promise<void> {
+  async startCluster(): Promise<void> {
     this.cluster = await TestCluster.start({ nodes: 3, shards: 4, workers: 0 });
     this.#stops.push(() => this.cluster.stop());
     // The members agree on their features shortly after they start.
@@ -52,10 +47,11 @@ export class Stage implements AsyncDisposable {
       while (!(await this.cluster.status(node))?.features?.every(({ agreed }) => agreed)) await Bun.sleep(50);
     this.db = await connect({ nodes: this.nodes, timeoutMs: PATIENT_MS });
     this.#stops.push(() => this.db.close());
+    this.variables.set("$deadNodes", [`127.0.0.1:${(await freePorts(1))[0]}`]);
     this.variables.set("$nodes", this.nodes.slice(0, 1)).set("$trust", JSON.stringify(await this.db.trust()));
   }
 
-  async #startSecure(directory: string): Promise<void> {
+  async startSecure(directory: string): Promise<void> {
     for (const name of ["ca", "foreignCa"]) {
       const out = join(directory, name);
       await writeCertificates({
