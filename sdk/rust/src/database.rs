@@ -1,0 +1,178 @@
+//! The handle of a cluster, and the calls that concern whole buckets.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use crate::proof::Verifier;
+use crate::transport::{Caller, Effect};
+use crate::wire::{Body, Fields, reply, request};
+use crate::{Bucket, Code, Head, Result, lock};
+
+/// Limits a timeout to what the protocol carries, which is about 24 days.
+pub(crate) fn bounded(timeout: Duration) -> Duration {
+    timeout.min(Duration::from_millis(i32::MAX as u64))
+}
+
+/// A client of a cluster, from [`connect`](crate::connect()). It carries many calls at once, so a program needs only one.
+///
+/// Clones are cheap, and share the connections. These close when the last handle, bucket and stream is dropped.
+#[derive(Clone)]
+pub struct Database {
+    pub(crate) caller: Arc<Caller>,
+    pub(crate) verifier: Arc<Verifier>,
+    pub(crate) timeout: Duration,
+}
+
+impl fmt::Debug for Database {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Database").field("timeout", &self.timeout).finish_non_exhaustive()
+    }
+}
+
+impl Database {
+    pub(crate) fn new(caller: Arc<Caller>, verifier: Verifier, timeout: Duration) -> Self {
+        Self { caller, verifier: Arc::new(verifier), timeout: bounded(timeout) }
+    }
+
+    pub(crate) fn deadline(&self) -> Instant {
+        Instant::now() + self.timeout
+    }
+
+    /// Returns a handle whose calls, transactions and buckets have another timeout.
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
+        Self { timeout: bounded(timeout), ..self.clone() }
+    }
+
+    /// Returns a handle, and sends nothing. The bucket must exist when the handle is used.
+    pub fn bucket(&self, name: impl Into<String>) -> Bucket {
+        Bucket::new(self.clone(), name.into(), None)
+    }
+
+    /// Creates a bucket.
+    pub fn create_bucket(&self, name: impl Into<String>) -> BucketSettings {
+        BucketSettings { db: self.clone(), name: name.into(), creates: true, may_exist: false, settings: Vec::new() }
+    }
+
+    /// Changes the settings of a bucket.
+    pub fn alter_bucket(&self, name: impl Into<String>) -> BucketSettings {
+        BucketSettings { creates: false, ..self.create_bucket(name) }
+    }
+
+    /// Deletes all keys of a bucket.
+    pub async fn empty_bucket(&self, name: &str) -> Result<()> {
+        self.administer(request::EMPTY_BUCKET, name, body![]).await
+    }
+
+    /// Drops a bucket that is not a ledger.
+    pub async fn drop_bucket(&self, name: &str) -> Result<()> {
+        self.administer(request::DROP_BUCKET, name, body![]).await
+    }
+
+    /// Drops any bucket.
+    pub async fn force_drop_bucket(&self, name: &str) -> Result<()> {
+        self.administer(request::FORCE_DROP_BUCKET, name, body![]).await
+    }
+
+    /// Lists the buckets in which the user has a right.
+    pub async fn list_buckets(&self) -> Result<Vec<BucketInfo>> {
+        let answer = self.caller.ask(Effect::Read, request::LIST_BUCKETS, body![], self.deadline()).await?;
+        answer.expect(reply::BUCKETS)?.rows(BucketInfo::read)
+    }
+
+    async fn administer(&self, kind: u8, name: &str, more: Body) -> Result<()> {
+        self.caller.ask(Effect::Admin, kind, body![name].then(&more), self.deadline()).await?.expect(reply::DONE)?;
+        self.caller.forget_place(name);
+        Ok(())
+    }
+
+    /// The last verified head of each bucket.
+    pub fn heads(&self) -> HashMap<String, Head> {
+        lock(&self.verifier.heads).clone()
+    }
+
+    /// Forgets the head of a bucket, so that verified reads accept a bucket that has replaced it.
+    pub fn forget_head(&self, bucket: &str) {
+        lock(&self.verifier.heads).remove(bucket);
+    }
+
+    /// Closes the sessions and connections of all clones. Calls that are still running fail.
+    pub async fn close(&self) {
+        self.caller.close().await;
+    }
+}
+
+/// A bucket in the list of [`Database::list_buckets`].
+#[derive(Clone, Debug)]
+pub struct BucketInfo {
+    /// The name.
+    pub name: String,
+    /// The durability, and the settings that differ from their defaults.
+    pub settings: BTreeMap<String, String>,
+    pub(crate) seed: u32,
+    pub(crate) shard: Option<usize>,
+}
+
+impl BucketInfo {
+    pub(crate) fn read(row: &mut Fields) -> Result<Self> {
+        let (name, _id, seed) = (row.text()?.into(), row.skip()?, row.int::<i64>()? as u32);
+        let mut settings = BTreeMap::from([("durability".into(), row.text()?.into())]);
+        let _key_count = row.skip()?;
+        for name in ["history", "changes"] {
+            let ms = row.optional(Fields::int::<u64>)?.filter(|ms| *ms > 0);
+            settings.extend(ms.map(|ms| (name.into(), format!("{ms}ms"))));
+        }
+        let more = row.optional(|row| row.rows(|pair| Ok((pair.text()?.into(), pair.text()?.into()))))?;
+        settings.extend(more.unwrap_or_default());
+        Ok(Self { name, settings, seed, shard: row.optional(Fields::int)? })
+    }
+}
+
+/// The settings for [`Database::create_bucket`] or [`Database::alter_bucket`]. Await it to send them.
+#[derive(Debug)]
+#[must_use = "nothing is sent until this is awaited"]
+pub struct BucketSettings {
+    db: Database,
+    name: String,
+    creates: bool,
+    may_exist: bool,
+    settings: Vec<(String, String)>,
+}
+
+impl BucketSettings {
+    /// Adds a setting under the name that REST uses, such as `("changes", "1h")` or `("quotaBytes", "100MiB")`.
+    pub fn set(mut self, name: impl Into<String>, value: impl ToString) -> Self {
+        self.settings.push((name.into(), value.to_string()));
+        self
+    }
+
+    /// Accepts an existing bucket as it is, unless it lacks the requested `integrity`.
+    pub fn if_absent(self) -> Self {
+        Self { may_exist: true, ..self }
+    }
+}
+
+impl IntoFuture for BucketSettings {
+    type Output = Result<()>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Self { db, name, creates, may_exist, settings } = self;
+        let fields = body![creates, Body::of(settings.iter().map(|(name, value)| body![name, value]))];
+        Box::pin(async move {
+            let exists = match db.administer(request::SET_BUCKET, &name, fields).await {
+                Err(error) if may_exist && error.code() == Code::BucketExists => error,
+                outcome => return outcome,
+            };
+            // A program that asks for a ledger must not write into a plain bucket.
+            let wanted = settings.iter().rfind(|(name, _)| name == "integrity").map(|(_, value)| value.to_lowercase());
+            let Some(wanted) = wanted.filter(|wanted| wanted != "none") else { return Ok(()) };
+            let fits = |info: &BucketInfo| info.name == name && info.settings.get("integrity") == Some(&wanted);
+            if db.list_buckets().await?.iter().any(fits) { Ok(()) } else { Err(exists) }
+        })
+    }
+}

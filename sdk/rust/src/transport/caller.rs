@@ -1,0 +1,317 @@
+//! Executes calls: finds the connection, sends, and repeats where that is safe, until an answer or the deadline.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::connection::Subscription;
+use super::nodes::Nodes;
+use super::routes::Place;
+use super::sessions::{Sessions, TTL};
+use super::{Connection, Dial, Grant, pause_of};
+use crate::database::BucketInfo;
+use crate::wire::{Body, Reply, milliseconds, reply, request};
+use crate::{Code, Error, Result, Retry, lock};
+
+/// A bucket that was dropped and created again has another place.
+const PLACE_AGE_MAX: Duration = Duration::from_secs(60);
+const PLACES_MAX: usize = 4096;
+/// The timeout of the requests that the client makes for itself.
+const OWN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The bucket and the key that choose the node. Without a key, any node will do.
+#[derive(Clone, Copy)]
+pub struct Route<'a> {
+    pub bucket: &'a str,
+    pub key: Option<&'a [u8]>,
+}
+
+impl Route<'_> {
+    pub const ANY: Self = Self { bucket: "", key: None };
+}
+
+pub enum Effect {
+    /// It may be repeated at any time.
+    Read,
+    /// It is repeated under the same session and sequence. The body has the fields that follow `once`.
+    Write(Body),
+    /// It is repeated only if it was certainly not executed.
+    Admin,
+}
+
+pub struct Request<'a> {
+    pub kind: u8,
+    pub effect: Effect,
+    pub route: Route<'a>,
+    /// The fields that follow `deadlineMs`.
+    pub fields: Body,
+}
+
+pub fn remaining_ms(deadline: Instant) -> Option<u64> {
+    Some(milliseconds(deadline.duration_since(Instant::now()))).filter(|ms| *ms > 0)
+}
+
+pub struct Caller {
+    pub nodes: Arc<Nodes>,
+    sessions: Arc<Sessions>,
+    opening: tokio::sync::Mutex<()>,
+    /// The place of each bucket, with the time at which it is asked for again.
+    places: Mutex<HashMap<String, (Option<Place>, Instant)>>,
+}
+
+impl Drop for Caller {
+    fn drop(&mut self) {
+        self.nodes.close();
+    }
+}
+
+impl Caller {
+    pub fn new(dial: Dial) -> Arc<Self> {
+        let (sessions, opening, places) = Default::default();
+        Arc::new(Self { nodes: Nodes::new(dial), sessions, opening, places })
+    }
+
+    /// Performs a request that any node may answer.
+    pub async fn ask(self: &Arc<Self>, effect: Effect, kind: u8, fields: Body, deadline: Instant) -> Result<Reply> {
+        self.call(Request { kind, effect, route: Route::ANY, fields }, deadline).await
+    }
+
+    /// Returns the reply, which is no error.
+    pub async fn call(self: &Arc<Self>, request: Request<'_>, deadline: Instant) -> Result<Reply> {
+        let mut call = Call { caller: self, request, attempts: Attempts::default(), is_sent: false, doubt: None };
+        let error = match timeout_at(deadline, call.run(deadline)).await {
+            Ok(Ok(answer)) => return Ok(answer),
+            Ok(Err(error)) => error,
+            Err(_) => Error::too_late(call.is_sent, call.attempts.last.as_ref()),
+        };
+        Err(match call.doubt {
+            Some(doubt) if error.retry() != Retry::Unknown && !is_of_command(&error) => match error.code() {
+                Code::DeadlineExceeded => Error::too_late(true, Some(&doubt)),
+                _ => {
+                    let message = format!("{}; before that {doubt}", error.message());
+                    error.restated(Retry::Unknown, message)
+                }
+            },
+            _ => error,
+        })
+    }
+
+    /// Waits for a free sequence, and opens another session if all are full.
+    pub async fn grant(self: &Arc<Self>, deadline: Instant) -> Result<Grant> {
+        match self.sessions.grant() {
+            Some(grant) => Ok(grant),
+            None => self.wait_for_grant(deadline).await,
+        }
+    }
+
+    fn wait_for_grant(self: &Arc<Self>, deadline: Instant) -> BoxFuture<'_, Result<Grant>> {
+        Box::pin(async move {
+            let _turn = self.opening.lock().await;
+            loop {
+                if let Some(grant) = self.sessions.grant() {
+                    return Ok(grant);
+                }
+                if self.sessions.make_room() {
+                    let (now, ttl) = (Instant::now(), body![milliseconds(TTL)]);
+                    let opened = self.ask(Effect::Read, request::OPEN_SESSION, ttl, deadline).await?;
+                    self.sessions.add(opened.expect(reply::SESSION)?.int()?, now);
+                } else {
+                    timeout(OWN_TIMEOUT, self.sessions.released.notified()).await.ok();
+                }
+            }
+        })
+    }
+
+    pub fn forget_place(&self, bucket: &str) {
+        lock(&self.places).remove(bucket);
+    }
+
+    /// Returns the place as far as it is known, and asks for it in the background.
+    fn place_of(self: &Arc<Self>, bucket: &str) -> Option<Place> {
+        let (mut places, now) = (lock(&self.places), Instant::now());
+        let place = match places.get(bucket) {
+            Some(&(place, stale_at)) if now < stale_at => return place,
+            known => known.and_then(|(place, _)| *place),
+        };
+        if places.len() >= PLACES_MAX {
+            places.clear();
+        }
+        places.insert(bucket.into(), (place, now + OWN_TIMEOUT));
+        drop(places);
+        let (caller, bucket) = (self.clone(), bucket.to_owned());
+        // The error of this task is dropped, because the call on the bucket reports the same.
+        tokio::spawn(async move {
+            let found = caller.ask(Effect::Read, request::DESCRIBE_BUCKET, body![bucket, false], now + OWN_TIMEOUT);
+            let infos = found.await?.expect(reply::BUCKETS)?.rows(BucketInfo::read)?;
+            let place = infos.first().map(|info| Place { seed: info.seed, shard: info.shard });
+            lock(&caller.places).insert(bucket, (place, now + PLACE_AGE_MAX));
+            Ok::<_, Error>(())
+        });
+        place
+    }
+
+    /// A connection for this route, to a node that is not avoided if there is one.
+    pub async fn connection(self: &Arc<Self>, route: Route<'_>, avoided: &[Arc<str>]) -> Result<Arc<Connection>> {
+        let place = route.key.and_then(|_| self.place_of(route.bucket));
+        match self.nodes.pick(route, place, avoided) {
+            Some(connection) => Ok(connection),
+            None => Box::pin(self.nodes.wait(false)).await,
+        }
+    }
+
+    pub async fn close(self: &Arc<Self>) {
+        // The cluster ends a session by itself if this fails.
+        let deadline = Instant::now() + OWN_TIMEOUT;
+        let close = |number: u64| self.ask(Effect::Admin, request::CLOSE_SESSION, body![number], deadline);
+        join_all(self.sessions.take_all().into_iter().map(close)).await;
+        self.nodes.close();
+    }
+}
+
+/// Whether the error is the result of the command, and so the same for every attempt in a session.
+fn is_of_command(error: &Error) -> bool {
+    use Code::*;
+    matches!(error.code(), Conflict | Duplicate | NoKey | AppendOnly | CrossShard | InvalidArgument | TooLarge)
+        || matches!(error.code(), NotAnInteger | NotAFloat | NotJson | Overflow)
+}
+
+/// The failed attempts of a request.
+#[derive(Default)]
+struct Attempts {
+    avoided: Vec<Arc<str>>,
+    count: u32,
+    last: Option<Error>,
+}
+
+impl Attempts {
+    /// Waits before the next attempt, or returns the error if there must be none.
+    async fn back_off(&mut self, error: Error, node: &Arc<str>, nodes: &Arc<Nodes>, bucket: &str) -> Result<()> {
+        use Code::*;
+        // Waiting does not help against a full disk or bucket. After the others, the time of the caller is over too.
+        let is_final = matches!(error.code(), DiskFull | QuotaExceeded | DeadlineExceeded | Cancelled | SessionGone);
+        if is_final || error.code() == Protocol || matches!(error.retry(), Retry::Never | Retry::Decide) {
+            return Err(error);
+        }
+        if error.code() == NoQuorum && nodes.is_quorum(bucket) {
+            // Another node may reach more replicas, so each is asked once.
+            self.avoided.push(node.clone());
+            self.last = Some(error.clone());
+            return nodes.pick(Route::ANY, None, &self.avoided).map(drop).ok_or(error);
+        }
+        (self.avoided, self.last) = (vec![node.clone()], Some(error));
+        sleep(pause_of(self.count)).await;
+        self.count = self.count.saturating_add(1);
+        Ok(())
+    }
+}
+
+/// One request with one reply.
+struct Call<'a> {
+    caller: &'a Arc<Caller>,
+    request: Request<'a>,
+    attempts: Attempts,
+    /// An attempt that changes data is waiting for its reply.
+    is_sent: bool,
+    /// The error of an earlier attempt that may have been executed.
+    doubt: Option<Error>,
+}
+
+impl Call<'_> {
+    async fn run(&mut self, deadline: Instant) -> Result<Reply> {
+        let (caller, Request { kind, effect, route, fields }) = (self.caller, &self.request);
+        let (is_read, mut grant) = (matches!(effect, Effect::Read), None::<Grant>);
+        loop {
+            if matches!(effect, Effect::Write(_)) && grant.is_none() && !caller.nodes.is_quorum(route.bucket) {
+                grant = Some(caller.grant(deadline).await?);
+            }
+            let connection = caller.connection(*route, &self.attempts.avoided).await?;
+            // A quorum bucket ignores sessions. The client may have learned only now that this is one.
+            if let Some(doubt) = &self.doubt
+                && (grant.as_ref().is_none_or(Grant::has_ended) || caller.nodes.is_quorum(route.bucket))
+            {
+                return Err(doubt.clone());
+            }
+            let ms = remaining_ms(deadline).ok_or_else(|| Error::too_late(false, self.attempts.last.as_ref()))?;
+            self.is_sent = !is_read;
+            let outcome = match effect {
+                Effect::Write(rest) => {
+                    connection.ask(*kind, &[&body![ms], fields, &body![grant.as_ref().map(Grant::once)], rest]).await
+                }
+                Effect::Read | Effect::Admin => connection.ask(*kind, &[&body![ms], fields]).await,
+            };
+            self.is_sent = false;
+            let Err(error) = outcome else { return outcome };
+            if self.doubt.is_none()
+                && let Some(gone) = grant.take_if(|_| error.code() == Code::SessionGone)
+            {
+                // The write was not executed, so it may have a new session.
+                gone.retire_session();
+                continue;
+            }
+            if error.retry() == Retry::Unknown && !is_read {
+                if grant.is_none() {
+                    return Err(error);
+                }
+                self.doubt = Some(error.clone());
+            } else if self.doubt.is_none() {
+                // No attempt was executed, so the next may have a younger session.
+                grant = None;
+            }
+            Box::pin(self.attempts.back_off(error, &connection.node, &caller.nodes, route.bucket)).await?;
+        }
+    }
+}
+
+/// The replies to a scan or a watch. After a failure, another node gets the request for the rest.
+pub struct Pages {
+    caller: Arc<Caller>,
+    kind: u8,
+    credits: u8,
+    attempts: Attempts,
+    open: Option<Subscription>,
+}
+
+impl Pages {
+    pub fn new(caller: Arc<Caller>, kind: u8, credits: u8) -> Self {
+        Self { caller, kind, credits, attempts: Attempts::default(), open: None }
+    }
+
+    /// `rest` has the fields that ask for the remaining pages. Without a limit, it also waits for a cluster that is down.
+    pub async fn next(&mut self, bucket: &str, rest: &Body, limit: Option<Duration>) -> Result<Reply> {
+        let Some(limit) = limit else { return self.receive(bucket, rest).await };
+        let outcome = timeout(limit, self.receive(bucket, rest)).await;
+        outcome.unwrap_or_else(|_| Err(Error::too_late(false, self.attempts.last.as_ref())))
+    }
+
+    async fn receive(&mut self, bucket: &str, rest: &Body) -> Result<Reply> {
+        loop {
+            let open = match &mut self.open {
+                Some(open) => open,
+                None => {
+                    let connection =
+                        self.caller.connection(Route { bucket, key: None }, &self.attempts.avoided).await?;
+                    match connection.clone().subscribe(self.kind, &[&body![0_u8, bucket], rest], self.credits) {
+                        Ok(open) => self.open.insert(open),
+                        Err(error) => {
+                            self.attempts.back_off(error, &connection.node, &self.caller.nodes, bucket).await?;
+                            continue;
+                        }
+                    }
+                }
+            };
+            let error = match open.next().await {
+                Ok(page) => {
+                    self.attempts = Attempts::default();
+                    return Ok(page);
+                }
+                Err(error) => error,
+            };
+            let node = open.connection.node.clone();
+            self.open = None;
+            self.attempts.back_off(error, &node, &self.caller.nodes, bucket).await?;
+        }
+    }
+}

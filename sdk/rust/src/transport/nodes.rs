@@ -1,0 +1,183 @@
+//! The nodes that a client knows, from its settings and from other nodes, with one connection to each.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout};
+
+use super::routes::{Place, Topology, murmur3};
+use super::{Address, Connection, Dial, Route, pause_of};
+use crate::{Code, Error, Result, Retry, lock};
+
+const NODES_MAX: usize = 1024;
+/// A caller without a connection looks this often for a node whose pause has ended.
+const LOOK: Duration = Duration::from_millis(25);
+
+struct Node {
+    address: Address,
+    name: String,
+    /// It runs from the start of an attempt to connect until the end of that connection.
+    task: Option<JoinHandle<()>>,
+    connection: Option<Arc<Connection>>,
+    /// The time and the cause of the end of the last task.
+    failure: Option<(Instant, Error)>,
+    failures: u32,
+    retry_at: Instant,
+}
+
+impl Node {
+    fn new(address: Address, name: String) -> Self {
+        Self { address, name, task: None, connection: None, failure: None, failures: 0, retry_at: Instant::now() }
+    }
+
+    fn is_active(&self) -> bool {
+        self.task.as_ref().is_some_and(|task| !task.is_finished())
+    }
+}
+
+#[derive(Default)]
+struct State {
+    nodes: Vec<Node>,
+    topology: Topology,
+    turn: usize,
+    is_closed: bool,
+}
+
+pub struct Nodes {
+    dial: Dial,
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+impl Nodes {
+    pub fn new(dial: Dial) -> Arc<Self> {
+        let nodes = dial.seeds.iter().map(|address| Node::new(address.clone(), String::new())).collect();
+        Arc::new(Self { dial, state: Mutex::new(State { nodes, ..State::default() }), changed: Notify::new() })
+    }
+
+    pub fn is_quorum(&self, bucket: &str) -> bool {
+        lock(&self.state).topology.quorum_buckets.contains(bucket)
+    }
+
+    /// An open connection: to the node of the key if possible, otherwise to another, which forwards the request.
+    pub fn pick(self: &Arc<Self>, route: Route, place: Option<Place>, avoided: &[Arc<str>]) -> Option<Arc<Connection>> {
+        let State { nodes, topology, turn, is_closed: false } = &mut *lock(&self.state) else { return None };
+        let usable = |node: &mut Node| self.connection_to(node).filter(|open| !avoided.contains(&open.node));
+        let is_quorum = topology.quorum_buckets.contains(route.bucket);
+        if let Some(leader) = route.key.filter(|_| !is_quorum).and_then(|key| topology.leader_of(place, key))
+            && let Some(open) = nodes.iter_mut().filter(|node| node.name == leader).find_map(usable)
+        {
+            return Some(open);
+        }
+        let mut open: Vec<_> = nodes.iter_mut().filter_map(usable).collect();
+        *turn = turn.wrapping_add(1);
+        let mut choice = *turn;
+        if is_quorum {
+            // One node per key keeps the order of its requests. The racks of the seeds define LOCAL_QUORUM.
+            let seeds = || nodes.iter().filter(|node| self.dial.seeds.contains(&node.address));
+            let rack_of = |name: &str| topology.rack_of(name);
+            let is_near = |one: &Arc<Connection>| seeds().any(|seed| rack_of(&seed.name) == rack_of(&one.node));
+            if open.iter().any(is_near) {
+                open.retain(is_near);
+            }
+            choice = murmur3(route.key.unwrap_or_default(), 0) as usize;
+        }
+        Some(open.swap_remove(choice.checked_rem(open.len())?))
+    }
+
+    /// Waits for any connection. If an attempt to reach each node has failed, it returns the refusal of a login, or
+    /// with `is_hasty` any failure.
+    pub async fn wait(self: &Arc<Self>, is_hasty: bool) -> Result<Arc<Connection>> {
+        let start = Instant::now();
+        loop {
+            let changed = self.changed.notified();
+            if let Some(connection) = self.pick(Route::ANY, None, &[]) {
+                return Ok(connection);
+            }
+            self.check_failures(start, is_hasty)?;
+            timeout(LOOK, changed).await.ok();
+        }
+    }
+
+    fn check_failures(&self, since: Instant, is_hasty: bool) -> Result<()> {
+        let state = lock(&self.state);
+        if state.is_closed {
+            return Err(Error::new(Code::ShuttingDown, Retry::Never, "the database was closed"));
+        }
+        let failures = state.nodes.iter().map(|node| node.failure.as_ref().filter(|(at, _)| *at >= since));
+        let Some(failures) = failures.collect::<Option<Vec<_>>>() else { return Ok(()) };
+        if let Some((_, refusal)) = failures.iter().find(|(_, error)| error.retry() == Retry::Never) {
+            return Err(refusal.clone());
+        }
+        let reasons: Vec<_> = failures.iter().map(|(_, error)| error.message()).collect();
+        if is_hasty {
+            Err(Error::unavailable(format!("no node can be reached: {}", reasons.join("; "))))
+        } else {
+            Ok(())
+        }
+    }
+
+    pub fn close(&self) {
+        let mut state = lock(&self.state);
+        state.is_closed = true;
+        state.nodes.drain(..).filter_map(|node| node.task).for_each(|task| task.abort());
+    }
+
+    /// Starts to connect if the node has no connection.
+    fn connection_to(self: &Arc<Self>, node: &mut Node) -> Option<Arc<Connection>> {
+        node.connection.take_if(|connection| !connection.is_open());
+        if node.connection.is_none() && !node.is_active() && Instant::now() >= node.retry_at {
+            node.task = Some(tokio::spawn(self.clone().run(node.address.clone())));
+        }
+        node.connection.clone()
+    }
+
+    async fn run(self: Arc<Self>, address: Address) {
+        let opened = timeout(self.dial.timeout, self.dial.open(&address)).await;
+        let error = match opened.unwrap_or_else(|_| Err(Error::unavailable("no greeting in time"))) {
+            Err(error) => error,
+            Ok((link, topology)) => {
+                self.change(&address, |node| node.name = link.connection.node.to_string());
+                // Callers must know the quorum buckets before they can use the connection.
+                self.learn(topology);
+                self.change(&address, |node| {
+                    (node.connection, node.failure, node.failures) = (Some(link.connection.clone()), None, 0);
+                });
+                link.serve(|topology| self.learn(topology)).await
+            }
+        };
+        let (retry, message) = (error.retry(), format!("{address}: {}", error.message()));
+        self.change(&address, |node| {
+            node.failure = Some((Instant::now(), error.restated(retry, message)));
+            node.retry_at = Instant::now() + pause_of(node.failures);
+            node.failures = node.failures.saturating_add(1);
+        });
+    }
+
+    fn change(&self, address: &Address, change: impl FnOnce(&mut Node)) {
+        if let Some(node) = lock(&self.state).nodes.iter_mut().find(|node| node.address == *address) {
+            change(node);
+        }
+        self.changed.notify_waiters();
+    }
+
+    fn learn(&self, report: Topology) {
+        let State { nodes, topology, is_closed: false, .. } = &mut *lock(&self.state) else { return };
+        topology.update(report);
+        let members =
+            || topology.members.iter().take(NODES_MAX).filter_map(|one| Some((one.address.as_ref()?, &one.name)));
+        let is_wanted =
+            |address: &Address| self.dial.seeds.contains(address) || members().any(|(one, _)| one == address);
+        nodes.retain(|node| node.is_active() || is_wanted(&node.address));
+        for (address, name) in members() {
+            // A node may be connected under another address than the one that the cluster knows.
+            let is_known =
+                nodes.iter().any(|node| node.address == *address || (node.name == *name && node.is_active()));
+            if !is_known && nodes.len() < NODES_MAX {
+                nodes.push(Node::new(address.clone(), name.clone()));
+            }
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Finds the leader of a key. A wrong result is harmless, because nodes forward requests.
+
+use std::collections::HashSet;
+
+use super::Address;
+use crate::Result;
+use crate::wire::Fields;
+
+/// A larger ring is not built, and any node is used.
+const POINTS_MAX: usize = 256 * 1024;
+
+/// The rule by which a bucket places its keys.
+#[derive(Clone, Copy)]
+pub struct Place {
+    pub seed: u32,
+    /// The shard of a bucket that lies in one.
+    pub shard: Option<usize>,
+}
+
+pub struct Member {
+    pub name: String,
+    pub address: Option<Address>,
+    pub rack: String,
+}
+
+#[derive(Default)]
+pub struct Topology {
+    pub members: Vec<Member>,
+    pub quorum_buckets: HashSet<String>,
+    epoch: u64,
+    /// The number of shards, and of points for each.
+    shape: (usize, usize),
+    leaders: Vec<i64>,
+    /// The hash and the shard of each point, in ascending order.
+    ring: Vec<(u32, usize)>,
+}
+
+impl Topology {
+    pub fn read(fields: &mut Fields) -> Result<Self> {
+        let (_version, shape) = (fields.skip()?, (fields.int()?, fields.int()?));
+        let members = fields.rows(|row| {
+            Ok(Member { name: row.text()?.into(), address: Address::parse(row.text()?), rack: row.text()?.into() })
+        })?;
+        let mut topology = Self { members, shape, leaders: fields.items(Fields::int)?, ..Self::default() };
+        if let Some(mut quorum) = fields.optional(Fields::list)? {
+            topology.epoch = quorum.int()?;
+            topology.quorum_buckets = HashSet::from_iter(quorum.items(|list| Ok(list.text()?.into()))?);
+        }
+        Ok(topology)
+    }
+
+    /// Adopts the report of a node, but keeps a newer list of quorum buckets.
+    pub fn update(&mut self, report: Self) {
+        let earlier = std::mem::replace(self, report);
+        if earlier.epoch > self.epoch {
+            (self.epoch, self.quorum_buckets) = (earlier.epoch, earlier.quorum_buckets);
+        }
+        let (shards, points) = self.shape;
+        if earlier.shape == self.shape {
+            self.ring = earlier.ring;
+        } else if (1..=POINTS_MAX).contains(&shards.saturating_mul(points)) {
+            let point = |shard, at| (murmur3(format!("shard/{shard}/{at}").as_bytes(), 0), shard);
+            self.ring = (0..shards * points).map(|index| point(index / points, index % points)).collect();
+            self.ring.sort_unstable();
+        }
+    }
+
+    pub fn leader_of(&self, place: Option<Place>, key: &[u8]) -> Option<&str> {
+        let shard = match place {
+            _ if self.shape.0 == 1 => 0,
+            Some(Place { shard: Some(shard), .. }) => shard,
+            _ => {
+                let token = murmur3(tag_of(key).unwrap_or(key), place?.seed);
+                self.ring.get(self.ring.partition_point(|(hash, _)| *hash < token)).or(self.ring.first())?.1
+            }
+        };
+        Some(&self.members.get(usize::try_from(*self.leaders.get(shard)?).ok()?)?.name)
+    }
+
+    pub fn rack_of(&self, name: &str) -> Option<&str> {
+        self.members.iter().find(|member| member.name == name).map(|member| member.rack.as_str())
+    }
+}
+
+/// The bytes between the first `{` and the next `}`, if there are any.
+fn tag_of(key: &[u8]) -> Option<&[u8]> {
+    let rest = &key[key.iter().position(|byte| *byte == b'{')? + 1..];
+    Some(&rest[..rest.iter().position(|byte| *byte == b'}')?]).filter(|tag| !tag.is_empty())
+}
+
+/// MurmurHash3_x86_32.
+pub fn murmur3(bytes: &[u8], seed: u32) -> u32 {
+    let mut hash = seed;
+    for chunk in bytes.chunks(4) {
+        let word = chunk.iter().rfold(0, |word, byte| word << 8 | u32::from(*byte));
+        hash ^= word.wrapping_mul(0xCC9E_2D51).rotate_left(15).wrapping_mul(0x1B87_3593);
+        if chunk.len() == 4 {
+            hash = hash.rotate_left(13).wrapping_mul(5).wrapping_add(0xE654_6B64);
+        }
+    }
+    hash ^= bytes.len() as u32;
+    hash = (hash ^ hash >> 16).wrapping_mul(0x85EB_CA6B);
+    hash = (hash ^ hash >> 13).wrapping_mul(0xC2B2_AE35);
+    hash ^ hash >> 16
+}
