@@ -6,7 +6,7 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { newKeyText } from "../../src/cli/security/encryption.ts";
-import { scratchDirectory } from "../support/processes.ts";
+import { scratchDirectory, untilIdle } from "../support/processes.ts";
 import { redisBenchmark } from "../support/redis-benchmark.ts";
 import { startNodes } from "../support/servers.ts";
 import { printTable } from "../support/table.ts";
@@ -30,6 +30,7 @@ const printRow = printTable("per second          ", "plain", "encrypted", "ratio
 
 async function compare(name: string, command: string): Promise<void> {
   const load = { command, requests: Number(values.requests), depth: Number(values.depth) };
+  await untilIdle(servers.flatMap(({ pids }) => pids));
   const samples = await takeTurns(servers, 1 + Number(values.rounds), (server) => redisBenchmark(server, load));
   const [without, withKey] = samples.map((all) => medians(all.slice(1)));
   printRow(name, without!.rate, withKey!.rate, withKey!.rate / without!.rate, without!.micros, withKey!.micros);
