@@ -4046,12 +4046,21 @@ var OPTIONS = {
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
   "buckets.drop": { ...CALL, force: true },
-  backup: { buckets: true, full: true, signal: true, onProgress: true, s3Endpoint: true, s3Region: true },
+  backup: {
+    buckets: true,
+    full: true,
+    signal: true,
+    onProgress: true,
+    s3Endpoint: true,
+    s3Region: true,
+    encryptionKey: true
+  },
   connect: CONNECT,
   tls: TLS
 };
 var WARNINGS_MAX = 100;
 var warned = new Set;
+var STRICT = new Set(["count", "scanPage", "migrate"]);
 function checkOptions(of, options) {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
@@ -4062,6 +4071,8 @@ function checkOptions(of, options) {
       continue;
     if (name === "verify")
       refuseVerify(options);
+    else if (STRICT.has(of))
+      throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
     else
       warnOfUnknown(of, name);
   }
@@ -4462,11 +4473,15 @@ var VERIFY_MS = 3600000;
 class BucketIndexes {
   #caller;
   #bucket;
-  constructor(caller, bucket) {
+  #codecName;
+  constructor(caller, bucket, codecName = "json") {
+    this.#codecName = codecName;
     this.#caller = caller;
     this.#bucket = bucket;
   }
   async create(name, given) {
+    if (this.#codecName === "structured")
+      throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
     const { wait: _, onProgress: __, ...definition } = checkedObject(given);
     return this.createFrom(checkedText(name), wireOptions(definition), given);
   }
@@ -5699,7 +5714,7 @@ class QueriedBucket {
     this.values = values;
   }
   get indexes() {
-    return new BucketIndexes(this.calls.caller, this.calls.bucket);
+    return new BucketIndexes(this.calls.caller, this.calls.bucket, this.values.codecName);
   }
   find(options) {
     return new BucketQuery(this.calls, this.values, options, (page) => this.foundPage(page));
@@ -6462,6 +6477,7 @@ function wireVersion(version) {
 // src/client/schemas/migrate.ts
 var PAGE_KEYS = 256;
 var ATTEMPTS_MAX = 100;
+var STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 async function migrate(stored, values, change, options) {
   checkOptions("migrate", options);
   if (typeof change !== "function")
@@ -6473,7 +6489,10 @@ async function migrate(stored, values, change, options) {
       if (seen === undefined)
         return false;
       const value = await change(values.decodeUnchecked(seen.value.slice(), key), values.keyOf(key));
-      const encoded = value === undefined ? seen.value : await values.encode(value);
+      if (value === undefined)
+        return false;
+      const written = await values.encode(value);
+      const encoded = values.codecName === "json" ? withDigitsOf(seen.value, written, key) : written;
       if (equalBytes(encoded, seen.value))
         return false;
       try {
@@ -6500,6 +6519,26 @@ async function migrate(stored, values, change, options) {
     await onProgress?.(progress);
   } while (progress.cursor !== null);
   return progress;
+}
+function withDigitsOf(stored, written, key) {
+  const tokens = text(stored).match(STRING_OR_NUMBER) ?? [];
+  const numbers = [...new Set(tokens)].filter((token) => !token.startsWith('"'));
+  const rounded = (number) => JSON.stringify(Number(number));
+  const isLong = (number) => /(?:\d\.?){16}/.test(number) && rounded(number) !== number;
+  if (!numbers.some(isLong))
+    return written;
+  const sources = new Map;
+  for (const number of numbers)
+    sources.set(rounded(number), [...sources.get(rounded(number)) ?? [], number]);
+  const restored = text(written).replace(STRING_OR_NUMBER, (token) => {
+    const [source = token, ...others] = sources.get(token) ?? [];
+    if (![source, ...others].some(isLong))
+      return token;
+    if (others.length === 0)
+      return source;
+    throw new InvalidArgumentError(`migrate would round ${source} and ${others[0]} to one number (key ${shownKey(key)})`);
+  });
+  return utf8(restored);
 }
 
 // src/core/text/json-path.ts
@@ -6529,7 +6568,7 @@ var JSON_CODEC = json();
 async function setPath(calls, key, path, value, options) {
   checkOptions("key", options);
   const steps = parsePath(checkedText(path));
-  if (steps === null)
+  if (steps === null || path === "")
     throw new InvalidArgumentError("invalid path, write it like name, address.city or tags[0]");
   const exact = `$${steps.map((step) => `[${JSON.stringify(step)}]`).join("")}`;
   const call = { type: "call", key: keyBytes(key), name: "json.set" };
@@ -6611,6 +6650,9 @@ class Values {
     this.#hasTuples = options.keys === "tuple";
     this.#codec = codec;
     this.#schema = options.schema ?? null;
+  }
+  get codecName() {
+    return this.#codec.name;
   }
   encode(value) {
     if (this.#schema === null)

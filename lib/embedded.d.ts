@@ -32,6 +32,11 @@ interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"
      * finished. Use it with `bun --hot`, which runs the program again in the same process.
      */
     readonly replace?: boolean;
+    /**
+     * The master key that encrypts the directory: 32 bytes, or the text that `envelopedb keygen` prints. A new directory
+     * becomes encrypted; `envelopedb rekey` converts an existing one.
+     */
+    readonly encryptionKey?: string | Uint8Array;
     /** The integrity of buckets that are created without one (default: "none"). */
     readonly defaultIntegrity?: "none" | "state";
     /** The memory for the hashes of state buckets, per shard. A key takes 124 bytes (default: 1 GiB). */
@@ -258,6 +263,8 @@ interface BackupOptions {
     readonly onProgress?: (keys: number) => void;
     readonly s3Endpoint?: string;
     readonly s3Region?: string;
+    /** Encrypts the backup: 32 bytes, or the text of `envelopedb keygen`. The key of `open` does not apply here. */
+    readonly encryptionKey?: string | Uint8Array;
 }
 interface BackupInfo {
     /** Selects this backup in `envelopedb restore --backup`. */
@@ -287,7 +294,7 @@ interface EmbeddedDatabase extends Database {
 /**
  * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
  * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
- * damaged, and with CONFIG for invalid settings.
+ * damaged, and with CONFIG for invalid settings or a missing or wrong key.
  */
 declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
 
