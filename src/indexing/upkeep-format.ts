@@ -2,7 +2,7 @@
  * The indexes of a bucket in one shard, and the logged steps that build them and remove the entries of dropped ones.
  *
  *   key indexes/<bucket id>    in the system bucket: MessagePack of `ShardIndexes`
- *   command indexStep          the same key; MessagePack of `UpkeepStep`
+ *   command indexStep          the same key; the fields of STEP
  *
  *   building ──► ready                      `building`: the steps write the entries of the keys that were there before
  *       └──► checking ──► ready or failed   `checking`: the leader looks for duplicates in a unique index
@@ -12,12 +12,23 @@
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { byteString, text, utf8 } from "../core/bytes/bytes.ts";
+import {
+  blob,
+  decodeWhole,
+  encodeWhole,
+  nullable,
+  record as fields,
+  u32,
+  u64,
+  words,
+} from "../core/bytes/message-fields.ts";
 import { hasPrefix } from "../core/prefix-index.ts";
 import type { IndexDefinition } from "./definition.ts";
 import { headOf } from "./entry-format.ts";
 import { type Range, rangeOfPrefix, type Walk } from "./rows.ts";
 
 const PREFIX = utf8("indexes/");
+const STEP = fields({ revision: u64, through: nullable(blob), keyCount: u32, why: nullable(words) });
 
 export type IndexState = "building" | "checking" | "ready" | "failed";
 
@@ -71,7 +82,7 @@ export function bucketOfKey(key: Uint8Array): number | null {
   return hasPrefix(key, PREFIX) ? Number(text(key.subarray(PREFIX.length))) : null;
 }
 
-export function encodeUpkeep(value: ShardIndexes | UpkeepStep): Uint8Array {
+export function encodeIndexes(value: ShardIndexes): Uint8Array {
   return encode(value);
 }
 
@@ -79,8 +90,13 @@ export function decodeIndexes(value: Uint8Array | null): ShardIndexes {
   return value === null ? NO_INDEXES : (decode(new Uint8Array(value)) as ShardIndexes);
 }
 
-export function decodeStep(value: Uint8Array): UpkeepStep {
-  return decode(new Uint8Array(value)) as UpkeepStep;
+export function encodeStep(step: UpkeepStep): Uint8Array {
+  return encodeWhole(STEP, step);
+}
+
+/** Null if the value is no step. */
+export function decodeStep(value: Uint8Array): UpkeepStep | null {
+  return decodeWhole(STEP, new Uint8Array(value));
 }
 
 /** The indexes whose entries are kept. */

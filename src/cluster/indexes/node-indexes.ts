@@ -8,7 +8,7 @@ import { caught, EnvelopeError } from "../../core/errors.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
 import type { IndexAnswer, IndexQuery } from "../../indexing/index-reads.ts";
-import { encodeUpkeep, indexesKey } from "../../indexing/upkeep-format.ts";
+import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, type ErrorResult, errorResult, isError, type Result } from "../../record/result.ts";
 import { Feature } from "../api/features.ts";
@@ -132,7 +132,7 @@ export class NodeIndexes {
         yield* awaited((answer) => dispatcher.submitOwn(shard, work, answer)),
       );
       if (step === null || isError(step)) continue;
-      const value = encodeUpkeep(step);
+      const value = encodeStep(step);
       const result = yield* awaited<Result>((answer) =>
         dispatcher.command(shard, CommandType.indexStep, indexesKey(bucket), value, answer),
       );

@@ -81,9 +81,10 @@ function applyLockPart(context: CommandContext): Result | null {
 /** The locks in this shard of the attempt that the command names. Only a leader needs them. */
 export function locksOfAttempt({ command, store, wantsResults }: CommandContext): readonly Lock[] {
   const locks: Lock[] = [];
+  if (!wantsResults || !isCommitKey(command.key())) return locks;
   const range = keyRange(SYSTEM_BUCKET, streamPrefix(command.key()), null, null);
   using records = new ShardIterator(store, range, { stamp: MAX_STAMP, nowMs: 0 }, () => undefined);
-  for (records.first(); wantsResults && records.valid; records.next()) {
+  for (records.first(); records.valid; records.next()) {
     const record = slabCopy(records.value);
     if (isLock(record) && sequenceOf(record) === sequenceOf(command.value())) locks.push(decodeLock(record));
   }

@@ -2,7 +2,7 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { decodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
-import { decodeIndexes, encodeUpkeep, indexesKey, withDefinitions } from "../../indexing/upkeep-format.ts";
+import { decodeIndexes, encodeIndexes, indexesKey, withDefinitions } from "../../indexing/upkeep-format.ts";
 import { encodeSettings, SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -20,7 +20,7 @@ export function applySetBucket(context: CommandContext): Result | null {
   const { indexes: definitions = [], ...more } = chosen.more;
   const known = decodeIndexes(context.systemValue(indexesKey(chosen.bucket)));
   const indexes = withDefinitions(known, definitions);
-  const record = indexes === known ? null : encodeUpkeep(indexes);
+  const record = indexes === known ? null : encodeIndexes(indexes);
   const byteCount = 2 * ROOM_BYTES + encodeWhole(SET_BUCKET, { ...chosen, more }).length + (record?.length ?? 0);
   if (!context.hasRoom(byteCount, 2)) return null;
   const now = { high: command.stampHigh, low: command.stampLow };

@@ -17,7 +17,7 @@ import {
   bucketOfKey,
   decodeIndexes,
   decodeStep,
-  encodeUpkeep,
+  encodeIndexes,
   liveIndexes,
   NO_INDEXES,
   type ShardIndexes as IndexRecord,
@@ -164,13 +164,13 @@ export class ShardIndexes {
     const bucket = bucketOfKey(command.key()) ?? SYSTEM_BUCKET;
     const record = this.#records.get(bucket) ?? NO_INDEXES;
     const step = decodeStep(command.value());
-    const task = record.revision === step.revision ? taskOf(record) : null;
-    if (task === null) return;
+    const task = record.revision === step?.revision ? taskOf(record) : null;
+    if (step === null || task === null) return;
     const now = { stampHigh: command.stampHigh, stampLow: command.stampLow, expiryMs: 0 };
     const changes = caught(() => changesOfStep(new StoreRows(store, bucket, context.nowMs), task, step, now));
     if (changes instanceof EnvelopeError) this.#writes.damaged(bucket, changes);
     else for (const change of changes) while (!this.#entries.write(bucket, change)) yield;
-    const value = encodeUpkeep(afterStep(record, task, step));
+    const value = encodeIndexes(afterStep(record, task, step));
     while (!context.hasRoom(command.keyEnd - command.keyStart + value.length, 1)) yield;
     context.setSystem(command.key(), value);
   }

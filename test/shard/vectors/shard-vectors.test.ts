@@ -6,7 +6,7 @@ import { EMPTY_BYTES } from "../../../src/core/bytes/bytes.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { partsOf } from "../../../src/indexing/entry-format.ts";
-import { encodeUpkeep, indexesKey } from "../../../src/indexing/upkeep-format.ts";
+import { encodeStep, indexesKey } from "../../../src/indexing/upkeep-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { repair, Replica, Replicas } from "../repair/replicas.ts";
@@ -23,7 +23,7 @@ const CREATE = [
     type: CommandType.indexStep,
     bucket: 0,
     key: indexesKey(BUCKET),
-    value: encodeUpkeep({ revision: 1, through: null, keyCount: 0, why: null }),
+    value: encodeStep({ revision: 1, through: null, keyCount: 0, why: null }),
   },
 ];
 
