@@ -185,7 +185,7 @@ describe("settings", () => {
 
   test("a nonsense value of any setting is refused by its name and its source", () => {
     for (const { name, flag, variable } of settingDocs()) {
-      const nonsense = /^(data|.*File)$/.test(name) ? "" : "no such = value!";
+      const nonsense = /^(data|.*File|.*Command)$/.test(name) ? "" : "no such = value!";
       expect(refusal({ flags: { [name]: nonsense } })).toContain(`${name} (from ${flag})`);
       if (nonsense !== "")
         expect(refusal({ environment: { [variable]: nonsense } })).toContain(`${name} (from ${variable})`);

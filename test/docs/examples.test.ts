@@ -14,6 +14,7 @@ const ROOT = join(import.meta.dir, "../..");
 const GUIDES = [
   "import",
   "backup",
+  "encryption",
   "transactions",
   "security",
   "client",
@@ -25,7 +26,6 @@ const GUIDES = [
   "schemas",
   "vectors",
   "quorum-buckets",
-  "encryption",
 ];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];
 /** Sends the commands of examples to the test's node instead of the default port. */

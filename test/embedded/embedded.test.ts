@@ -291,7 +291,7 @@ test("what comes out is the caller's own, whatever is written afterwards", async
 test("what is no key and no bytes is refused before it comes near the data", async () => {
   await using db = await openSmall();
   const bucket = db.bucket("0", { codec: bytes });
-  for (const key of [1, null, undefined, {}, [1], new ArrayBuffer(2)] as never[]) {
+  for (const key of [1, null, undefined, {}, [{}], new ArrayBuffer(2)] as never[]) {
     await expect(bucket.put(key, Uint8Array.of(1))).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
     await expect(bucket.get(key)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   }

@@ -4,6 +4,7 @@ import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import type { VectorShape } from "../../src/vectors/graph-format.ts";
 import { exactDistance, type Metric } from "../../src/vectors/kernel.ts";
+import { DOUBTFUL_SLOTS_MAX } from "../../src/vectors/shortlist.ts";
 import { type MemoryBudget, type VectorSearch, VectorSet } from "../../src/vectors/vector-set.ts";
 import { newSeed } from "../seed.ts";
 import { randomVector, readerOf, UNLIMITED } from "./samples.ts";
@@ -57,7 +58,8 @@ class Modelled {
           .slice(0, 10);
       const { keys: candidates, reach } = this.set.search(query, { k: 10, ef: 32, among });
       const hits = candidates.map(text);
-      expect(nearest(hits).at(-1) ?? 0).toBeLessThanOrEqual(reach);
+      // A full shortlist lowers the reach, because it may have left out a nearer vector.
+      if (hits.length < 10 + DOUBTFUL_SLOTS_MAX) expect(nearest(hits).at(-1) ?? 0).toBeLessThanOrEqual(reach);
       if (this.set.shape.m === 0)
         expect(nearest(keys.filter((key) => !hits.includes(key)))[0] ?? reach).toBeGreaterThanOrEqual(reach);
       expect(hits.filter((key) => this.model.has(key) && passes(key))).toEqual([...new Set(hits)]);
