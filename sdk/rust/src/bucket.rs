@@ -126,8 +126,8 @@ impl Target {
         if let Some(transaction) = &self.transaction {
             return Box::pin(transaction.step(&self.name, operation)).await;
         }
-        let rest = body![operation.body(), operation.code == operation::PUT, self.level];
         if operation.code != operation::GET {
+            let rest = body![operation.body(), operation.code == operation::PUT, self.level];
             return self.write(request::OPERATION, &operation.key, rest).await;
         }
         let (mode, stale_ms) = match self.read {
@@ -138,7 +138,10 @@ impl Target {
         };
         let has_one_node = mode <= 2 || self.db.caller.nodes.is_quorum(&self.name);
         let route = Route { bucket: &self.name, key: has_one_node.then_some(&operation.key.0) };
-        let fields = body![self.name, mode, stale_ms, None::<Body>].then(&rest);
+        let mut fields = body![self.name, mode, stale_ms, None::<Body>, operation.body()];
+        if let Some(level) = self.level {
+            fields = fields.and(&false).and(&level);
+        }
         let request = Request { kind: request::OPERATION, effect: Effect::Read, route, fields };
         self.db.caller.call(request, self.db.deadline()).await
     }

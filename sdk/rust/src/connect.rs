@@ -26,7 +26,7 @@ pub fn connect(nodes: impl IntoIterator<Item = impl AsRef<str>>) -> Connect {
     }
     let dial = Dial { seeds, login: Login::Anonymous, tls: None, timeout: Duration::from_secs(5) };
     let (trust, heads, timeout) = (None, HashMap::new(), Duration::from_secs(10));
-    Connect { dial, has_system_roots: false, timeout, trust, heads, flaw }
+    Connect { dial, has_system_roots: false, is_exactly_once: true, timeout, trust, heads, flaw }
 }
 
 /// Connects to `envelopedb[s]://[user:password@]host[:port][,…]`. With the user `token`, the password is a token.
@@ -74,6 +74,7 @@ pub(crate) fn unescaped(text: &str) -> Option<String> {
 pub struct Connect {
     dial: Dial,
     has_system_roots: bool,
+    is_exactly_once: bool,
     timeout: Duration,
     trust: Option<Trust>,
     heads: HashMap<String, Head>,
@@ -131,6 +132,12 @@ impl Connect {
         self
     }
 
+    /// With `false`, writes outside transactions use no session, which saves the node work. A write whose connection is
+    /// lost then has an unknown outcome, and is not sent again. The default is `true`.
+    pub fn exactly_once(self, is_exactly_once: bool) -> Self {
+        Self { is_exactly_once, ..self }
+    }
+
     /// Takes the output of `envelopedb trust`, against which verified reads are checked.
     pub fn trust(mut self, trust_file: impl AsRef<[u8]>) -> Self {
         let refusal = |cause: Error| format!("trust must be the output of `envelopedb trust`, but {}", cause.message());
@@ -168,7 +175,7 @@ impl IntoFuture for Connect {
                 let roots = tokio::task::spawn_blocking(|| rustls_native_certs::load_native_certs().certs).await;
                 self.dial.tls = Some(config_of(roots.unwrap_or_default(), "the operating system")?.into());
             }
-            let caller = Caller::new(self.dial);
+            let caller = Caller::new(self.dial, self.is_exactly_once);
             caller.nodes.wait(true).await?;
             Ok(Database::new(caller, Verifier::new(self.trust, self.heads), self.timeout))
         })

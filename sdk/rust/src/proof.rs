@@ -323,3 +323,56 @@ fn hashes(path: &Value, has_gaps: bool) -> Result<Vec<Hash>> {
         |one: &Value| if has_gaps && one.is_null() { Ok(EMPTY) } else { fixed(one.as_str(), "a hash of a path") };
     list(path, "a path", PATH_MAX)?.iter().map(read).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Replaces each text and number of the document in turn.
+    fn forgeries(value: &Value) -> Vec<Value> {
+        let with = |at: &dyn serde_json::value::Index, part: Value| {
+            let mut whole = value.clone();
+            whole[at] = part;
+            whole
+        };
+        let changed = |text: &str| format!("{}{}", if text.starts_with('A') { 'B' } else { 'A' }, &text[1..]);
+        let within = |at: &dyn serde_json::value::Index| {
+            Vec::from_iter(forgeries(&value[at]).into_iter().map(|part| with(at, part)))
+        };
+        match value {
+            Value::Object(members) => members.keys().flat_map(|name| within(name)).collect(),
+            Value::Array(items) => (0..items.len()).flat_map(|at| within(&at)).collect(),
+            Value::String(text) => vec![changed(text).into(), text[..text.len() - 1].into(), Value::Null],
+            Value::Number(number) if *value != 0 => vec![(number.as_u64().unwrap() + 1).into(), u64::MAX.into()],
+            _ => Vec::new(),
+        }
+    }
+
+    #[test]
+    fn the_vectors_of_the_manual_are_accepted_and_their_forgeries_are_not() {
+        let page =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/proofs.md")).unwrap();
+        let blocks = page.split_once("\n## Test vectors").unwrap().1.split("```json").skip(1);
+        let blocks: Vec<_> = blocks.map(|block| block.split_once("```").unwrap().0.as_bytes()).collect();
+        let (trust, mut first) = (Trust::parse(blocks[0]).unwrap(), None);
+        assert!(blocks.len() >= 7);
+        for vector in blocks[1..].iter().map(|block| document(block, "the vector").unwrap()) {
+            let verify = |proof: &Value| {
+                let proof = document(proof.to_string().as_bytes(), "the proof")?;
+                let head = verify_head(&proof, &trust, vector["bucket"].as_str().unwrap(), &[7; 16])?;
+                if let Some(first) = first.as_ref().filter(|_| vector["consistency"].is_object()) {
+                    check_succession(first, &head, &proof["consistency"])?;
+                }
+                if let Ok(key) = bytes(vector["key"].as_str(), "the key") {
+                    verify_value(&proof, &head, &key)?;
+                }
+                Ok::<_, Error>(head)
+            };
+            let head = verify(&vector).unwrap();
+            for forgery in forgeries(&vector) {
+                assert_eq!(verify(&forgery).map_err(|error| error.code()), Err(Code::Proof), "{forgery}");
+            }
+            first.get_or_insert(head);
+        }
+    }
+}

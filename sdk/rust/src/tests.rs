@@ -259,6 +259,14 @@ async fn a_write_in_doubt_keeps_its_sequence_and_stays_unknown() {
 }
 
 #[tokio::test]
+async fn a_lost_write_without_a_session_is_not_sent_again() {
+    let node = Node::start(|_, _| Act::Cut).await;
+    let db = connect([&node.address]).exactly_once(false).await.unwrap();
+    assert_eq!(fate(db.bucket("b").increment("n", 1).await), (Code::UnknownOutcome, Retry::Unknown));
+    assert_eq!((node.requests(request::OPEN_SESSION).len(), node.requests(request::OPERATION).len()), (0, 1));
+}
+
+#[tokio::test]
 async fn dropped_writes_are_cancelled_and_free_their_sequences() {
     let (node, db) = Node::with_client(|_, _| Act::Hold).await;
     for round in 1..=3 {

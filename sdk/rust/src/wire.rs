@@ -17,6 +17,8 @@ pub const PREAMBLE: [u8; 4] = [0xED, b'D', b'B', 1];
 pub const HEADER_BYTES: usize = 16;
 pub const GREETING_BYTES_MAX: usize = 64 * 1024;
 const READ_BYTES: usize = 32 * 1024;
+/// Most bodies fit into their first allocation.
+const FIRST_BODY_BYTES: usize = 192;
 
 macro_rules! numbers {
     ($module:ident: $($name:ident $number:literal),*) => {
@@ -51,7 +53,9 @@ pub struct Body {
 
 impl Body {
     pub fn and(mut self, field: &(impl Field + ?Sized)) -> Self {
-        self.bytes.as_mut_vec().reserve(32);
+        if self.count == 0 {
+            self.bytes.as_mut_vec().reserve(FIRST_BODY_BYTES);
+        }
         field.write(&mut self.bytes);
         self.count += 1;
         self

@@ -56,6 +56,7 @@ pub fn remaining_ms(deadline: Instant) -> Option<u64> {
 
 pub struct Caller {
     pub nodes: Arc<Nodes>,
+    is_exactly_once: bool,
     sessions: Arc<Sessions>,
     opening: tokio::sync::Mutex<()>,
     /// The place of each bucket, with the time at which it is asked for again.
@@ -69,9 +70,9 @@ impl Drop for Caller {
 }
 
 impl Caller {
-    pub fn new(dial: Dial) -> Arc<Self> {
+    pub fn new(dial: Dial, is_exactly_once: bool) -> Arc<Self> {
         let (sessions, opening, places) = Default::default();
-        Arc::new(Self { nodes: Nodes::new(dial), sessions, opening, places })
+        Arc::new(Self { nodes: Nodes::new(dial), is_exactly_once, sessions, opening, places })
     }
 
     /// Performs a request that any node may answer.
@@ -223,8 +224,9 @@ impl Call<'_> {
     async fn run(&mut self, deadline: Instant) -> Result<Reply> {
         let (caller, Request { kind, effect, route, fields }) = (self.caller, &self.request);
         let (is_read, mut grant) = (matches!(effect, Effect::Read), None::<Grant>);
+        let wants_grant = caller.is_exactly_once && matches!(effect, Effect::Write(_));
         loop {
-            if matches!(effect, Effect::Write(_)) && grant.is_none() && !caller.nodes.is_quorum(route.bucket) {
+            if wants_grant && grant.is_none() && !caller.nodes.is_quorum(route.bucket) {
                 grant = Some(caller.grant(deadline).await?);
             }
             let connection = caller.connection(*route, &self.attempts.avoided).await?;
@@ -240,6 +242,8 @@ impl Call<'_> {
                 Effect::Write(rest) => {
                     connection.ask(*kind, &[&body![ms], fields, &body![grant.as_ref().map(Grant::once)], rest]).await
                 }
+                // A get is cheaper for the node without a deadline. The timeout of the call cancels it instead.
+                Effect::Read if *kind == request::OPERATION => connection.ask(*kind, &[&body![0_u8], fields]).await,
                 Effect::Read | Effect::Admin => connection.ask(*kind, &[&body![ms], fields]).await,
             };
             self.is_sent = false;
