@@ -17,9 +17,16 @@ type pinnedHead struct {
 	head atomic.Pointer[proof.Head]
 }
 
+// keepLater pins the head of a state, unless a concurrent read has pinned a later one.
+func (p *pinnedHead) keepLater(head proof.Head) {
+	for now := p.head.Load(); now.TimeMs < head.TimeMs && !p.head.CompareAndSwap(now, &head); {
+		now = p.head.Load()
+	}
+}
+
 // GetVerified reads a key of a bucket with the setting "integrity", and checks that a majority of the nodes in
 // [Config].Trust has signed for the answer. It fails with [ErrProof] if the proof does not hold, if a ledger does not
-// extend the one that this DB saw before, or if the bucket was replaced since then.
+// extend the one that this DB saw before, if a state is older than that one, or if the bucket was replaced since then.
 //
 // A state proves an absent key, which gives [ErrNotFound]. A ledger cannot, so there it gives ErrProof.
 func (b Bucket[K, V]) GetVerified(ctx context.Context, key K) (value V, _ error) {
@@ -50,6 +57,10 @@ func (t target) proveAndPin(ctx context.Context, key []byte) (proven *proof.Prov
 		if proven, err = t.prove(ctx, key, before); err != nil || proven.Head == *before {
 			return proven, err
 		}
+		if !before.IsLedger {
+			pinned.keepLater(proven.Head)
+			return proven, nil
+		}
 	}
 	if err := enter(ctx, pinned.turn); err != nil {
 		return nil, err
@@ -60,8 +71,11 @@ func (t target) proveAndPin(ctx context.Context, key []byte) (proven *proof.Prov
 			return nil, err
 		}
 	}
-	head := proven.Head
-	pinned.head.Store(&head)
+	if head := proven.Head; head.IsLedger || pinned.head.Load() == nil {
+		pinned.head.Store(&head)
+	} else {
+		pinned.keepLater(head)
+	}
 	return proven, nil
 }
 

@@ -34,13 +34,14 @@ var (
 	errPath    = errors.New("the value and its path do not lead to the signed root")
 )
 
-// A Head has the facts that later heads of a bucket must agree with. Those of a state are all equal, because the nonce
-// shows that its root is new.
+// A Head has the facts that later heads of a bucket must agree with. A ledger has Size and Root. A state has only
+// TimeMs, because the nonce shows that its root is new.
 type Head struct {
 	Origin   string
 	IsLedger bool
 	Size     uint64
 	Root     [sha256.Size]byte
+	TimeMs   uint64
 }
 
 // A Question is what the client has asked. After is the last accepted head of the bucket, or nil.
@@ -97,7 +98,11 @@ func (t *Trust) Verify(answer []byte, asked Question) (*Proven, error) {
 		head.Root = [sha256.Size]byte(root)
 		err = errors.Join(d.checkGrowth(asked.After, head), d.checkRecord(head))
 	case !head.IsLedger && d.Integrity == "state":
-		err = errors.Join(d.checkNonce(asked.Nonce, parts[8]), d.checkEntry(root, parts[6]))
+		stamp, stampErr := strconv.ParseUint(parts[6], 10, 64)
+		if head.TimeMs = stamp >> 16; asked.After != nil && head.TimeMs < asked.After.TimeMs {
+			return nil, errors.New("the head is older than the earlier one")
+		}
+		err = errors.Join(stampErr, d.checkNonce(asked.Nonce, parts[8]), d.checkEntry(root, head.TimeMs))
 	default:
 		return nil, errors.New("the head differs from its signed note")
 	}
@@ -212,14 +217,13 @@ func (d *document) checkNonce(nonce []byte, signedHash string) error {
 	return nil
 }
 
-func (d *document) checkEntry(root []byte, stampText string) error {
-	stamp, err := strconv.ParseUint(stampText, 10, 64)
-	if err != nil || len(d.Path) > pathLengthMax {
+func (d *document) checkEntry(root []byte, timeMs uint64) error {
+	if len(d.Path) > pathLengthMax {
 		return errPath
 	}
 	keyHash, leaf := hashOf(d.Key), emptyTree
 	if d.Value != nil {
-		if d.ExpiryMs != 0 && d.ExpiryMs <= stamp>>16 {
+		if d.ExpiryMs != 0 && d.ExpiryMs <= timeMs {
 			return errors.New("the key had expired at the time of the head")
 		}
 		leaf = hashOf(leafPrefix, keyHash, hashOf(u64(d.ExpiryMs), d.Value))

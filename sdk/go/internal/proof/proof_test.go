@@ -63,13 +63,29 @@ func TestALedgerMustExtendTheEarlierHead(t *testing.T) {
 	_, asked := parsed(all[2])
 	for size := range uint64(9) {
 		for _, isFork := range []bool{false, true} {
-			asked.After = &Head{lines[0], true, size, [32]byte(root)}
+			asked.After = &Head{lines[0], true, size, [32]byte(root), 0}
 			if isFork {
 				asked.After.Root[0]++
 			}
 			if _, err := trust.Verify(all[2], asked); (err == nil) != (size == 3 && !isFork) {
 				t.Errorf("after %d records, fork %v: %v", size, isFork, err)
 			}
+		}
+	}
+}
+
+func TestAStateMustNotBeOlderThanTheEarlierHead(t *testing.T) {
+	trust, all := vectors(t)
+	_, asked := parsed(all[4])
+	proven, err := trust.Verify(all[4], asked)
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := proven.Head.TimeMs
+	for timeMs, holds := range map[uint64]bool{now - 1: true, now: true, now + 1: false} {
+		asked.After = &Head{Origin: proven.Head.Origin, TimeMs: timeMs}
+		if _, err := trust.Verify(all[4], asked); (err == nil) != holds {
+			t.Errorf("a head of %d after one of %d: %v", now, timeMs, err)
 		}
 	}
 }
