@@ -105,6 +105,17 @@ def test_a_session_that_has_ended_is_replaced(db, bucket):
     assert session not in db._caller.sessions.open
 
 
+def test_closing_keeps_a_session_with_an_open_write(node, db, bucket):
+    bucket.increment("n")
+    [session] = db._caller.sessions.open
+    with envelopedb.connect(node.address) as closer:
+        closer._caller.sessions.add(session)
+        open_write = closer._caller.sessions.grant()
+    open_write.release()
+    assert bucket.increment("n") == 2
+    assert db._caller.sessions.open == [session]
+
+
 def test_more_writes_than_the_sessions_hold_wait_and_survive_cancellations(node, bucket):
     async def main():
         async with await envelopedb.aio.connect(node.address, timeout=60) as db:
@@ -164,6 +175,8 @@ def test_bad_arguments_change_nothing(db, bucket):
         lambda: bucket.put("k", 1, ttl=0),
         lambda: bucket.put("k", 1, ttl="5"),
         lambda: bucket.put("k", 1, expires_at=5),
+        lambda: bucket.put("k", 1, expires_at=datetime.fromtimestamp(0, UTC)),
+        lambda: bucket.expire("k", datetime.min),
         lambda: bucket.put("k", 1, ttl=5, keep_ttl=True),
         lambda: bucket.put("k", 1, if_absent=True, if_version=3),
         lambda: bucket.increment("k", 1.5),

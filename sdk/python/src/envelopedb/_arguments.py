@@ -102,7 +102,10 @@ def end_of(when: Duration | datetime) -> list[Any]:
     if not isinstance(when, datetime):
         return [2, milliseconds("ttl", when)]
     # A datetime without a zone is local time, as everywhere in Python.
-    return [3, max(1, (when.astimezone() - EPOCH) // timedelta(milliseconds=1))]
+    ms = (when.astimezone() - EPOCH) // timedelta(milliseconds=1) if when.year >= EPOCH.year else 0
+    if ms < 1:
+        raise InvalidArgumentError(f"an expiry is after 1970, not {when}")
+    return [3, ms]
 
 
 def _terms_of(options: Mapping[str, Any], codec: Codec[Any], takes_expiry: bool) -> tuple[Any, Any]:

@@ -65,6 +65,12 @@ class Sessions:
             self.open = [session for session in self.open if monotonic() < session.retires_at]
             return len(self.open) < _SESSIONS_MAX
 
+    def take_idle(self) -> list[Session]:
+        """Drops all sessions, and returns those without an open write. The cluster must remember the others."""
+        with self._lock:
+            taken, self.open = self.open, []
+            return [session for session in taken if not any(session.busy)]
+
     def add(self, session: Session) -> None:
         with self._lock:
             self.open.append(session)

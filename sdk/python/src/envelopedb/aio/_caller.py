@@ -152,7 +152,7 @@ class Caller:
             opening.release()
 
     async def close(self) -> None:
-        sessions, self.sessions = self.sessions.open, Sessions()
+        sessions = self.sessions.take_idle()
         calls = [Call(self, Effect.ADMIN, wire.CLOSE_SESSION, [one.number], _ASK_TIMEOUT) for one in sessions]
         try:
             for call in [call for call in calls if call.start()]:
