@@ -335,7 +335,11 @@ mod tests {
             whole[at] = part;
             whole
         };
-        let changed = |text: &str| format!("{}{}", if text.starts_with('A') { 'B' } else { 'A' }, &text[1..]);
+        // In a note, this character belongs to the last signature.
+        let changed = |text: &str| {
+            let (front, back) = text.split_at(text.len().saturating_sub(10));
+            format!("{front}{}{}", if back.starts_with('A') { 'B' } else { 'A' }, &back[1..])
+        };
         let within = |at: &dyn serde_json::value::Index| {
             Vec::from_iter(forgeries(&value[at]).into_iter().map(|part| with(at, part)))
         };
