@@ -1,4 +1,4 @@
-"""The load of python-driver.ts: callers that share one client, and get or put values of 100 bytes."""
+"""The load of drivers.ts: callers that share one client, and get or put values of 100 bytes."""
 
 import asyncio
 import json

@@ -1,14 +1,14 @@
-// The load of go-driver.ts: goroutines that share one client, and get or put values of 100 bytes.
+// The load of drivers.ts: goroutines that share one client, and get or put values of 100 bytes.
 package main
 
 import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,11 +18,9 @@ import (
 )
 
 var (
-	port    = flag.Int("port", 0, "the node's port on 127.0.0.1")
-	callers = flag.Int("callers", 50, "goroutines")
-	rounds  = flag.Int("rounds", 5, "rounds of each client")
-	seconds = flag.Float64("seconds", 1, "the length of a round")
-	keys    []string
+	port, callers, rounds int
+	seconds               float64
+	keys                  []string
 )
 
 type call func(key string) error
@@ -39,7 +37,7 @@ func rateOf(work call, seconds float64) float64 {
 	var total atomic.Int64
 	var group sync.WaitGroup
 	start := time.Now()
-	for caller := range *callers {
+	for caller := range callers {
 		group.Go(func() {
 			count := 0
 			for ; time.Since(start).Seconds() < seconds; count++ {
@@ -55,25 +53,25 @@ func rateOf(work call, seconds float64) float64 {
 func compare(work string, calls ...call) {
 	var rates [2][]float64
 	for _, one := range calls {
-		rateOf(one, *seconds/2)
+		rateOf(one, seconds/2)
 	}
-	for round := range *rounds {
+	for round := range rounds {
 		for _, side := range []int{round % 2, 1 - round%2} {
-			rates[side] = append(rates[side], rateOf(calls[side], *seconds))
+			rates[side] = append(rates[side], rateOf(calls[side], seconds))
 		}
 	}
 	check(json.NewEncoder(os.Stdout).Encode(map[string]any{"work": work, "ours": rates[0], "theirs": rates[1]}))
 }
 
 func main() {
-	flag.Parse()
-	ctx, address, value := context.Background(), fmt.Sprint("127.0.0.1:", *port), bytes.Repeat([]byte("x"), 100)
+	check(errorOf(fmt.Sscan(strings.Join(os.Args[1:], " "), &port, &callers, &rounds, &seconds)))
+	ctx, address, value := context.Background(), fmt.Sprint("127.0.0.1:", port), bytes.Repeat([]byte("x"), 100)
 	db, err := envelopedb.Connect(ctx, envelopedb.Config{Nodes: []string{address}})
 	check(err)
 	defer db.Close()
 	ours := envelopedb.Open[string, []byte](db, "0").WithCodec(envelopedb.Bytes{})
 	// The default pool is smaller on a small machine, and callers would wait for it.
-	theirs := redis.NewClient(&redis.Options{Addr: address, PoolSize: *callers})
+	theirs := redis.NewClient(&redis.Options{Addr: address, PoolSize: callers})
 	defer theirs.Close()
 	for i := range 1000 {
 		keys = append(keys, fmt.Sprintf("key:%012d", i))

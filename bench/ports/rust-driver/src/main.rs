@@ -1,4 +1,4 @@
-//! The load of rust-driver.ts: tasks that share one client, and get or put values of 100 bytes.
+//! The load of drivers.ts: tasks that share one client, and get or put values of 100 bytes.
 
 use std::time::{Duration, Instant};
 
