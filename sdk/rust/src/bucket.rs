@@ -238,7 +238,7 @@ impl<C, S> Bucket<C, S> {
 
     /// Lets the key expire at this time. Returns whether the key exists.
     pub async fn expire_at(&self, key: impl ToKey, time: SystemTime) -> Result<bool> {
-        self.flag(operation::EXPIRE, whole_key(key)?, body![expiry_at(time), 1_u8]).await
+        self.flag(operation::EXPIRE, whole_key(key)?, body![expiry_at(time)?, 1_u8]).await
     }
 
     /// Removes the expiry, and returns whether the key had one.

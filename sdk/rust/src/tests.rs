@@ -1,7 +1,7 @@
 //! The tests that real nodes cannot give: the formats, and the behaviour towards a node that is faulty or silent.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
 use serde_json::{Value, json};
@@ -267,6 +267,15 @@ async fn a_lost_write_without_a_session_is_not_sent_again() {
 }
 
 #[tokio::test]
+async fn closing_keeps_a_session_with_an_open_write() {
+    let (node, db) = Node::with_client(|_, _| Act::Hold).await;
+    let closing = node.sees(request::OPERATION, 1).then(|()| db.close());
+    let (outcome, ()) = tokio::join!(db.bucket("b").increment("n", 1).into_future(), closing);
+    assert_eq!(fate(outcome).1, Retry::Unknown);
+    assert!(node.requests(request::CLOSE_SESSION).is_empty());
+}
+
+#[tokio::test]
 async fn dropped_writes_are_cancelled_and_free_their_sequences() {
     let (node, db) = Node::with_client(|_, _| Act::Hold).await;
     for round in 1..=3 {
@@ -354,6 +363,7 @@ async fn errors_name_their_cause_and_a_closed_client_ends_its_watches() {
     assert_eq!(fate(bucket.put("k", &1).await), (Code::Protocol, Retry::Unknown));
     assert_eq!(fate(bucket.put("k", &json!("x".repeat(70_000))).await), (Code::TooLarge, Retry::Never));
     assert_eq!(fate(bucket.put("k", &1).if_absent().if_present().await).0, Code::InvalidArgument);
+    assert_eq!(fate(bucket.put("k", &1).expires_at(UNIX_EPOCH).await).0, Code::InvalidArgument);
     assert_eq!(fate(bucket.batch().push(db.bucket("other").delete("k")).await).0, Code::InvalidArgument);
     let hasty = bucket.with_timeout(Duration::from_millis(300));
     let results = hasty.batch().push(bucket.delete("k")).push(bucket.delete("k")).await.unwrap();

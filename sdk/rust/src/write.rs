@@ -16,8 +16,11 @@ pub(crate) fn expiry_after(ttl: Duration) -> Result<Body> {
     if ttl.is_zero() { Err(Error::invalid("a ttl is above 0")) } else { Ok(body![2_u8, milliseconds(ttl)]) }
 }
 
-pub(crate) fn expiry_at(time: SystemTime) -> Body {
-    body![3_u8, milliseconds(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()).max(1)]
+pub(crate) fn expiry_at(time: SystemTime) -> Result<Body> {
+    match milliseconds(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()) {
+        0 => Err(Error::invalid("an expiry is after 1970")),
+        ms => Ok(body![3_u8, ms]),
+    }
 }
 
 /// The kind of [`Bucket::put`].
@@ -169,7 +172,7 @@ impl<C> Write<Put, C> {
 
     /// Lets the key expire at this time.
     pub fn expires_at(self, time: SystemTime) -> Self {
-        self.expiring(Ok(expiry_at(time)))
+        self.expiring(expiry_at(time))
     }
 
     /// Keeps the expiry that the key has.

@@ -167,7 +167,7 @@ impl Caller {
         // The cluster ends a session by itself if this fails.
         let deadline = Instant::now() + OWN_TIMEOUT;
         let close = |number: u64| self.ask(Effect::Admin, request::CLOSE_SESSION, body![number], deadline);
-        join_all(self.sessions.take_all().into_iter().map(close)).await;
+        join_all(self.sessions.take_idle().into_iter().map(close)).await;
         self.nodes.close();
     }
 }

@@ -57,8 +57,9 @@ impl Sessions {
         lock(&self.open).push(Session { number, opened_at, next_sequence: 1, busy: 0 });
     }
 
-    pub fn take_all(&self) -> Vec<u64> {
-        lock(&self.open).drain(..).map(|session| session.number).collect()
+    /// Drops all sessions, and returns those without an open write. The cluster must remember the others.
+    pub fn take_idle(&self) -> Vec<u64> {
+        lock(&self.open).drain(..).filter(|session| session.busy == 0).map(|session| session.number).collect()
     }
 }
 
