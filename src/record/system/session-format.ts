@@ -11,7 +11,7 @@
  * Numbers in keys are big-endian, so that a session's results are adjacent; in values little-endian. A result expires
  * after twice the lifetime of its session, so every result that an open session may ask for again still exists.
  */
-import { viewOf } from "../../core/bytes/bytes.ts";
+import { readU32, viewOf } from "../../core/bytes/bytes.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
@@ -28,17 +28,21 @@ const SEQUENCE_BYTES = 4;
 /** The common prefix of the keys of open sessions. */
 export const OPEN_SESSIONS_PREFIX = Uint8Array.of(OPEN_SESSIONS);
 
-export function sessionKey(session: number): Uint8Array {
-  const key = new Uint8Array(SESSION_KEY_BYTES);
-  key[0] = OPEN_SESSIONS;
-  viewOf(key).setBigUint64(1, BigInt(session), false);
+// Every write of a session passes through this file. A DataView of a new small array costs more than the write's own
+// look-up, because it moves the array into a buffer, so the functions on that path make none.
+function keyOf(kind: number, session: number, byteCount: number): Uint8Array {
+  const key = new Uint8Array(byteCount);
+  key[0] = kind;
+  for (let at = SESSION_KEY_BYTES - 1, rest = session; at > 0; at--, rest = Math.floor(rest / 256)) key[at] = rest;
   return key;
 }
 
+export function sessionKey(session: number): Uint8Array {
+  return keyOf(OPEN_SESSIONS, session, SESSION_KEY_BYTES);
+}
+
 export function resultKey(session: number, sequence: number): Uint8Array {
-  const key = new Uint8Array(RESULT_KEY_BYTES);
-  key[0] = RESULTS;
-  viewOf(key).setBigUint64(1, BigInt(session), false);
+  const key = keyOf(RESULTS, session, RESULT_KEY_BYTES);
   key[SESSION_KEY_BYTES] = sequence % SESSION_WINDOW;
   return key;
 }
@@ -52,7 +56,7 @@ export function encodeSessionTtl(ttlMs: number): Uint8Array {
 
 /** 0 if the value is invalid. */
 export function decodeSessionTtl(value: Uint8Array): number {
-  return value.length === TTL_BYTES ? viewOf(value).getUint32(0, true) : 0;
+  return value.length === TTL_BYTES ? readU32(value, 0) : 0;
 }
 
 export interface KeptResult {
@@ -60,11 +64,17 @@ export interface KeptResult {
   readonly result: Result;
 }
 
+const writer = new ByteWriter();
+
 export function encodeKeptResult({ sequence, result }: KeptResult): Uint8Array {
-  const writer = new ByteWriter();
+  writer.reset(2 * RESULT_BYTES_MAX);
   writer.u32(sequence);
   encodeResult(result, writer);
   return writer.bytes.slice(0, writer.length);
+}
+
+export function keptSequence(value: Uint8Array): number {
+  return readU32(value, 0);
 }
 
 /** For values that this file has encoded: blocks and segments have been verified before. */

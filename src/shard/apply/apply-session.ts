@@ -18,6 +18,7 @@ import {
   encodeKeptResult,
   encodeSessionTtl,
   keptForm,
+  keptSequence,
   OPEN_SESSIONS_PREFIX,
   RESULT_BYTES_MAX,
   resultKey,
@@ -74,9 +75,8 @@ export function knownOutcome(context: CommandContext): Result | null {
   const { sessionId, sequence } = context.command;
   if (timeOf(context) === null) return NO_SUCH_SESSION;
   const value = context.valueAt(SESSION_BUCKET, resultKey(sessionId, sequence));
-  if (value === null) return null;
+  if (value === null || keptSequence(value) < sequence) return null;
   const kept = decodeKeptResult(value);
-  if (kept.sequence < sequence) return null;
   if (kept.sequence > sequence) return TOO_OLD;
   if (kept.result.kind === "error" || kept.result.kind === "written") return kept.result;
   const { stampHigh, stampLow } = context.store;
