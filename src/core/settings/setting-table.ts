@@ -246,7 +246,7 @@ export const SETTINGS = {
   encryptionKeyFile: { type: FILE, topic: "access", live: null, option: null,
     help: "file with the master key that encrypts the data directory; keygen makes one (default: no encryption)" },
   encryptionKeyCommand: { type: shellCommand.optional(), topic: "access", live: null, option: null,
-    help: "shell command that prints the master key, for example from a vault; it runs once at the start" },
+    help: "shell command that prints the master key, for example from a vault; it runs at the start" },
   tlsCertificate: { type: FILE, topic: "access", live: null, option: "serve",
     help: "PEM file with this node's certificate and its intermediate certificates; read again when it changes" },
   tlsKey: { type: FILE, topic: "access", live: null, option: "serve",
