@@ -13,6 +13,7 @@
  * take effect in the order of sending, per shard. Clients on other runtimes share this file, so it does not use Bun.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import { STEP_OPERATIONS_MAX } from "./binary-format.ts";
 import type {
   BatchRequest,
@@ -170,10 +171,19 @@ const BATCH: Packed<BatchRequest> = {
       staleMs: from.count(),
       once: decodeOnce(from),
       isAtomic: from.boolean(),
-      operations: operations.read(from, operationsMax),
+      operations: readBatch(from, operationsMax),
     });
   },
 };
+
+function readBatch(from: PackReader, countMax = 0): BatchRequest["operations"] {
+  const count = from.array(from.remaining);
+  if (count > countMax)
+    throw new EnvelopeError("TOO_LARGE", `a batch has ${count} operations; the limit is ${countMax}`);
+  const batch = [];
+  while (batch.length < count) batch.push(operation.read(from));
+  return batch;
+}
 
 function packHead(into: ByteWriter, fieldCount: number, request: OperationRequest | BatchRequest): void {
   packArray(into, fieldCount + tailCount(request));
@@ -374,7 +384,7 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
   else CODEC.write(into, request);
 }
 
-/** Decodes the body of a frame; null for an unknown type. Byte fields are views of the body. Throws PROTOCOL. */
+/** Decodes the body of a frame; null for an unknown type. Byte fields are views of it. Throws PROTOCOL, TOO_LARGE. */
 export function decodeRequest(type: number, from: PackReader, operationsMax: number): BinaryRequest | null {
   const request = CODEC.read(type, from, operationsMax);
   if (request !== null) from.finish();

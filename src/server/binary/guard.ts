@@ -43,7 +43,10 @@ export const OWN_PROCESS: Guard = {
   sessionOwner: "",
 };
 
-const LOGIN_NEEDED = failure("UNAUTHENTICATED", "this node wants to know who it is: a hello with credentials");
+const LOGIN_NEEDED = failure(
+  "UNAUTHENTICATED",
+  "this node needs a login: connect with a user and password, or a token",
+);
 const WRONG = failure("BAD_CREDENTIALS", "a wrong name, password or token, or one that is no longer good");
 const NOT_KNOWN_YET = failure("UNAVAILABLE", "who may come in is not known to this node yet");
 const FORBIDDEN = failure("FORBIDDEN", "this user has no right to do that");

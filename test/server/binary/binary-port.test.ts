@@ -209,6 +209,8 @@ test("a batch answers each operation for itself, an atomic one does all or nothi
     "TOO_LARGE",
     "absent",
   ]);
+  const tooMany = Array.from({ length: 65_537 }, () => get("a"));
+  expect(said(await client.call({ ...batch, isAtomic: true, operations: tooMany }))).toBe("TOO_LARGE");
   const together = [put("t", "1", { condition: { kind: "absent" } }), put("t", "2"), get("t")];
   expect(said(await client.call({ ...batch, isAtomic: true, operations: together }))).toEqual(["done", "done", "2"]);
   expect(said(await client.call({ ...batch, isAtomic: true, operations: together }))).toBe("CONFLICT");
