@@ -177,6 +177,7 @@ def test_bad_arguments_change_nothing(db, bucket):
         lambda: bucket.put("k", 1, expires_at=5),
         lambda: bucket.put("k", 1, expires_at=datetime.fromtimestamp(0, UTC)),
         lambda: bucket.expire("k", datetime.min),
+        lambda: bucket.expire("k", time.time() + 60),
         lambda: bucket.put("k", 1, ttl=5, keep_ttl=True),
         lambda: bucket.put("k", 1, if_absent=True, if_version=3),
         lambda: bucket.increment("k", 1.5),

@@ -16,6 +16,8 @@ from .values import EPOCH, Codec, checked_bytes
 T = TypeVar("T")
 Duration = float | timedelta
 """Seconds, or a timedelta."""
+TIMESTAMP_SECONDS_MIN = 10**9
+"""About 31 years. A larger number is surely derived from `time.time()`."""
 Level = Literal["one", "quorum", "local_quorum", "all"]
 Read = Literal["linearizable", "lease", "follower"] | timedelta
 """A timedelta allows a value that is stale by at most that much."""
@@ -99,6 +101,8 @@ def _at_most_one(what: str, forms: list[list[Any]]) -> list[Any] | None:
 
 
 def end_of(when: Duration | datetime) -> list[Any]:
+    if isinstance(when, int | float) and when > TIMESTAMP_SECONDS_MIN:
+        raise InvalidArgumentError(f"{when} looks like a time, but a number is a duration: give a datetime")
     if not isinstance(when, datetime):
         return [2, milliseconds("ttl", when)]
     # A datetime without a zone is local time, as everywhere in Python.
