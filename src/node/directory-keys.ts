@@ -2,7 +2,6 @@
  * Finds the data key of a data directory. A missing or wrong master key is CONFIG, and damage never is. Only
  * `createDataKey` and `writeKeyring` change anything. Part of the composition root; main thread.
  */
-import { join, resolve } from "node:path";
 import { IDENTITY_FILE } from "../cluster/members/identity-format.ts";
 import { equalBytes } from "../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
@@ -27,9 +26,7 @@ export interface KeySettings {
 /** Undefined if the settings name no key. Throws CONFIG. */
 export function masterKeyOf(settings: KeySettings, directory: string): Uint8Array | undefined {
   const { encryptionKeyFile: file, encryptionKeyCommand: command } = settings;
-  const key = loadKey(file, command);
-  if (file === undefined || !resolve(file).startsWith(join(resolve(directory), "/"))) return key;
-  throw new EnvelopeError("CONFIG", `the key file ${file} is inside the data directory, where it protects nothing`);
+  return loadKey({ file, command, directory, checkedBy: `${directory}/${KEYRING_FILE}` });
 }
 
 /** Undefined if the directory is plain or new. Throws CONFIG, CORRUPTION, MISSING_FILE, FOREIGN_DIRECTORY, IO. */

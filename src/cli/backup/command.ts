@@ -72,7 +72,7 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
     .action(async (location: string, flags) => {
       const actions = await import("./actions.ts");
       const { loadKey } = await import("../../env/encryption/master-key.ts");
-      const key = loadKey(flags.keyFile, flags.keyCommand);
+      const key = loadKey({ file: flags.keyFile, command: flags.keyCommand, directory: location });
       finish(await actions[action]({ ...flags, key, location, signal: stopSignals() }));
     });
 }

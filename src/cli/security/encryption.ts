@@ -1,18 +1,20 @@
 /** `keygen` prints a new key, `rekey` changes the encryption of a stopped node, and tools find their disk here. */
-import { fchmodSync, fstatSync, statSync } from "node:fs";
+import { fchmodSync, fstatSync, type Stats, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { invalidArgument } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { showBytes } from "../../core/text/quantities.ts";
 import type { Disk } from "../../env/disk.ts";
 import { diskUnder } from "../../env/disk/held-disk.ts";
+import { isNodeFile } from "../../env/disk/private-files.ts";
 import { RealDisk } from "../../env/disk/real-disk.ts";
 import { isPlainFile, withDataKey } from "../../env/encryption/encrypted-disk.ts";
 import { KEYRING_FILE } from "../../env/encryption/keyring-format.ts";
-import { MASTER_KEY_BYTES, randomBytes } from "../../env/encryption/master-key.ts";
-import { findDataKey, type KeySettings, masterKeyOf, readKeyring } from "../../node/directory-keys.ts";
+import { loadKey, MASTER_KEY_BYTES, randomBytes } from "../../env/encryption/master-key.ts";
+import { findDataKey, headerOf, type KeySettings, masterKeyOf, readKeyring } from "../../node/directory-keys.ts";
 import { rekeyDirectory } from "../../node/rekey.ts";
 import { hasDatabase } from "../node-settings.ts";
 import { ProgressLine } from "../progress.ts";
+import { printWarning } from "../surroundings.ts";
 
 const STANDARD_OUTPUT = 1;
 const MIB = 1024 * 1024;
@@ -42,8 +44,8 @@ export function runRekey(directory: string, flags: RekeyFlags): number {
   if (!hasDatabase(directory)) throw invalidArgument(`${directory} is not the data directory of a node`);
   if (process.geteuid?.() === 0 && statSync(`${directory}/node.meta`).uid !== 0)
     throw invalidArgument(`run rekey as the user who owns ${directory}, or the node could not read the new files`);
-  const next = { encryptionKeyFile: flags.newKeyFile, encryptionKeyCommand: flags.newKeyCommand };
-  const masterKeys = [flags, next].flatMap((source) => masterKeyOf(source, directory) ?? []);
+  const next = { file: flags.newKeyFile, command: flags.newKeyCommand, directory };
+  const masterKeys = [masterKeyOf(flags, directory), loadKey(next)].filter((key) => key !== undefined);
   const disk = new RealDisk();
   // A wrong key is refused before the lock changes its file.
   readKeyring(disk, directory, masterKeys);
@@ -60,6 +62,8 @@ export function runRekey(directory: string, flags: RekeyFlags): number {
     if (fileCount > 0) progress.finish(Math.floor(byteCount / MIB));
     const state = flags.decrypt ? "not encrypted" : `encrypted with the ${masterKeys.length > 1 ? "new" : "given"} key`;
     process.stdout.write(`${directory} is ${state}; ${fileCount} files (${showBytes(byteCount)}) were rewritten\n`);
+    const skipped = flags.decrypt ? [] : disk.list(directory).filter((name) => !isNodeFile(name));
+    if (skipped.length > 0) printWarning(`these are no files of a node, and stay as they are: ${skipped.join(", ")}`);
     return 0;
   } finally {
     progress.endLine();
@@ -77,5 +81,13 @@ export function diskForReading(path: string, flags: KeySettings): Disk {
       return withDataKey(disk, findDataKey(disk, directory, masterKeyOf(flags, directory)));
     if (hasDatabase(directory)) return withDataKey(disk, findDataKey(disk, directory, undefined));
   }
-  return disk;
+  if (!holdsEncryptedFile(disk, path)) return disk;
+  throw new EnvelopeError("MISSING_FILE", `${path} is encrypted: copy ${KEYRING_FILE} of its data directory beside it`);
+}
+
+/** Looks at the path itself, or at the files directly in it. */
+function holdsEncryptedFile(disk: Disk, path: string): boolean {
+  const statsOf = (one: string): Stats | undefined => statSync(one, { throwIfNoEntry: false });
+  const paths = statsOf(path)?.isDirectory() ? disk.list(path).map((name) => `${path}/${name}`) : [path];
+  return paths.some((one) => statsOf(one)?.isFile() && headerOf(disk, one) !== null);
 }

@@ -1,6 +1,6 @@
 /** Encrypted nodes and backups store no planted text, and a missing or wrong key changes nothing. */
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { zstdDecompressSync } from "node:zlib";
 import { connect } from "../../../src/client.ts";
@@ -150,6 +150,17 @@ test("a missing, wrong or malformed key ends with exit code 2 and one sentence, 
   await expectRefusal([...node, "--encryption-key-command", "yes"], "is not a key");
   await expectRefusal([...node, ...withKey(0), "--encryption-key-command", "true"], "not both");
   await expectRefusal(["node", ...ports, "--data", plain, ...withKey(0)], "is not encrypted");
+  const fresh = `${process.execPath} ${MAIN} keygen`;
+  await expectRefusal(["node", ...ports, "--data", at("new"), "--encryption-key-command", fresh], "another key each");
+  await expectRefusal(["rekey", data, ...withKey(0), "--new-key-command", fresh], "another key each");
+  await expectRefusal(["backup", data, "--key-file", join(data, "inside.key")], "protects nothing");
+  cpSync(join(data, "node.meta"), at("copy/node.meta"));
+  cpSync(join(data, "shard-0000"), at("copy of shard/shard-0000"), { recursive: true });
+  await expectRefusal(["inspect", at("copy/node.meta"), ...withKey(0)], "keys.meta");
+  await expectRefusal(["verify", at("copy of shard/shard-0000"), ...withKey(0)], "copy keys.meta");
+  cpSync(join(data, "keys.meta"), at("copy of shard/keys.meta"));
+  writeFileSync(at("windows.key"), Buffer.from(`\ufeff${keyText(0)}\r\n`, "utf16le"));
+  await succeed("verify", at("copy of shard/shard-0000"), "--encryption-key-file", at("windows.key"));
   for (const tool of [
     ["verify", data],
     ["inspect", join(data, "node.meta")],
@@ -162,7 +173,8 @@ test("a missing, wrong or malformed key ends with exit code 2 and one sentence, 
   expect([filesIn(data), filesIn(plain)]).toEqual(before);
   expect(statSync(KEYS[0]!).mode & 0o777).toBe(0o600);
 
-  await succeed("rekey", data, "--encryption-key-command", `cat ${KEYS[0]}`, "--new-key-file", KEYS[1]!);
+  const rekey = ["rekey", data, "--encryption-key-command", `cat ${KEYS[0]}`, "--new-key-file", KEYS[1]!];
+  expect(await runMain(rekey)).toMatchObject({ code: 0, err: expect.stringContaining("stay as they are: inside.key") });
   const changed = [...filesIn(data)].filter(([path, bytes]) => !bytes.equals(before[0]!.get(path)!));
   expect(changed.map(([path]) => basename(path)).sort()).toEqual(["LOCK", "keys.meta"]);
   await using db = await open({ path: data, encryptionKey: keyText(1) });
