@@ -8190,10 +8190,19 @@ var BATCH2 = {
       staleMs: from.count(),
       once: decodeOnce(from),
       isAtomic: from.boolean(),
-      operations: operations.read(from, operationsMax)
+      operations: readBatch(from, operationsMax)
     });
   }
 };
+function readBatch(from, countMax = 0) {
+  const count = from.array(from.remaining);
+  if (count > countMax)
+    throw new EnvelopeError("TOO_LARGE", `a batch has ${count} operations; the limit is ${countMax}`);
+  const batch = [];
+  while (batch.length < count)
+    batch.push(operation.read(from));
+  return batch;
+}
 function packHead(into, fieldCount, request) {
   packArray(into, fieldCount + tailCount(request));
   packInteger2(into, request.deadlineMs);
