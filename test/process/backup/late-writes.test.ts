@@ -32,7 +32,7 @@ test.each(["import", "restore"] as const)("writes that %s has abandoned do not u
   const [first, , third] = cluster.targets.split(",") as [string, string, string];
   const command = await TOOLS[tool](cluster.directory);
   const direct = cleanUp.adopt(await cluster.client([0]), (one) => one.close());
-  for (const link of cluster.links.from(2)) link.delayMs = 20;
+  for (const link of cluster.links.from(2)) link.delayMs = 100;
 
   const loading = cli(...command, "--target", `${third},${first}`);
   await until(async () => plain(await direct.command("EXISTS", "k300")) === "1");
