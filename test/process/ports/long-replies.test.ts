@@ -191,6 +191,6 @@ describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (w
       expect(await node.redis.eval("return 1", keys.length, ...keys).catch(String)).toContain("a script reads at most");
       await node.expectBounded();
     },
-    120_000,
+    { ...LATE_COLLECTION, timeout: 120_000 },
   );
 });
