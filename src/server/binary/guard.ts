@@ -2,14 +2,13 @@
  * Identifies a client of the binary protocol and checks its rights, for each request before its execution. Main thread
  * only.
  */
-import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Credentials, ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 import { type LoginOutcome, TOKEN_USER, tooManyLogins } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
-import { rightsText } from "../access/roles.ts";
 import { UNRECORDED } from "../access/audit-log.ts";
 import { WholeRange } from "./key-commands.ts";
 import { failure } from "./replies.ts";
@@ -52,7 +51,6 @@ const WRONG = failure("BAD_CREDENTIALS", "a wrong name, password or token, or on
 const NOT_KNOWN_YET = failure("UNAVAILABLE", "who may come in is not known to this node yet");
 const FORBIDDEN = failure("FORBIDDEN", "this user has no right to do that");
 
-const SHOWN_BYTES_MAX = 64;
 const KEY = new WholeRange();
 
 /** For a connection to a node that may have users. */
@@ -93,22 +91,7 @@ export class LoginGuard implements Guard {
   objection(request: BinaryRequest): ErrorReply | null {
     const login = this.#login;
     if (login.principal === ANYBODY || (!login.isStranger && needs(request, this.#has))) return null;
-    const refusal = this.refuse(nameOf(request), "bucket" in request ? request.bucket : "");
-    return refusal === FORBIDDEN ? this.#explained(request) : refusal;
-  }
-
-  /** Names the first missing right, unless its bucket is hidden from the user. */
-  #explained(request: BinaryRequest): ErrorReply {
-    let reply = FORBIDDEN;
-    needs(request, (rights, bucket, key) => {
-      if (this.#has(rights, bucket, key)) return true;
-      if (bucket === null || !this.principal.sees(bucket)) return false;
-      const place =
-        key === null || key.length === 0 ? "all keys" : JSON.stringify(text(key.subarray(0, SHOWN_BYTES_MAX)));
-      reply = failure("FORBIDDEN", `${FORBIDDEN.message}: it needs ${rightsText(rights)} on ${place} in ${bucket}`);
-      return false;
-    });
-    return reply;
+    return this.refuse(nameOf(request), "bucket" in request ? request.bucket : "");
   }
 
   refuse(name: string, bucket: string): ErrorReply {

@@ -100,10 +100,7 @@ test("a reader that writes, a key of somebody else, a bucket by guess, a path in
     "value",
   ]);
   const rest = { deadlineMs: 0, bucket: "0", mode: "linearizable", staleMs: 0, once: null, isAtomic: false } as const;
-  expect(await ann.call({ type: "batch", ...rest, operations: [put("ann:2"), put("b")] })).toMatchObject({
-    code: "FORBIDDEN",
-    message: expect.stringContaining('it needs write on "b" in 0'),
-  });
+  expect(said(await ann.call({ type: "batch", ...rest, operations: [put("ann:2"), put("b")] }))).toBe("FORBIDDEN");
   expect(await outcomes(ann, get("ann:2"))).toEqual(["absent"]);
 
   const bob = await loggedIn(node.port, "bob");
