@@ -6,9 +6,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { Redis } from "ioredis";
-import { BinaryClient } from "../../server/binary/binary-client.ts";
-import { until } from "../../server/http/served.ts";
-import { TestCluster } from "../test-cluster.ts";
+import { BinaryClient } from "../binary/binary-client.ts";
+import { until } from "../http/served.ts";
+import { TestCluster } from "../../process/test-cluster.ts";
 
 const MIB = 1024 * 1024;
 const CLIENT_MEMORY_BYTES = 128 * MIB;
