@@ -14,10 +14,10 @@
  * A last block of 1 to 15 bytes is padded with zeros before it is encrypted, and followed by as many plain zeros as it
  * had bytes. So the length of the file tells that of the content, and the header is never written again.
  */
-import { hkdfSync } from "node:crypto";
 import { equalBytes, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import type { DataKey, DiskFile } from "../disk.ts";
+import { derived } from "./sealed-format.ts";
 import { CIPHER_BLOCK_BYTES, XTS_KEY_BYTES } from "./xts.ts";
 
 export const FILE_HEADER_BYTES = 4096;
@@ -66,7 +66,7 @@ export function isHeaderIntact(file: DiskFile, header: FileHeader): boolean {
 }
 
 export function fileKey({ secret }: DataKey, salt: Uint8Array): Uint8Array {
-  return new Uint8Array(hkdfSync("sha256", secret, salt, "envelopedb file", XTS_KEY_BYTES));
+  return derived(secret, "file", XTS_KEY_BYTES, salt);
 }
 
 /** The length of a file whose content has this length. */
