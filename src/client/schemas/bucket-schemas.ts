@@ -1,4 +1,4 @@
-/** Implements `Schemas` (database.ts). */
+/** Implements `Schemas` (schema-types.ts). */
 import { text } from "../../core/bytes/bytes.ts";
 import { json } from "../codec.ts";
 import type {
