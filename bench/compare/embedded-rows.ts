@@ -12,13 +12,39 @@ interface StoreRow extends Row {
   readonly load: StoreLoad;
 }
 
+/** A row whose every round has new processes. */
+interface FreshRow extends Row {
+  readonly peer: StoreName;
+  readonly call: "firstRead" | "firstBatches" | "firstScans";
+}
+
 const ALL_PEERS: readonly StoreName[] = ["classic-level", "lmdb", "sqlite"];
 const IN_MEMORY: StoreData = { keys: 100_000, valueBytes: 100, isSynced: false, isFlushed: false };
 const IN_TABLES: StoreData = { ...IN_MEMORY, keys: 1_000_000, isFlushed: true };
 /** The workloads that insert come last, as YCSB recommends. */
 const YCSB_ORDER = ["a", "b", "c", "f", "d", "e"] as const;
 
+const FRESH_ROWS: readonly FreshRow[] = [
+  { name: "fresh-open", work: "import, `open`, first read", unit: " ms", goal: 0.5, peer: "lmdb", call: "firstRead" },
+  {
+    name: "fresh-batch",
+    work: "the first 100,000 keys, `batch()` of 100, `os`",
+    unit: "/s",
+    goal: 1.5,
+    peer: "classic-level",
+    call: "firstBatches",
+  },
+  { name: "fresh-scan", work: "then 1,000 `scan` of 100", unit: "/s", goal: 0.7, peer: "lmdb", call: "firstScans" },
+];
+
 export const EMBEDDED: readonly Suite[] = [
+  freshSuite(IN_MEMORY),
+  suite(
+    { ...IN_MEMORY, isSynced: true },
+    ["sqlite"],
+    [row("embedded-put-synced", "one caller awaits each `put`", 1, { type: "put" })],
+  ),
+  suite(IN_MEMORY, ["sqlite"], [row("embedded-put-os", "the same, `os`", 1, { type: "put" })]),
   suite(
     IN_MEMORY,
     ["classic-level"],
@@ -66,6 +92,33 @@ function row(name: string, work: string, goal: number, load: StoreLoad): StoreRo
   return { name, work, unit: "/s", goal, load };
 }
 
+function startStore(): Remote<StoreFunctions> {
+  return startRemote(join(import.meta.dir, "store-process.ts"));
+}
+
+function freshSuite(data: StoreData): Suite<FreshRow> {
+  return {
+    rows: FRESH_ROWS,
+    async *run(selected, plan) {
+      for (const row of selected) {
+        const names: StoreName[] = plan.peers.has(row.peer) ? ["EnvelopeDB", row.peer] : ["EnvelopeDB"];
+        const figures = await takeTurns(names, plan.rounds, async (name) => {
+          using directory = scratchDirectory();
+          const setup = { ...data, keys: scaled(data.keys, plan), name, path: directory.path };
+          if (row.call === "firstRead") {
+            using filler = startStore();
+            await filler.call("open", setup);
+            await filler.call("close", undefined);
+          }
+          using store = startStore();
+          return await store.call(row.call, setup);
+        });
+        yield { row, figures: names.map((contestant, i) => ({ contestant, values: figures[i]! })) };
+      }
+    },
+  };
+}
+
 function suite(data: StoreData, peers: readonly StoreName[], rows: readonly StoreRow[]): Suite<StoreRow> {
   return {
     rows,
@@ -75,7 +128,7 @@ function suite(data: StoreData, peers: readonly StoreName[], rows: readonly Stor
       const stores: Remote<StoreFunctions>[] = [];
       for (const name of names) {
         const { path } = started.use(scratchDirectory());
-        const store = started.use(startRemote<StoreFunctions>(join(import.meta.dir, "store-process.ts")));
+        const store = started.use(startStore());
         await store.call("open", { ...data, keys: scaled(data.keys, plan), name, path });
         stores.push(store);
       }

@@ -11,7 +11,10 @@ export interface StoreData {
   readonly isFlushed: boolean;
 }
 
+type StoreSetup = StoreData & { readonly name: StoreName; readonly path: string };
+
 export type StoreLoad =
+  | { readonly type: "put" }
   | { readonly type: "batch"; readonly operation: "update" | "insert" }
   | { readonly type: "get" | "scan"; readonly isAwaited: boolean }
   | { readonly type: "ycsb"; readonly mix: MixName; readonly callers: number };
@@ -38,17 +41,54 @@ let values: Uint8Array[];
 /** A scan from a later key may reach the end of the data. */
 let lastFullScan: string;
 
-async function open(given: StoreData & { name: StoreName; path: string }): Promise<void> {
-  store = await STORES[given.name](given.path, given.isSynced, given.valueBytes);
+function makeData(given: StoreData): void {
   workload = new Workload(given.keys);
   keys = Array.from({ length: given.keys }, (_, number) => newKey(number));
   values = Array.from({ length: VALUE_COUNT }, () => randomValue(given.valueBytes, random));
   lastFullScan = keys.toSorted().at(-SCAN)!;
+}
+
+async function open(given: StoreSetup): Promise<void> {
+  store = await STORES[given.name](given.path, given.isSynced, given.valueBytes);
+  makeData(given);
   const count = Math.ceil(FILL_BYTES / given.valueBytes);
   for (let i = 0; i < given.keys; i += count) {
     await store.putMany(keys.slice(i, i + count).map((key) => [key, nextValue()]));
   }
   if (given.isFlushed) await store.flush?.();
+}
+
+async function close(): Promise<void> {
+  await store.close();
+}
+
+/** Returns the milliseconds from loading the library to the first value of a filled store. */
+async function firstRead(given: StoreSetup): Promise<number> {
+  values = [new Uint8Array(given.valueBytes)];
+  const startMs = performance.now();
+  store = await STORES[given.name](given.path, given.isSynced, given.valueBytes);
+  checkValue(await store.get(newKey(given.keys >> 1)));
+  return performance.now() - startMs;
+}
+
+/** Fills a new store by atomic batches. Returns keys a second. */
+async function firstBatches(given: StoreSetup): Promise<number> {
+  makeData(given);
+  store = await STORES[given.name](given.path, given.isSynced, given.valueBytes);
+  const write = store.putAtomically ?? store.putMany;
+  const startMs = performance.now();
+  for (let i = 0; i < keys.length; i += BATCH) await write(keys.slice(i, i + BATCH).map((key) => [key, nextValue()]));
+  return (keys.length * 1000) / (performance.now() - startMs);
+}
+
+/** Fills a new store, and then scans as many entries as it has. Returns entries a second. */
+async function firstScans(given: StoreSetup): Promise<number> {
+  await firstBatches(given);
+  workload.use("get");
+  drawnKeys = Array.from({ length: keys.length / SCAN }, () => newKey(workload.nextKey("read")));
+  const startMs = performance.now();
+  const entries = await scans(store.awaited ?? store, drawnKeys.length);
+  return (entries * 1000) / (performance.now() - startMs);
 }
 
 /** Returns operations a second; for batches and plain scans, keys a second. */
@@ -73,6 +113,7 @@ async function run({ load, seconds }: { load: StoreLoad; seconds: number }): Pro
 function step(load: StoreLoad): Promise<number> {
   if (load.type === "batch") return batch(load.operation);
   if (load.type === "ycsb") return mixed(32);
+  if (load.type === "put") return puts(16);
   const reader = load.isAwaited ? (store.awaited ?? store) : store;
   return load.type === "get" ? gets(reader, 256) : scans(reader, 8);
 }
@@ -83,6 +124,13 @@ async function batch(operation: "update" | "insert"): Promise<number> {
     pairs.push([operation === "update" ? nextDrawnKey() : keyOf(workload.nextKey(operation)), nextValue()]);
   await store.putMany(pairs);
   return BATCH;
+}
+
+/** The caller awaits each put, also a synchronous one. */
+async function puts(count: number): Promise<number> {
+  const put = store.putAlone ?? store.put;
+  for (let i = 0; i < count; i++) await put(nextDrawnKey(), nextValue());
+  return count;
 }
 
 async function gets(reader: Pick<Store, "get">, count: number): Promise<number> {
@@ -158,6 +206,6 @@ function nextValue(): Uint8Array {
   return values[random.below(VALUE_COUNT)]!;
 }
 
-const functions = { open, run };
+const functions = { open, run, close, firstRead, firstBatches, firstScans };
 export type StoreFunctions = typeof functions;
 offer(functions);

@@ -1,11 +1,10 @@
 /**
  * The embedded stores behind one interface, each through its quickest ordinary calls. Keys are strings. Values are bytes that
  * the caller may keep. A synced store answers a write after its sync; another one after the write to the system.
+ * Each store's library is loaded when it is opened, so that a row can include that time.
  */
-import { Database } from "bun:sqlite";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { bytes, open } from "../../src/embedded.ts";
 
 export type Pair = readonly [string, Uint8Array];
 type Found = Uint8Array | undefined;
@@ -14,6 +13,11 @@ export interface Store {
   get(key: string): Found | Promise<Found>;
   put(key: string, value: Uint8Array): PromiseLike<unknown>;
   putMany(pairs: readonly Pair[]): unknown;
+  /** The put of a caller that has no other to share a commit with, if it is quicker than `put`. */
+  putAlone?(key: string, value: Uint8Array): unknown;
+  /** Writes all pairs or none, where `putMany` does not promise that. */
+  putAtomically?(pairs: readonly Pair[]): unknown;
+  close(): unknown;
   /** Reads up to `limit` entries from `start` on. Returns the sum of the lengths of their keys and values. */
   scan(start: string, limit: number): number | Promise<number>;
   /** Moves all data from memtables to tables. */
@@ -33,6 +37,7 @@ const MAP_BYTES = 16 * 1024 ** 3;
 const requirePeer = createRequire(join(import.meta.dir, "../engine/package.json"));
 
 async function openEnvelope(path: string, isSynced: boolean): Promise<Store> {
+  const { bytes, open } = await import("../../src/embedded.ts");
   const db = await open({ path, durability: isSynced ? "sync" : "os" });
   const bucket = db.bucket("0", { codec: bytes });
   const awaited = {
@@ -47,6 +52,12 @@ async function openEnvelope(path: string, isSynced: boolean): Promise<Store> {
     get: (key) => bucket.getSync(key),
     put: (key, value) => bucket.put(key, value),
     putMany: (pairs) => bucket.putMany(pairs),
+    putAtomically(pairs) {
+      const batch = bucket.batch();
+      for (const [key, value] of pairs) batch.put(key, value);
+      return batch.commit({ atomic: true });
+    },
+    close: () => db.close(),
     scan: (start, limit) => lengthOf(bucket.scanSync({ start, limit })),
     async flush() {
       const client = new Bun.RedisClient(`redis://${(await db.serve({ client: "127.0.0.1:0" })).client}`);
@@ -71,6 +82,7 @@ async function openLevel(path: string, sync: boolean): Promise<Store> {
     get: (key) => level.getSync(key),
     put: groupCommit(putMany),
     putMany,
+    close: () => level.close(),
     async scan(gte, limit) {
       const entries: Pair[] = await level.iterator({ gte, limit, highWaterMarkBytes: BUFFER_BYTES }).all();
       return entries.reduce((length, [key, value]) => length + key.length + value.length, 0);
@@ -90,11 +102,13 @@ async function openLmdb(path: string, isSynced: boolean): Promise<Store> {
     get: (key) => lmdb.get(key),
     put: groupCommit(putMany),
     putMany,
+    close: () => lmdb.close(),
     scan: (start, limit) => lengthOf(lmdb.getRange({ start, limit })),
   };
 }
 
 async function openSqlite(path: string, isSynced: boolean, valueBytes: number): Promise<Store> {
+  const { Database } = await import("bun:sqlite");
   const db = new Database(join(path, "sqlite"));
   db.run(
     `PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = ${isSynced ? "FULL" : "OFF"}`,
@@ -113,6 +127,8 @@ async function openSqlite(path: string, isSynced: boolean, valueBytes: number): 
     get: (key) => select.get(key)?.value,
     put: groupCommit(putMany),
     putMany,
+    putAlone: (key, value) => upsert.run(key, value),
+    close: () => db.close(),
     scan: (start, limit) => lengthOf(range.all(start, limit)),
   };
 }
