@@ -1,5 +1,5 @@
 /**
- * The protocols of the load generator. A request is a template in which only the key changes, and replies are checked in place,
+ * The protocols of the load generator. A request is a template in which only the keys change, and replies are checked in place,
  * so that the generator costs little, and about the same for every server. An unexpected reply throws: errors and misses are quick
  * and must not count as work.
  */
@@ -21,16 +21,21 @@ export type NewDialect = (send: (bytes: Buffer) => void) => Dialect;
 
 export class Template {
   readonly bytes: Buffer;
-  readonly #lastDigit: number;
+  readonly #lastDigits: number[];
 
   constructor(...parts: readonly (string | Uint8Array)[]) {
     this.bytes = joined(...parts);
-    this.#lastDigit = this.bytes.indexOf(BLANK_KEY) + BLANK_KEY.length - 1;
+    const blanks = [...this.bytes.toString("latin1").matchAll(new RegExp(BLANK_KEY, "g"))];
+    this.#lastDigits = blanks.map(({ index }) => index + BLANK_KEY.length - 1);
   }
 
-  write(into: Buffer, offset: number, key: number): number {
+  /** `draw` gives the keys after the first. */
+  write(into: Buffer, offset: number, key: number, draw?: () => number): number {
     into.set(this.bytes, offset);
-    for (let rest = key, at = offset + this.#lastDigit; rest > 0; rest = (rest / 10) | 0) into[at--] = 48 + (rest % 10);
+    for (let i = 0; i < this.#lastDigits.length; i++) {
+      let at = offset + this.#lastDigits[i]!;
+      for (let rest = i === 0 ? key : draw!(); rest > 0; rest = (rest / 10) | 0) into[at--] = 48 + (rest % 10);
+    }
     return offset + this.bytes.length;
   }
 }
@@ -40,11 +45,59 @@ export function joined(...parts: readonly (string | Uint8Array)[]): Buffer {
 }
 
 export function resp(value: Buffer): NewDialect {
-  const key = `$${BLANK_KEY.length}\r\n${BLANK_KEY}\r\n`;
-  const bulk = joined(`$${value.length}\r\n`, value, "\r\n");
-  const read = { request: new Template("*2\r\n$3\r\nGET\r\n", key), reply: bulk };
-  const write = { request: new Template("*3\r\n$3\r\nSET\r\n", key, bulk), reply: joined("+OK\r\n") };
+  const read = { request: new Template(command("GET", BLANK_KEY)), reply: bulk(value) };
+  const write = { request: new Template(command("SET", BLANK_KEY, value)), reply: joined(OK) };
   return () => new KnownReplies(read, write);
+}
+
+/** A rate limiter. Its reply is constant, so that the generator can check it. */
+export const SCRIPT = `redis.call('get', KEYS[1]) redis.call('incr', KEYS[1]) redis.call('pexpire', KEYS[1], ARGV[1])
+  return redis.call('pttl', KEYS[1]) > 0`;
+
+const OK = "+OK\r\n";
+
+/** RESP requests with several keys or commands. Each counts as one request. */
+export const COMPOUNDS = {
+  mset: {
+    text: "MSET of 10",
+    request: (value) => command("MSET", ...times(10, BLANK_KEY, value)),
+    reply: () => joined(OK),
+  },
+  mget: {
+    text: "MGET of 10",
+    request: () => command("MGET", ...times(10, BLANK_KEY)),
+    reply: (value) => joined("*10\r\n", ...times(10, bulk(value))),
+  },
+  multi: {
+    text: "MULTI of 2 SETs",
+    request: (value) => joined(command("MULTI"), ...times(2, command("SET", BLANK_KEY, value)), command("EXEC")),
+    reply: () => joined(OK, ...times(2, "+QUEUED\r\n"), "*2\r\n", OK, OK),
+  },
+  script: {
+    text: "script of four calls",
+    request: () => command("EVALSHA", Bun.SHA1.hash(SCRIPT, "hex"), "1", `count:${BLANK_KEY}`, "60000"),
+    reply: () => joined(":1\r\n"),
+  },
+} as const satisfies Record<string, { text: string; request(value: Buffer): Buffer; reply(value: Buffer): Buffer }>;
+
+export type CompoundName = keyof typeof COMPOUNDS;
+
+export function respCompound(name: CompoundName, value: Buffer, draw: () => number): NewDialect {
+  const exchange = { request: new Template(COMPOUNDS[name].request(value)), reply: COMPOUNDS[name].reply(value), draw };
+  // The end of the reply says whether EXEC succeeded.
+  return () => new KnownReplies(exchange, exchange, name === "multi" ? Infinity : HEAD_BYTES);
+}
+
+function command(...words: readonly (string | Buffer)[]): Buffer {
+  return joined(`*${words.length}\r\n`, ...words.map(bulk));
+}
+
+function bulk(word: string | Buffer): Buffer {
+  return joined(`$${word.length}\r\n`, word, "\r\n");
+}
+
+function times(count: number, ...parts: readonly (string | Buffer)[]): (string | Buffer)[] {
+  return Array.from({ length: count }, () => parts).flat();
 }
 
 /** The meta commands, whose replies are the shortest. */
@@ -58,23 +111,26 @@ export function memcached(value: Buffer): NewDialect {
 interface Exchange {
   readonly request: Template;
   readonly reply: Buffer;
+  readonly draw?: () => number;
 }
 
 /** The head of a reply has its type and length. */
-const CHECKED_BYTES = 8;
+const HEAD_BYTES = 8;
 
 /** A protocol whose replies arrive in order and are known in advance. */
 class KnownReplies implements Dialect {
   readonly requestBytes: number;
   readonly #read: Exchange;
   readonly #write: Exchange;
+  readonly #checkedBytes: number;
   readonly #expected: Buffer[] = [];
   #sent = 0;
   #answered = 0;
   /** Bytes of the current reply in earlier chunks. */
   #seen = 0;
 
-  constructor(read: Exchange, write: Exchange) {
+  constructor(read: Exchange, write: Exchange, checkedBytes = HEAD_BYTES) {
+    this.#checkedBytes = checkedBytes;
     this.#read = read;
     this.#write = write;
     this.requestBytes = write.request.bytes.length;
@@ -82,9 +138,9 @@ class KnownReplies implements Dialect {
 
   encode(into: Buffer, offset: number, isWrite: boolean, key: number): number {
     if (this.#answered === this.#sent) this.#answered = this.#sent = 0;
-    const { request, reply } = isWrite ? this.#write : this.#read;
+    const { request, reply, draw } = isWrite ? this.#write : this.#read;
     this.#expected[this.#sent++] = reply;
-    return request.write(into, offset, key);
+    return request.write(into, offset, key, draw);
   }
 
   receive(chunk: Buffer): number {
@@ -94,7 +150,7 @@ class KnownReplies implements Dialect {
       if (reply === undefined || this.#answered === this.#sent) throw unexpected(chunk, at);
       const seen = this.#seen;
       const length = Math.min(reply.length - seen, chunk.length - at);
-      for (let i = Math.min(length, CHECKED_BYTES - seen) - 1; i >= 0; i--) {
+      for (let i = Math.min(length, this.#checkedBytes - seen) - 1; i >= 0; i--) {
         if (chunk[at + i] !== reply[seen + i]) throw unexpected(chunk, at);
       }
       at += length;

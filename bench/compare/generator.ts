@@ -3,9 +3,11 @@
  * are due at fixed times, and their latency counts from then: a stall also shows in the requests that it held back.
  */
 import { build } from "hdr-histogram-js";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { parseTargets } from "../../src/client/target.ts";
 import { Random } from "../../src/core/random.ts";
 import type { Server } from "../support/servers.ts";
-import { type Dialect, memcached, type NewDialect, resp } from "./dialects.ts";
+import { type CompoundName, type Dialect, memcached, type NewDialect, resp, respCompound, SCRIPT } from "./dialects.ts";
 import { etcd } from "./etcd-dialect.ts";
 import { type MixName, randomValue, type Workload } from "./workload.ts";
 
@@ -14,6 +16,8 @@ const SILENCE_SECONDS_MAX = 60;
 
 export interface Traffic {
   readonly mix: MixName;
+  /** Sent in place of the operations of the mix, which then only chooses the keys. */
+  readonly compound?: CompoundName;
   readonly clients: number;
   readonly depth: number;
   /** The run ends at the first of these limits. */
@@ -37,7 +41,11 @@ export interface Generated {
 }
 
 export async function generate(target: Target, workload: Workload, traffic: Traffic): Promise<Generated> {
-  const newDialect = DIALECTS[target.protocol](randomValue(target.valueBytes, new Random(3)));
+  const value = randomValue(target.valueBytes, new Random(3));
+  const { compound } = traffic;
+  const draw = (): number => workload.nextKey("update");
+  const newDialect = compound === undefined ? DIALECTS[target.protocol](value) : respCompound(compound, value, draw);
+  if (compound === "script") for (const port of target.ports) await loadScript(port);
   workload.use(traffic.mix);
   const run = new Run(workload, traffic);
   using open = new DisposableStack();
@@ -46,6 +54,11 @@ export async function generate(target: Target, workload: Workload, traffic: Traf
     open.defer(() => socket.terminate());
   }
   return await run.measure();
+}
+
+async function loadScript(port: number): Promise<void> {
+  using client = await RespClient.connect({ targets: parseTargets(`127.0.0.1:${port}`), protocol: 2 });
+  await client.command("SCRIPT", "LOAD", SCRIPT);
 }
 
 function connect(port: number, run: Run, newDialect: NewDialect): Promise<Bun.Socket<Client>> {

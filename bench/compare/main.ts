@@ -6,6 +6,7 @@ import { realNumber, wholeNumber } from "../../src/cli/options.ts";
 import { selectionFrom } from "../support/selection.ts";
 import { printTable } from "../support/table.ts";
 import { chartOf } from "./chart.ts";
+import { COLD } from "./cold-rows.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
 import { barsIn, cellsOf, remarksOf, withResult } from "./report.ts";
@@ -18,7 +19,7 @@ const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("1k", 1_000, 100_000),
   suite("64k", 65_536, 2_000),
 ]);
-const SUITES = [...EMBEDDED, ...SERVERS, ...ENGINE, MEMORY, ...MATRIX];
+const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...ENGINE, MEMORY, ...MATRIX];
 const ROWS = SUITES.flatMap(({ rows }) => rows);
 const NAMES = ROWS.map(({ name }) => name);
 
@@ -26,6 +27,7 @@ const NAMES = ROWS.map(({ name }) => name);
 const PEERS: Readonly<Record<string, string | null>> = {
   valkey: missingProgram("valkey-server"),
   redis: missingProgram("redis-server"),
+  kvrocks: missingProgram("kvrocks"),
   memcached: missingProgram("memcached"),
   etcd: missingProgram("etcd"),
   rocksdb: missingProgram("db_bench"),

@@ -1,71 +1,38 @@
-/** The rows of servers: one node beside Valkey or Redis (and memcached, for reads), three nodes beside three of etcd. */
-import { join } from "node:path";
-import { memoryBytes, processorMicros, untilIdle } from "../support/processes.ts";
-import { startRemote } from "../support/remote.ts";
-import { type Server, startEtcd, startMemcached, startNodes, startRedis } from "../support/servers.ts";
+/** The rows of warm servers: one node beside Valkey, Kvrocks and memcached, three nodes beside three of etcd. */
+import { memoryBytes, untilIdle } from "../support/processes.ts";
+import { type Server, startEtcd, startMemcached, startNodes } from "../support/servers.ts";
 import { medians, takeTurns } from "../support/turns.ts";
-import type { GeneratorFunctions } from "./generator-process.ts";
-import type { Generated, Traffic } from "./generator.ts";
-import { type Plan, type Result, type Row, type Suite, scaled } from "./row.ts";
+import {
+  Contestant,
+  type Data,
+  namesOf,
+  respPeers,
+  resultOf,
+  type Sample,
+  type ServerRow,
+  TEN_MILLION,
+  USUAL,
+} from "./contestant.ts";
+import { COMPOUNDS, type CompoundName } from "./dialects.ts";
+import type { Traffic } from "./generator.ts";
+import { type Plan, type Result, type Suite, scaled } from "./row.ts";
 import { MIXES, type MixName } from "./workload.ts";
 
-interface ServerRow extends Row {
-  readonly traffic: Traffic;
-}
-
-interface Sample extends Generated {
-  readonly serverMicros: number;
-}
-
-interface Data {
-  readonly keys: number;
-  readonly valueBytes: number;
+interface Setup extends Data {
+  readonly shards?: number;
   readonly isInTables?: boolean;
+  readonly hasMemcached?: boolean;
 }
 
-const USUAL: Data = { keys: 100_000, valueBytes: 100 };
 const PARTIAL_LOAD = 0.7;
 /** Code that runs once for each sync takes this long to be compiled. */
 const WARM_UP_ROUNDS = 10;
 /** The matrix leaves out loads with more bytes under way, which exceed a node's default `clientMemoryBytes`. */
 const INFLIGHT_BYTES_MAX = 256 * 1024 * 1024;
-const FILL_BATCH_BYTES = 25_600;
-
-/** A server with its load generator. */
-class Contestant implements Disposable {
-  readonly server: Server;
-  readonly #data: Data;
-  readonly #generator = startRemote<GeneratorFunctions>(join(import.meta.dir, "generator-process.ts"));
-
-  constructor(server: Server, data: Data, plan: Plan) {
-    this.server = server;
-    this.#data = { ...data, keys: scaled(data.keys, plan) };
-  }
-
-  /** The processor time includes the background work that follows the load. */
-  async run(traffic: Traffic): Promise<Sample> {
-    const { protocol, ports, pids } = this.server;
-    const { keys, valueBytes } = this.#data;
-    const before = processorMicros(pids);
-    const generated = await this.#generator.call("run", { target: { protocol, ports, valueBytes }, keys, traffic });
-    await untilIdle(pids);
-    return { ...generated, serverMicros: (processorMicros(pids) - before) / generated.requests };
-  }
-
-  async fill(): Promise<void> {
-    const { keys, valueBytes } = this.#data;
-    await this.run({ mix: "fill", clients: 16, depth: Math.ceil(FILL_BATCH_BYTES / valueBytes), requests: keys });
-  }
-
-  [Symbol.dispose](): void {
-    this.#generator[Symbol.dispose]();
-    this.server[Symbol.dispose]();
-  }
-}
 
 const THREE_NODES: Suite = {
   rows: [
-    { name: "cluster-fresh", work: "SET through all of three nodes, after 5 s of load", unit: "/s" },
+    { name: "cluster-fresh", work: "SET through all of three nodes, after 5 s of load", unit: "/s", goal: 6 },
     { name: "cluster-rate", work: "the same after a minute", unit: "/s", goal: 6 },
     { name: "cluster-processor", work: "processor time of such a SET", unit: " µs", goal: 7 },
   ],
@@ -83,7 +50,7 @@ const THREE_NODES: Suite = {
     // Three processes on shared cores spend a quarter of their time in the compiler until then. etcd needs no such time.
     await own.run({ ...traffic, seconds: 45 * plan.seconds });
     const warm = await turns();
-    for (const row of selected) yield resultOf(row, contestants, row.name === "cluster-fresh" ? fresh : warm);
+    for (const row of selected) yield resultOf(row, namesOf(contestants), row.name === "cluster-fresh" ? fresh : warm);
   },
 };
 
@@ -102,14 +69,33 @@ export const MEMORY: Suite = {
 };
 
 export const SERVERS: readonly Suite[] = [
-  oneNode(USUAL, false, [
+  oneNode(USUAL, [
     row("server-set-1", "set", 1, 1.3),
     row("server-set-16", "set", 16, 1.6),
     row("server-get-1", "get", 1, 1),
     row("server-get-16", "get", 16, 1.25),
     { ...row("server-p99", "set", 1, 1), work: "p99 of SET at 70 % of the slower one's rate", unit: " ms" },
   ]),
-  oneNode({ ...USUAL, keys: 10_000_000, isInTables: true }, false, [
+  oneNode(USUAL, [
+    compoundRow("mset", "mset", 1, 1),
+    compoundRow("mget", "mget", 1, 1),
+    compoundRow("multi", "multi", 1, 1),
+    compoundRow("script-1", "script", 1, 0.9),
+    compoundRow("script-16", "script", 16, 0.6),
+  ]),
+  oneNode(
+    { ...USUAL, shards: 4 },
+    [
+      compoundRow("shards-mset", "mset", 1, 0.4),
+      compoundRow("shards-mget", "mget", 1, 0.8),
+      compoundRow("shards-multi", "multi", 1, 0.4),
+      compoundRow("shards-mset-16", "mset", 16, 0.4),
+      compoundRow("shards-mset-128", "mset", 128, 0.4),
+    ].map((each) => ({ ...each, work: `${each.work}, over four shards` })),
+  ),
+  largeValues(4, 20_000, 0.9),
+  largeValues(64, 2_000, 0.8),
+  oneNode({ ...TEN_MILLION, isInTables: true }, [
     { ...row("tables-get-1", "get", 1, 0.7), work: "GET, 10 M keys in tables; the peer's in memory" },
     { ...row("tables-get-16", "get", 16, 0.5), work: "the same, 16 deep" },
     {
@@ -134,32 +120,42 @@ export function serverMatrix(size: string, valueBytes: number, keys: number): Su
       }
     }
   }
-  return oneNode({ keys, valueBytes }, true, rows);
+  return oneNode({ keys, valueBytes, hasMemcached: true }, rows);
 }
 
 function row(name: string, mix: MixName, depth: number, goal: number): ServerRow {
   return { name, work: `${MIXES[mix].text}, ${depth} deep`, unit: "/s", goal, traffic: { mix, clients: 50, depth } };
 }
 
-function oneNode(data: Data, hasMemcached: boolean, rows: readonly ServerRow[]): Suite<ServerRow> {
+function compoundRow(name: string, compound: CompoundName, depth: number, goal: number): ServerRow {
+  const work = COMPOUNDS[compound].text + (depth === 1 ? "" : `, ${depth} deep`);
+  return { name, work, unit: "/s", goal, traffic: { mix: "set", compound, clients: 50, depth } };
+}
+
+function largeValues(kilobytes: number, keys: number, getGoal: number): Suite {
+  const rows = (["set", "get"] as const).map((mix) => ({
+    ...row(`large-${mix}-${kilobytes}k`, mix, 1, mix === "set" ? 1 : getGoal),
+    work: `${MIXES[mix].text} of ${kilobytes} KB, ${keys.toLocaleString("en")} keys`,
+  }));
+  return oneNode({ keys, valueBytes: kilobytes * 1024 }, rows);
+}
+
+function oneNode(setup: Setup, rows: readonly ServerRow[]): Suite<ServerRow> {
   return {
     rows,
     async *run(selected, plan) {
       using started = new DisposableStack();
-      const enter = (server: Server): Contestant => started.use(new Contestant(server, data, plan));
-      const node = await startNodes({ flags: plan.nodeFlags });
+      const enter = (server: Server): Contestant => started.use(new Contestant(server, setup, plan));
+      const node = await startNodes({ shards: setup.shards ?? 1, flags: plan.nodeFlags });
       const all = [enter(node)];
-      const redis = (["valkey", "redis"] as const).find((name) => plan.peers.has(name));
-      if (redis !== undefined) all.push(enter(await startRedis(`${redis}-server`, data.isInTables !== true)));
-      if (hasMemcached && plan.peers.has("memcached")) all.push(enter(await startMemcached()));
+      for (const start of respPeers(plan, setup.isInTables !== true)) all.push(enter(await start()));
+      if (setup.hasMemcached === true && plan.peers.has("memcached")) all.push(enter(await startMemcached()));
       await Promise.all(all.map((contestant) => contestant.fill()));
-      if (data.isInTables === true) {
+      if (setup.isInTables === true) {
         await node.command(["FLUSH"]);
         await untilIdle(node.pids);
         console.error("The tables are written.");
-        // The first read of a block maps it and verifies its checksum. A long-running server has done that.
-        const requests = scaled(data.keys / 4, plan);
-        for (const one of all) await one.run({ mix: "get", clients: 50, depth: 64, requests });
+        for (const contestant of all) await contestant.readTables();
       }
       for (const row of selected) {
         // memcached cannot sync, so it takes part only where nothing is written.
@@ -174,21 +170,14 @@ function oneNode(data: Data, hasMemcached: boolean, rows: readonly ServerRow[]):
 async function measure(row: ServerRow, contestants: readonly Contestant[], plan: Plan): Promise<Result> {
   const turns = (rounds: number, traffic: Traffic): Promise<Sample[][]> =>
     takeTurns(contestants, rounds, (contestant) => contestant.run({ ...traffic, seconds: plan.seconds }));
-  const seconds = (row.goal === undefined ? 1 : WARM_UP_ROUNDS) * plan.seconds;
-  for (const contestant of contestants) await contestant.run({ ...row.traffic, seconds });
+  for (const [i, contestant] of contestants.entries()) {
+    // The peers have no compiler to wait for.
+    const rounds = i === 0 && row.goal !== undefined ? WARM_UP_ROUNDS : 1;
+    await contestant.run({ ...row.traffic, seconds: rounds * plan.seconds });
+  }
   const samples = await turns(plan.rounds, row.traffic);
-  if (row.unit !== " ms") return resultOf(row, contestants, samples);
+  if (row.unit !== " ms") return resultOf(row, namesOf(contestants), samples);
   const paced = { ...row.traffic, rate: PARTIAL_LOAD * Math.min(...samples.map((own) => medians(own).rate)) };
   await turns(1, paced);
-  return resultOf(row, contestants, await turns(plan.rounds, paced));
-}
-
-function resultOf(row: Row, contestants: readonly Contestant[], samples: readonly Sample[][]): Result {
-  const field = row.unit === "/s" ? "rate" : row.unit === " ms" ? "p99Ms" : "serverMicros";
-  const figures = samples.map((own, i) => {
-    const { generatorShare, serverMicros } = medians(own);
-    const values = own.map((sample) => sample[field]);
-    return { contestant: contestants[i]!.server.name, values, generatorShare, serverMicros };
-  });
-  return { row, figures };
+  return resultOf(row, namesOf(contestants), await turns(plan.rounds, paced));
 }

@@ -1,8 +1,9 @@
 /** Starts nodes and other servers for a benchmark: on free ports of 127.0.0.1, with temporary directories. */
 import { join } from "node:path";
 import { replyText } from "../../src/cli/resp/reply.ts";
+import { follow, freeBasePort } from "../../test/cli/cluster/followed-cluster.ts";
 import { freePorts } from "../../test/process/free-ports.ts";
-import { type ClusterShape, TestCluster } from "../../test/process/test-cluster.ts";
+import { type ClusterShape, MAIN, TestCluster } from "../../test/process/test-cluster.ts";
 import { cleanedUp, outputOf, scratchDirectory } from "./processes.ts";
 
 const HOST = "127.0.0.1";
@@ -60,6 +61,27 @@ export async function startRedis(program: "valkey-server" | "redis-server", isSy
   return await startPeer("resp", ports, [command], acceptsConnections);
 }
 
+export async function startKvrocks(isSynced: boolean): Promise<Server> {
+  const ports = await freePorts(1);
+  const command = ["kvrocks", "--bind", HOST, "--port", String(ports[0]), "--dir", "."];
+  const settings = ["--workers", String(navigator.hardwareConcurrency), "--rocksdb.write_options.sync"];
+  return await startPeer("resp", ports, [[...command, ...settings, isSynced ? "yes" : "no"]], acceptsConnections);
+}
+
+/** The three nodes of `bun run cluster`, once the command has said that they are ready. */
+export async function startClusterCommand(): Promise<Server> {
+  using starting = new DisposableStack();
+  const { path } = starting.use(scratchDirectory());
+  const base = await freeBasePort();
+  const command = [process.execPath, MAIN, "cluster", "--base-port", String(base), "--data", path];
+  const child = Bun.spawn(command, { stdout: "pipe", stderr: "ignore", detached: true });
+  starting.use(cleanedUp(() => child.exitCode === null && process.kill(-child.pid, "SIGKILL")));
+  await follow(child.stdout).until(new RegExp(`:${base + 2}`));
+  const started = starting.move();
+  const ports = [base, base + 1, base + 2];
+  return { name: "EnvelopeDB", protocol: "resp", ports, pids: [child.pid], [Symbol.dispose]: () => started.dispose() };
+}
+
 export async function startMemcached(): Promise<Server> {
   const ports = await freePorts(1);
   // The user matters only to root, as which memcached refuses to run.
@@ -89,7 +111,7 @@ async function startPeer(
   isReady: (port: number) => Promise<boolean>,
 ): Promise<Server> {
   const version = await outputOf([commands[0]![0]!, "--version"]);
-  const name = `${version.split(" ")[0]} ${/\d+\.\d+/.exec(version)?.[0]}`;
+  const name = `${version.split(" ")[0]!.replace("kvrocks", "Kvrocks")} ${/\d+\.\d+/.exec(version)?.[0]}`;
   using starting = new DisposableStack();
   const { path } = starting.use(scratchDirectory());
   const log = Bun.file(join(path, "errors.log"));
