@@ -11,7 +11,6 @@ import { pinoLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import type { NodeSettings } from "../node/config.ts";
 import { type RunningNode, startNode } from "../node/start-node.ts";
-import { checkMayRejoin, isLeftOut, joinAgain } from "./cluster/cleared-member.ts";
 import {
   establishedOthers,
   type LocalMember,
@@ -53,10 +52,11 @@ export async function runNode(command: NodeCommand): Promise<number> {
     throw cause;
   }
   const others = member === null ? [] : establishedOthers(member, settings.data);
+  const cleared = member === null ? null : await import("./cluster/cleared-member.ts");
   if (member?.clear) {
     // A malformed key must be refused before the data is deleted.
     masterKeyOf(settings, settings.data);
-    await checkMayRejoin(others);
+    await cleared?.checkMayRejoin(others);
     prepareDirectory(settings.data, true);
   }
   const log = pinoLog(settings.logLevel, { node: settings.id });
@@ -72,10 +72,14 @@ export async function runNode(command: NodeCommand): Promise<number> {
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
   tell(`${settings.id} ready on ${node.clientAddress}\n`, log);
   const ended = endOf(node, stop);
-  if (others.length > 0 && (await Promise.race([ended, isLeftOut(node, others, stop)])) === true) {
+  if (
+    cleared !== null &&
+    others.length > 0 &&
+    (await Promise.race([ended, cleared.isLeftOut(node, others, stop)])) === true
+  ) {
     log.warn("the other members have kept their data, so this one is removed from them and joins again");
     await node.stop();
-    return joinAgain(settings, { flags, configFile }, others, stop);
+    return cleared.joinAgain(settings, { flags, configFile }, others, stop);
   }
   const end = await ended;
   if (typeof end !== "string") {

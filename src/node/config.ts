@@ -10,7 +10,6 @@
  * A refused value or an unknown name is an EnvelopeError of code CONFIG that names the setting and its source. This
  * file reads nothing itself: the caller passes flags, environment, the text of the file and the number of cores.
  */
-import type { z } from "zod";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { SettingScope } from "../core/reports/node-figures.ts";
@@ -22,7 +21,7 @@ import {
   type SettingName,
   TOPICS,
 } from "../core/settings/setting-table.ts";
-import { choicesOf } from "../core/settings/setting-types.ts";
+import type { Parsed } from "../core/settings/setting-types.ts";
 import { readToml, type SettingsFile } from "./config-file.ts";
 import { defaultShards, type MemoryPlan, planResources, type ResourceRequest } from "./resource-plan.ts";
 
@@ -97,7 +96,8 @@ export interface SettingDoc {
 /** All settings with their names, in order, for help texts and reference pages. */
 export function settingDocs(): readonly SettingDoc[] {
   return SETTING_NAMES.map((key) => {
-    const fallback: unknown = SETTINGS[key].type.parse(undefined);
+    const unset = SETTINGS[key].type.parse(undefined);
+    const fallback = "value" in unset ? unset.value : undefined;
     const isShown = fallback !== undefined && fallback !== "" && !Array.isArray(fallback);
     const shown = isShown ? String(fallback) : null;
     return {
@@ -107,7 +107,7 @@ export function settingDocs(): readonly SettingDoc[] {
       description: SETTINGS[key].help,
       topic: TOPICS[SETTINGS[key].topic],
       fallback: shown,
-      choices: choicesOf(SETTINGS[key].type),
+      choices: SETTINGS[key].type.choices,
     };
   });
 }
@@ -118,10 +118,8 @@ export function scopeOf(key: string): SettingScope | null {
 }
 
 /** Parses one setting from its text. Returns the value, or the problem. */
-export function parseSetting(key: string, text: string): { readonly value: unknown } | { readonly problem: string } {
-  if (!isSetting(key)) return { problem: "is not a setting" };
-  const parsed = SETTINGS[key].type.safeParse(text);
-  return parsed.success ? { value: parsed.data } : { problem: firstMessage(parsed.error) };
+export function parseSetting(key: string, text: string): Parsed<unknown> {
+  return isSetting(key) ? SETTINGS[key].type.parse(text) : { problem: "is not a setting" };
 }
 
 /** Merges the sources into the settings of one node. Throws EnvelopeError CONFIG. */
@@ -151,11 +149,11 @@ function resolved(find: (key: SettingName) => Found | null, machine: Machine): N
   for (const key of SETTING_NAMES) {
     const found = find(key);
     if (found !== null) origins.set(key, found.origin);
-    const parsed = SETTINGS[key].type.safeParse(found?.value);
-    if (!parsed.success) throw refused(key, found?.origin ?? "default", found?.value, firstMessage(parsed.error));
-    values[key] = parsed.data;
+    const parsed = SETTINGS[key].type.parse(found?.value);
+    if ("problem" in parsed) throw refused(key, found?.origin ?? "default", found?.value, parsed.problem);
+    values[key] = parsed.value;
   }
-  // Each value has been parsed by its own schema.
+  // Each value has been parsed by its own type.
   const parsed = values as ParsedSettings;
   // Encrypted tables cannot be mapped, so they need the memory and the descriptors of tables that are read directly.
   const isEncrypted = (parsed.encryptionKeyFile ?? parsed.encryptionKeyCommand) !== undefined;
@@ -263,7 +261,7 @@ function pick(key: SettingName, sources: SettingSources, file: Readonly<Record<s
   const flagged = sources.flags[key];
   if (flagged !== undefined) return { value: flagged, origin: flagName(key) };
   const variable = sources.environment[variableName(key)];
-  const isUnset = variable === undefined || (variable === "" && !SETTINGS[key].type.safeParse("").success);
+  const isUnset = variable === undefined || (variable === "" && "problem" in SETTINGS[key].type.parse(""));
   if (!isUnset) return { value: variable, origin: variableName(key) };
   const written = Object.hasOwn(file, key) ? file[key] : undefined;
   if (written !== undefined) return { value: written, origin: sources.file?.path ?? "file" };
@@ -280,10 +278,6 @@ function readSettings(file: SettingsFile): Record<string, unknown> {
 function refused(key: SettingName, origin: string, value: unknown, why: string): EnvelopeError {
   const shown = value === undefined ? "" : `, but is ${JSON.stringify(value)}`;
   return new EnvelopeError("CONFIG", `${key} (from ${origin}) ${why}${shown}`);
-}
-
-function firstMessage(error: z.ZodError): string {
-  return error.issues[0]?.message ?? "is refused";
 }
 
 export function flagName(key: string): string {

@@ -19,7 +19,6 @@ import type { SettingsControl } from "../server/port/node-control.ts";
 import { isSetting } from "../core/settings/setting-table.ts";
 import { type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.ts";
 import { join } from "node:path";
-import { z } from "zod";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import type { Disk } from "../env/disk.ts";
 import { replaceFile } from "../log/replace-file.ts";
@@ -201,7 +200,6 @@ function itemText(item: string | NodeSettings["peers"][number]): string {
 // It is plain JSON without a checksum, because operators may edit or delete it while the node is stopped.
 
 const FILE = "settings.json";
-const CONTENT = z.record(z.string(), z.object({ value: z.string(), startValue: z.string() }));
 
 /** The changes by name. `startValue` is the value from flags, environment or file at the time of the change. */
 export type ChangedSettings = ReadonlyMap<string, { readonly value: string; readonly startValue: string }>;
@@ -210,8 +208,10 @@ export type ChangedSettings = ReadonlyMap<string, { readonly value: string; read
 function readChangedSettings(disk: Disk, directory: string): ChangedSettings {
   const path = join(directory, FILE);
   if (!disk.exists(path)) return new Map();
+  const { z } = require("zod") as typeof import("zod");
+  const content = z.record(z.string(), z.object({ value: z.string(), startValue: z.string() }));
   try {
-    return new Map(Object.entries(CONTENT.parse(JSON.parse(text(disk.readWhole(path))))));
+    return new Map(Object.entries(content.parse(JSON.parse(text(disk.readWhole(path))))));
   } catch (cause) {
     if (!(cause instanceof SyntaxError || cause instanceof z.ZodError)) throw cause;
     throw new EnvelopeError(

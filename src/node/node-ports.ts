@@ -11,13 +11,14 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { PortState } from "./own-figures.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Logger } from "../env/environment.ts";
+import type { Listener } from "../env/network.ts";
 import { isLoopback, NodeAccess } from "./node-access.ts";
 import { NodeMonitor } from "./node-monitor.ts";
 import type { NodeCore } from "./node-core.ts";
 import type { NodeNetworks } from "./node-tls.ts";
 import { binaryServices, type BinaryServices } from "../server/binary/binary-session.ts";
 import { ClientPort } from "../server/client-port.ts";
-import type { HttpSettings, NodeStatus } from "../server/http/http-node.ts";
+import type { HttpNode, HttpSettings, NodeStatus } from "../server/http/http-node.ts";
 import type { HttpPort } from "../server/http-port.ts";
 import type { NodeControl } from "../server/port/node-control.ts";
 import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
@@ -89,9 +90,14 @@ export async function openPorts(
   node.onTurnEnd(() => clients.turnEnded());
   clients.scripts.attach(node.questions, environment.garbage);
   clients.memory.garbage = environment.garbage;
-  let http: HttpPort | null = null;
+  let listener: Listener | null = null;
+  let http: HttpPort | undefined;
+  let status: () => NodeStatus;
+  const httpPort = (): HttpPort =>
+    (http ??= loadHttp({ port: clients, settings: httpSettings(settings), status: () => status() }));
   const close = async (): Promise<void> => {
     clients.close();
+    listener?.close();
     http?.close();
     networks.stop();
   };
@@ -100,20 +106,18 @@ export async function openPorts(
   };
   try {
     door.start();
-    // A database inside a process seldom needs this code.
-    const httpCode = wanted.http === null ? null : await import("../server/http-port.ts");
+    // A member of a cluster does not wait for the first request, because the pause could cost it an election.
+    if (wanted.http !== null && !core.isAlone) httpPort();
     if (core.isAlone) await core.until(() => node.hasLeaders && door.isKnown);
     if (core.isAlone && door.refusal !== null) throw door.refusal;
     const client = withPort(wanted.client, clients.listen(wanted.client));
     node.tellClientAddress(usableByOthers(client), splitAddress(client).port);
-    if (httpCode !== null && wanted.http !== null) {
-      const served = { port: clients, settings: httpSettings(settings), status: () => status() };
-      http = new httpCode.HttpPort(wanted.http, core.gated(networks.http), served);
-    }
-    const addresses = { client, http: http?.address ?? null, peer: wanted.peer };
+    if (wanted.http !== null) listener = core.gated(networks.http).listen(wanted.http, (one) => httpPort().accept(one));
+    const httpAddress = wanted.http === null || listener === null ? null : withPort(wanted.http, listener.port);
+    const addresses = { client, http: httpAddress, peer: wanted.peer };
     const encryption = encryptionOf(core, settings, addresses);
     const state = (): PortState => ({ addresses, certificate: networks.certificate(), encryption });
-    const status = (): NodeStatus => statusOf(core.node, settings, state());
+    status = () => statusOf(core.node, settings, state());
     monitor.start(clients, state);
     log.info("serving", { ...addresses, shards: settings.shards });
     return { addresses, status, onShutdown, close, end };
@@ -122,6 +126,12 @@ export async function openPorts(
     await door.stop();
     throw cause;
   }
+}
+
+/** Loading the code of the HTTP port takes about 70 ms and 10 MB, and many nodes never get a request. */
+function loadHttp(node: HttpNode): HttpPort {
+  const code = require("../server/http-port.ts") as typeof import("../server/http-port.ts");
+  return new code.HttpPort(node);
 }
 
 /** Warns if the node encrypts its files but not its connections. */

@@ -1,6 +1,6 @@
 /**
  * The networks of a node's ports, with TLS as configured. All use the same certificate, and new connections get a new
- * one as soon as its files have changed. Main thread.
+ * one as soon as its files have changed. The code for TLS is loaded only if there is a certificate. Main thread.
  */
 import { RefusalLog } from "../cluster/members/peer-refusals.ts";
 import type { NodeSettings } from "./config.ts";
@@ -8,8 +8,7 @@ import { namesNode, nodeHost } from "../core/address.ts";
 import type { CertificateNames, CertificateStatus } from "../env/credentials.ts";
 import type { Environment } from "../env/environment.ts";
 import type { Network } from "../env/network.ts";
-import { FileCredentials } from "../env/network/tls-files.ts";
-import { TlsNetwork, type TlsNetworkOptions } from "../env/network/tls-network.ts";
+import type { TlsNetworkOptions } from "../env/network/tls-network.ts";
 
 const HTTP_PROTOCOLS = ["h2", "http/1.1", "http/1.0"];
 /** Limit of simultaneous handshakes of a port; it is lower if there are few file descriptors. */
@@ -43,6 +42,8 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
     const plain = { client: network, peer: network, http: network, handshakesMax: 0, renewCertificates: null };
     return { ...plain, certificate: () => null, onRefused: () => undefined, stop: () => undefined };
   }
+  const { FileCredentials } = require("../env/network/tls-files.ts") as typeof import("../env/network/tls-files.ts");
+  const { TlsNetwork } = require("../env/network/tls-network.ts") as typeof import("../env/network/tls-network.ts");
   const handshakesMax = Math.min(HANDSHAKES_MAX, Math.ceil(descriptorCount / HANDSHAKES_SHARE));
   const paths = { certificate: tlsCertificate, key: tlsKey, authority: tlsAuthority ?? null };
   const own = nodeHost(id, cluster);

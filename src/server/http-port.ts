@@ -6,7 +6,7 @@
  * This file owns the connections. They count towards the limits of the client port. Main thread only.
  */
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
+import type { Connection, ConnectionHandler } from "../env/network.ts";
 import type { ClientPort } from "./client-port.ts";
 import { Dispatch } from "./http-dispatch.ts";
 import type { Exchange } from "./http/exchange.ts";
@@ -27,34 +27,27 @@ const SWEEP_MS_MAX = 500;
 const SWEEPS_PER_IDLE_TIME = 4;
 
 export class HttpPort implements ConnectionHome {
-  /** The bound host:port, with the actual port if 0 was requested. */
-  readonly address: string;
   readonly port: ClientPort;
   readonly parsers = new HttpParsers();
   readonly readRoom: ReadRoom;
   readonly longValues = new Map<string, LongValue>();
   readonly #gate: Gate;
   readonly #dispatch: Dispatch;
-  readonly #listener: Listener;
   readonly #connections = new Set<HttpConnection>();
   readonly #refuse: (socket: Connection) => ConnectionHandler;
   #onLastClosed: (() => void) | null = null;
   #sweep: Timer | null = null;
 
-  /** Throws CONFIG if the address is not available. */
-  constructor(address: string, network: Network, node: HttpNode) {
+  constructor(node: HttpNode) {
     this.port = node.port;
     this.readRoom = new ReadRoom(node.port.clock);
     this.#refuse = refusingWith(lastReply(FULL), node.port.traffic);
     this.#gate = new Gate(node);
     this.#dispatch = new Dispatch(node, this.#gate);
-    this.#listener = network.listen(address, (connection) => this.#accept(connection));
-    this.address = `${address.slice(0, address.lastIndexOf(":"))}:${this.#listener.port}`;
   }
 
-  /** Accepts nothing more. Open requests are answered, and streams end with SHUTTING_DOWN. */
+  /** Call this after closing the listener. Open requests are answered, and streams end with SHUTTING_DOWN. */
   close(): void {
-    this.#listener.close();
     this.#gate.close();
     for (const connection of this.#connections) connection.finish();
   }
@@ -83,7 +76,7 @@ export class HttpPort implements ConnectionHome {
     if (this.#connections.size === 0) this.#onLastClosed?.();
   }
 
-  #accept(socket: Connection): ConnectionHandler {
+  accept(socket: Connection): ConnectionHandler {
     if (this.#connections.size >= SPARE_CONNECTIONS && this.port.isFull) return this.#refuse(socket);
     const connection = new HttpConnection(this, socket);
     this.#connections.add(connection);

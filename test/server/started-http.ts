@@ -21,13 +21,15 @@ export function startHttp(
   const clients = startPort({}, { access });
   const settings = { hasTls: false, hosts: [], corsOrigins: [], sessionMs: 60_000 };
   try {
-    const http = new HttpPort(`127.0.0.1:${port}`, network, { port: clients.clientPort, settings, status } as HttpNode);
+    const http = new HttpPort({ port: clients.clientPort, settings, status } as HttpNode);
+    const listener = network.listen(`127.0.0.1:${port}`, (connection) => http.accept(connection));
     const stop = (): void => {
+      listener.close();
       http.close();
       void http.end(new RealClock());
       clients.stop();
     };
-    return { address: http.address, clients, stop };
+    return { address: `127.0.0.1:${listener.port}`, clients, stop };
   } catch (cause) {
     clients.stop();
     throw cause;

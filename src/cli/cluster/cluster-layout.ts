@@ -2,7 +2,6 @@
  * The ports and directories of a cluster on one machine: client ports from the base, peer ports 100 above, HTTP 200
  * above. `cluster` starts all of its members, and `node <port>` one.
  */
-import { createServer } from "node:net";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -138,7 +137,7 @@ export async function requireFreePorts(places: readonly NodePlace[]): Promise<vo
 
 function probe(port: number): Promise<string | null> {
   return new Promise((resolve) => {
-    const server = createServer();
+    const server = process.getBuiltinModule("node:net").createServer();
     server.once("error", (error: NodeJS.ErrnoException) => {
       resolve(error.code === "EADDRINUSE" ? "already in use" : error.message);
     });

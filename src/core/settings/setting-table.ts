@@ -4,7 +4,6 @@
  * sources and checks the rules between settings.
  */
 import { QUORUM_LIMITS } from "../levels.ts";
-import type { z } from "zod";
 import type { SettingScope } from "../reports/node-figures.ts";
 import {
   address,
@@ -23,6 +22,7 @@ import {
   path,
   peers,
   rack,
+  type SettingType,
   shellCommand,
   userName,
 } from "./setting-types.ts";
@@ -40,7 +40,7 @@ export const TOPICS = {
 
 interface Setting {
   /** Parses the value from text or TOML, and has its range and default. */
-  readonly type: z.ZodType;
+  readonly type: SettingType<unknown>;
   readonly topic: keyof typeof TOPICS;
   /** Where a change at run time applies; null: a change needs a restart. */
   readonly live: SettingScope | null;
@@ -278,7 +278,9 @@ export const SETTINGS = {
 export type SettingName = keyof typeof SETTINGS;
 
 /** The value of every setting, as its type parses it. */
-export type ParsedSettings = { readonly [Name in SettingName]: z.output<(typeof SETTINGS)[Name]["type"]> };
+export type ParsedSettings = {
+  readonly [Name in SettingName]: (typeof SETTINGS)[Name]["type"] extends SettingType<infer Value> ? Value : never;
+};
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[];
 

@@ -1,74 +1,84 @@
-/** The types of settings. Each parses text and the values of TOML, and its error says what it accepts. */
-import { z } from "zod";
+/**
+ * The types of settings. Each parses text and the values of TOML, and its error says what it accepts. They do not use
+ * zod, because loading it would take every process longer than opening a small database.
+ */
 import { isAddress } from "../address.ts";
 import { parseByteSize } from "../text/units.ts";
 import { LOG_MODULES, parseModuleLevels } from "../text/log-line.ts";
 import { parseDurability } from "../durability.ts";
 
-export const name = z
-  .string({ error: "must be text" })
-  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, { error: "must be 1 to 64 letters, digits, '.', '_' or '-'" });
+export type Parsed<Value> = { readonly value: Value } | { readonly problem: string };
 
-export const address = z
-  .string({ error: "must be host:port" })
-  .refine(isAddress, { error: "must be host:port with a port from 0 to 65535" });
+export class SettingType<Value> {
+  /** Gets undefined if no source has the setting. */
+  readonly parse: (given: unknown) => Parsed<Value>;
+  /** All accepted values; null if it is no enumeration. */
+  readonly choices: readonly string[] | null;
+
+  constructor(parse: (given: unknown) => Parsed<Value>, choices: readonly string[] | null = null) {
+    this.parse = parse;
+    this.choices = choices;
+  }
+
+  default(value: Value): SettingType<Value> {
+    return new SettingType((given) => (given === undefined ? { value } : this.parse(given)), this.choices);
+  }
+
+  optional(): SettingType<Value | undefined> {
+    return new SettingType<Value | undefined>(this.parse, this.choices).default(undefined);
+  }
+}
+
+export const name = text(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, "must be 1 to 64 letters, digits, '.', '_' or '-'");
+
+export const address = text(isAddress, "must be host:port with a port from 0 to 65535", "must be host:port");
 
 export const count = (min: number, max: number) =>
-  z.preprocess(numberFromText, z.int(`must be a whole number from ${min} to ${max}`)).pipe(bounded(min, max));
+  whole(numberFromText, min, max, `must be a whole number from ${min} to ${max}`);
 
 export const bytes = (min: number, max: number) =>
-  z
-    .preprocess(bytesFromText, z.int("must be a whole number of bytes, or one with KiB, MiB or GiB"))
-    .pipe(bounded(min, max));
+  whole(parseByteSize, min, max, "must be a whole number of bytes, or one with KiB, MiB or GiB");
 
-export const flag = z.preprocess(booleanFromText, z.boolean("must be true or false"));
+export const flag = new SettingType<boolean>(parseFlag, ["true", "false"]);
 
-export const durability = z
-  .string({ error: "must be text" })
-  .refine((text) => parseDurability(text) !== null, { error: "must be sync, os or interval:<ms> with 1 to 60000 ms" });
-
-const PEERS_FORM = { error: "must be a list like n1=127.0.0.1:9101,n2=127.0.0.1:9102" };
-export const peers = z.preprocess(
-  peersFromText,
-  z.array(z.object({ name, address }, PEERS_FORM), PEERS_FORM).max(99, { error: "must name at most 99 nodes" }),
+export const durability = text(
+  (given) => parseDurability(given) !== null,
+  "must be sync, os or interval:<ms> with 1 to 60000 ms",
 );
 
-export const path = z.string("must be a path").min(1, { error: "must not be empty" });
+export const peers = new SettingType(parsePeers);
+
+export const path = text(/./s, "must not be empty", "must be a path");
 
 /** A file that the node reads. The command line expands `~/` in settings of exactly this type. */
 export const FILE = path.optional();
 
-export const shellCommand = z.string("must be text").min(1, { error: "must not be empty" });
+export const shellCommand = text(/./s, "must not be empty");
 
-export const rack = z
-  .string("must be text")
-  .regex(/^(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63})?$/, { error: "must be up to 64 letters, digits, '.', '_' or '-'" });
+export const rack = text(/^(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63})?$/, "must be up to 64 letters, digits, '.', '_' or '-'");
 
-export const userName = z.string("must be text").regex(/^(?:[A-Za-z0-9][A-Za-z0-9._@-]{0,63})?$/, {
-  error: "must be up to 64 letters, digits, '.', '_', '@' or '-'",
-});
+export const userName = text(
+  /^(?:[A-Za-z0-9][A-Za-z0-9._@-]{0,63})?$/,
+  "must be up to 64 letters, digits, '.', '_', '@' or '-'",
+);
 
-export const keyspaceFlags = z.string().regex(/^[Ag$lshzxetdnKEm]*$/, "must be letters of Ag$lshzxetdnKEm");
+export const keyspaceFlags = text(/^[Ag$lshzxetdnKEm]*$/, "must be letters of Ag$lshzxetdnKEm");
 
-export const moduleLevels = z.string("must be text").refine((text) => parseModuleLevels(text) !== null, {
-  error: `must be a list like raft=debug,storage=warn, of the modules ${LOG_MODULES.join(", ")}`,
-});
+export const moduleLevels = text(
+  (given) => parseModuleLevels(given) !== null,
+  `must be a list like raft=debug,storage=warn, of the modules ${LOG_MODULES.join(", ")}`,
+);
 
-export const httpUrl = z.url({ protocol: /^https?$/, error: "must be an http or https URL" });
+const URL_FORM = "must be an http or https URL";
+export const httpUrl = text((given) => /^\s*https?:\/\//i.test(given) && URL.canParse(given), URL_FORM, URL_FORM);
 
 export const hostList = list((host) => /^(?:\*|(?:\*\.)?[a-z0-9._-]+)$/.test(host), "db.example.com,*.example.org");
 
 export const originList = list(isOrigin, "https://app.example.com,http://localhost:3000");
 
-export function oneOf<const Choices extends readonly string[]>(...choices: Choices) {
-  return z.enum(choices, { error: `must be ${choices.slice(0, -1).join(", ")} or ${choices.at(-1)}` });
-}
-
-/** All values that a type accepts; null if it is no enumeration. */
-export function choicesOf(schema: z.core.$ZodType): readonly string[] | null {
-  if (schema instanceof z.ZodDefault || schema instanceof z.ZodOptional) return choicesOf(schema.unwrap());
-  if (schema instanceof z.ZodPipe) return schema.out instanceof z.ZodBoolean ? ["true", "false"] : null;
-  return schema instanceof z.ZodEnum ? schema.options.map(String) : null;
+export function oneOf<const Choices extends readonly string[]>(...choices: Choices): SettingType<Choices[number]> {
+  const problem = `must be ${choices.slice(0, -1).join(", ")} or ${choices.at(-1)}`;
+  return new SettingType(text((given) => choices.includes(given), problem, problem).parse, choices);
 }
 
 /** The items of a list of hosts or origins. */
@@ -79,36 +89,57 @@ export function itemsOf(setting: string): string[] {
     .filter((item) => item !== "");
 }
 
+function text(rule: RegExp | ((given: string) => boolean), problem: string, otherType = "must be text") {
+  return new SettingType<string>((given) => {
+    if (typeof given !== "string") return { problem: otherType };
+    return (rule instanceof RegExp ? rule.test(given) : rule(given)) ? { value: given } : { problem };
+  });
+}
+
 /** Text with commas. A settings file may have an array instead. */
-function list(isItem: (item: string) => boolean, example: string) {
-  const error = `must be a list like ${example}`;
-  const text = z.string(error).refine((given) => itemsOf(given).every(isItem), { error });
-  return z.preprocess((given) => (Array.isArray(given) ? given.join(",") : given), text).default("");
+function list(isItem: (item: string) => boolean, example: string): SettingType<string> {
+  const problem = `must be a list like ${example}`;
+  const { parse } = text((given) => itemsOf(given).every(isItem), problem, problem);
+  return new SettingType((given) => parse(Array.isArray(given) ? given.join(",") : given)).default("");
 }
 
 function isOrigin(origin: string): boolean {
   return origin === "*" || (!origin.includes("*") && URL.parse(origin)?.origin === origin);
 }
 
-function bounded(min: number, max: number) {
-  const message = { error: `must be from ${min} to ${max}` };
-  return z.number().min(min, message).max(max, message);
+function whole(fromText: (given: string) => number | null, min: number, max: number, problem: string) {
+  return new SettingType<number>((given) => {
+    const value = typeof given === "string" ? fromText(given) : given;
+    if (typeof value !== "number" || !Number.isSafeInteger(value)) return { problem };
+    return value >= min && value <= max ? { value } : { problem: `must be from ${min} to ${max}` };
+  });
 }
 
-function numberFromText(value: unknown): unknown {
-  return typeof value === "string" && /^-?\d+(\.\d+)?$/.test(value) ? Number(value) : value;
+function numberFromText(given: string): number | null {
+  return /^-?\d+(\.\d+)?$/.test(given) ? Number(given) : null;
 }
 
-function bytesFromText(value: unknown): unknown {
-  return typeof value === "string" ? (parseByteSize(value) ?? value) : value;
+function parseFlag(given: unknown): Parsed<boolean> {
+  if (given === true || given === "true") return { value: true };
+  return given === false || given === "false" ? { value: false } : { problem: "must be true or false" };
 }
 
-function booleanFromText(value: unknown): unknown {
-  if (value === "true") return true;
-  return value === "false" ? false : value;
+function parsePeers(given: unknown): Parsed<{ name: string; address: string }[]> {
+  const problem = "must be a list like n1=127.0.0.1:9101,n2=127.0.0.1:9102";
+  const items = peersFromText(given);
+  if (!Array.isArray(items)) return { problem };
+  const value = [];
+  for (const item of items) {
+    if (typeof item !== "object" || item === null || Array.isArray(item)) return { problem };
+    const [named, reached] = [name.parse(item.name), address.parse(item.address)];
+    if ("problem" in named) return named;
+    if ("problem" in reached) return reached;
+    value.push({ name: named.value, address: reached.value });
+  }
+  return value.length <= 99 ? { value } : { problem: "must name at most 99 nodes" };
 }
 
-/** Converts "n1=a,n2=b", ["n1=a", "n2=b"] or { n1 = "a" } to [{ name, address }]. The schema refuses anything else. */
+/** Converts "n1=a,n2=b", ["n1=a", "n2=b"] or { n1 = "a" } to [{ name, address }]. Anything else stays as it is. */
 function peersFromText(value: unknown): unknown {
   if (typeof value === "string") return value === "" ? [] : peersFromText(value.split(","));
   if (Array.isArray(value)) {

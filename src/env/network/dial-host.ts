@@ -2,7 +2,6 @@
  * Dials a host by the addresses that its name has now. Bun.connect keeps the answers of the resolver for 30 seconds, so
  * it would not reach a peer that has come back at another address until then. Main thread only.
  */
-import { isIP } from "node:net";
 import type { Clock } from "../clock.ts";
 import type { Accept, ConnectionHandler } from "../network.ts";
 import { reasonOf } from "../system-error.ts";
@@ -18,7 +17,7 @@ type DialIp = (ip: string, opened: Accept, failed: Failed) => void;
 
 export function dialHost(address: string, clock: Clock, dialIp: DialIp, opened: Accept, failed: Failed): void {
   const { hostname } = splitAddress(address);
-  if (isIP(hostname) !== 0) return dialIp(hostname, opened, failed);
+  if (process.getBuiltinModule("node:net").isIP(hostname) !== 0) return dialIp(hostname, opened, failed);
   Bun.dns.lookup(hostname, { backend: "libc" }).then(
     (found) => dialFirst([...new Set(found.map((one) => one.address))], clock, dialIp, opened, failed),
     (cause: unknown) => failed(`cannot reach ${address}: ${reasonOf(cause)}`),

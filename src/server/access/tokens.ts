@@ -13,7 +13,6 @@
  * A revocation is an entry of the catalog, named by the id of a token or of a user. A user's entry revokes the tokens
  * that were issued with an older version of the catalog, so no clocks are compared. Main thread only.
  */
-import { errors, jwtVerify, SignJWT } from "jose";
 import { ALL_RIGHTS, type Grant, type TokenKeyRecord } from "../../record/system/access-format.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 
@@ -53,6 +52,7 @@ export async function signToken(
   claims: TokenClaims,
   nowMs: number,
 ): Promise<string> {
+  const { SignJWT } = jose();
   const lim = claims.limits.map(({ bucket, prefix, rights }) => ({ bucket, prefix: textOf(prefix), rights }));
   return await new SignJWT({ uid: claims.userId, lim, rev: claims.revision })
     .setProtectedHeader({ alg: ALGORITHM, kid: keyId })
@@ -66,6 +66,7 @@ export async function signToken(
 
 /** Null if it is not from this cluster, incomplete, not valid yet or any more, or signed by an unknown key. */
 export async function readToken(content: AccessContent, token: string, nowMs: number): Promise<TokenClaims | null> {
+  const { errors, jwtVerify } = jose();
   let keyId = "";
   try {
     const { payload } = await jwtVerify(
@@ -95,6 +96,11 @@ export async function readToken(content: AccessContent, token: string, nowMs: nu
     if (cause instanceof errors.JOSEError) return null;
     throw cause;
   }
+}
+
+/** Loaded at the first token, because most nodes never see one. */
+function jose(): typeof import("jose") {
+  return require("jose");
 }
 
 function limitsOf(value: unknown): Grant[] | null {

@@ -1,5 +1,5 @@
 /** Administration of backups: the moment that one reads, and the reports of runs. Main thread only. */
-import { z } from "zod";
+import type { ZodType } from "zod";
 import type { Moment } from "../../cluster/moments/moments.ts";
 import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
 import { RUN_ID } from "../../record/system/backup-runs-format.ts";
@@ -7,29 +7,36 @@ import { type Actor, type Done, failureOf, operatorAct, operatorQuery, perform }
 
 /** A running process reports every few seconds. */
 const LOST_AFTER_MS = 60_000;
-const COUNT = z.int().min(0);
-const TIME = COUNT.max(2 ** 48);
 
-export const BACKUP_RUN: z.ZodType<BackupRun> = z.object({
-  id: z.string().regex(RUN_ID),
-  kind: z.enum(["backup", "archive", "restore"]),
-  state: z.enum(["running", "done", "failed", "lost"]),
-  location: z.string().max(RUN_TEXT_MAX),
-  startedMs: TIME,
-  updatedMs: TIME,
-  momentMs: TIME,
-  keys: COUNT,
-  bytes: COUNT,
-  storedBytes: COUNT,
-  fraction: z.number().min(0).max(1).nullable(),
-  nextMs: TIME.nullable(),
-  error: z.string().max(RUN_TEXT_MAX).nullable(),
-});
+let schema: ZodType<BackupRun> | undefined;
+
+/** Loads zod at the first call, because most nodes never get a report. */
+export function runSchema(): ZodType<BackupRun> {
+  const { z } = require("zod") as typeof import("zod");
+  const count = z.int().min(0);
+  const time = count.max(2 ** 48);
+  schema ??= z.object({
+    id: z.string().regex(RUN_ID),
+    kind: z.enum(["backup", "archive", "restore"]),
+    state: z.enum(["running", "done", "failed", "lost"]),
+    location: z.string().max(RUN_TEXT_MAX),
+    startedMs: time,
+    updatedMs: time,
+    momentMs: time,
+    keys: count,
+    bytes: count,
+    storedBytes: count,
+    fraction: z.number().min(0).max(1).nullable(),
+    nextMs: time.nullable(),
+    error: z.string().max(RUN_TEXT_MAX).nullable(),
+  });
+  return schema;
+}
 
 /** Null if the text is no report. */
 export function parseRun(json: string): BackupRun | null {
   try {
-    return BACKUP_RUN.safeParse(JSON.parse(json)).data ?? null;
+    return runSchema().safeParse(JSON.parse(json)).data ?? null;
   } catch (cause) {
     if (cause instanceof SyntaxError) return null;
     throw cause;

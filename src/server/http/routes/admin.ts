@@ -11,7 +11,7 @@ import {
   type UserOptions,
 } from "../../access/user-options.ts";
 import type { Parsed } from "../../admin/actor.ts";
-import { BACKUP_RUN, listBackups } from "../../admin/backups.ts";
+import { listBackups, runSchema } from "../../admin/backups.ts";
 import { addRole, changeRole, describeRole, listRoles, type RoleInfo, removeRole } from "../../admin/roles.ts";
 import { issueToken, listTokens, revokeToken, revokeUserTokens, rotateTokenKey } from "../../admin/tokens.ts";
 import {
@@ -166,7 +166,7 @@ export const ADMIN_ROUTES: readonly Route[] = [
   route("listBackups", "GET /v1/backups", {
     summary: "The latest runs of backup, archive and restore, newest first",
     access: "cluster",
-    reply: z.object({ runs: z.array(BACKUP_RUN) }),
+    reply: z.object({ runs: z.array(runSchema()) }),
     handle: async ({ caller }) => ({ runs: await caller.admin(listBackups) }),
   }),
 ];
