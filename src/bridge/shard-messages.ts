@@ -161,7 +161,8 @@ export const RARE_REQUESTS = variants(
     stats: [14, { requestId: u64 }],
     /** Main does not read this memtable arena any more. */
     returnArena: [15, { arena: u32 }],
-    stop: [16, {}],
+    /** Until this time of the wall clock the shard may do work that shortens its next start. */
+    stop: [16, { tidyUntilMs: u64 }],
     /** Like `read`, for many single keys (gets-format.ts). Answered by one or more `values`. */
     gets: [17, { requestId: u64, minIndex: indexField, nowMs: u64, keys: blob }],
 

@@ -262,11 +262,12 @@ export class ClusterNode implements NodeParts {
   }
 
   /** Hands over its work (departure.ts), then stops the shards. `stopped` becomes true when they have finished. */
-  stop(): void {
+  stop(willStartAgain = true): void {
     if (this.#departure !== null) return;
     const isConnected = (peer: NodeId): boolean => this.transport.connected(peer);
     const { clock } = this.environment;
     this.#departure = new Departure(clock, this.lanes, this.servers, isConnected, this.settings);
+    if (!willStartAgain) this.#departure.tidyUntilMs = 0;
     this.#departure.isBusy = () => this.quorum.operations.openCount > 0;
     this.#depart();
   }
@@ -278,7 +279,7 @@ export class ClusterNode implements NodeParts {
     this.turns.stop();
     this.#timer?.cancel();
     this.transport.stop();
-    for (const group of this.#groups) group.stop();
+    for (const group of this.#groups) group.stop(this.#departure.tidyUntilMs);
   };
 
   get stopped(): boolean {

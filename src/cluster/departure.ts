@@ -18,6 +18,7 @@ import type { ShardGroup } from "./group/shard-group.ts";
 const ELECTIONS_MAX = 5;
 const DEPARTURE_MS_MAX = 2_000;
 const FLUSH_MS_MAX = 3_000;
+const TIDY_MS = 2_500;
 
 /** The part of a lane that a departure uses. */
 interface LeavingLane {
@@ -29,6 +30,8 @@ interface LeavingLane {
 export class Departure {
   /** Whether the node has other unanswered operations than those of its lanes. */
   isBusy = (): boolean => false;
+  /** Until this time of the wall clock, stopping shards may do work that shortens their next start. */
+  tidyUntilMs: number;
   readonly #clock: Clock;
   readonly #lanes: readonly LeavingLane[];
   readonly #servers: Pick<ForwardServers, "awaitsTurn" | "frameCount">;
@@ -49,6 +52,7 @@ export class Departure {
     times: { readonly heartbeatMs: number; readonly electionMs: number },
   ) {
     this.#clock = clock;
+    this.tidyUntilMs = Math.floor(clock.wallMs()) + TIDY_MS;
     this.#lanes = lanes;
     this.#servers = servers;
     this.#isConnected = isConnected;

@@ -100,6 +100,13 @@ export class Turns {
     this.#linger(0);
   };
 
+  /** Like `wake`, for a caller that will call `run` itself before the event loop continues. */
+  expectRun(): void {
+    if (this.isScheduled || this.isStopped) return;
+    this.isScheduled = true;
+    this.wallMs = this.#time.wallMs();
+  }
+
   /** Asks for a turn, unless the present one has yet to flush the peers. */
   readonly wakeForPeers = (): void => {
     if (this.#phase !== "driving") this.wake();

@@ -54,6 +54,8 @@ export class LogUpkeep {
   #dispensableBelow = 0;
   #retainedBytes = Number.POSITIVE_INFINITY;
   #appliedIndex = 0;
+  /** The log is about to be closed, so the next segment is as short as a log's first. */
+  #isEnding = false;
 
   /** `segments` is shared with the log: oldest first, the active one last. */
   constructor(
@@ -129,6 +131,13 @@ export class LogUpkeep {
     return true;
   }
 
+  /** Makes the next segment a short one. False if `active` is short itself. */
+  shortenNext(active: Segment): boolean {
+    this.#isEnding = active.header.segmentBytes > grownSegmentBytes(0, this.#options.segmentBytes);
+    if (this.#isEnding) this.#abandonPreparation();
+    return this.#isEnding;
+  }
+
   /** A damaged segment gets no hint. */
   noteDamaged(segment: Segment): void {
     if (this.#hint?.segment === segment) this.#abandonHint();
@@ -145,12 +154,12 @@ export class LogUpkeep {
    */
   takeNext(active: Segment, groupBytes: number): MadeSegment {
     const ready = this.#next;
-    if (ready !== null && ready.header.segmentBytes >= SEGMENT_HEADER_BYTES + groupBytes) {
+    if (ready !== null && !this.#isEnding && ready.header.segmentBytes >= SEGMENT_HEADER_BYTES + groupBytes) {
       this.#next = null;
       return ready;
     }
     const made = this.#makeNext(active, groupBytes);
-    // The prepared segment was too short, and the new file has replaced it.
+    // The prepared segment had the wrong length, and the new file has replaced it.
     ready?.file.close();
     this.#next = null;
     this.#room.look();
@@ -311,7 +320,7 @@ export class LogUpkeep {
   }
 
   #bytesBehind(active: Segment): number {
-    return grownSegmentBytes(active.header.segmentBytes, this.#options.segmentBytes);
+    return grownSegmentBytes(this.#isEnding ? 0 : active.header.segmentBytes, this.#options.segmentBytes);
   }
 
   #begin(active: Segment, segmentBytes: number): SegmentPreparation {

@@ -338,6 +338,19 @@ export class Log {
     if (this.#active.id === segmentId) this.#rotate(0);
   }
 
+  /**
+   * Before `close`: continues in a short segment, if there is room. A start reads the last segment whole, but of a
+   * sealed one only the hint. Throws IO.
+   */
+  endInShortSegment(): void {
+    this.#check();
+    try {
+      if (this.writable && this.#upkeep.shortenNext(this.#active)) this.#rotate(0);
+    } catch (failure) {
+      if (!isDiskFull(failure)) throw failure;
+    }
+  }
+
   /** All entries up to this one are applied, so sealed segments below it may get hints. */
   noteApplied(index: LogIndex): void {
     this.#upkeep.noteApplied(index);

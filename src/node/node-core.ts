@@ -17,6 +17,7 @@ import { NodeLogs } from "./node-logs.ts";
 import type { Environment } from "../env/environment.ts";
 import { HeldDisk } from "../env/disk/held-disk.ts";
 import type { Network } from "../env/network.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { closeToOthers } from "../env/disk/private-files.ts";
 import { NodeGate } from "../env/disk/node-gate.ts";
@@ -251,7 +252,7 @@ export class NodeCore {
   }
 
   async #stopNode(): Promise<boolean> {
-    this.node.stop();
+    this.node.stop(!(this.environment.disk instanceof MemoryDisk));
     const deadline = this.#clock.monotonicMs() + STOP_MS_MAX;
     while (!this.node.stopped && !this.#hasLostWorker && this.#clock.monotonicMs() <= deadline) await this.#pause();
     return this.node.stopped;

@@ -175,7 +175,7 @@ async function withShards<T>(
     return await work(shards);
   } finally {
     for (const opened of shards) {
-      opened.port.link.send({ type: "stop" });
+      opened.port.link.send({ type: "stop", tidyUntilMs: 0 });
       await answered(opened, environment, (reply) => reply.type === "stopped");
     }
     host.stop();

@@ -139,11 +139,11 @@ export class Generation {
   }
 
   /** One step of the log's upkeep. True if there is more to do. */
-  stepLog(): boolean {
+  stepLog(isBusy = this.commit.busyMs > 0): boolean {
     const { log, quarantine } = this.parts;
     const { firstIndex } = log;
     try {
-      const isMore = log.backgroundStep(this.commit.busyMs > 0);
+      const isMore = log.backgroundStep(isBusy);
       if (log.firstIndex !== firstIndex) {
         this.#host.reply({ type: "logReleased", firstIndex: log.firstIndex, previousTerm: log.previousTerm });
         // The released segment may have been a damaged one.
@@ -207,6 +207,18 @@ export class Generation {
     this.#publishDamage();
     if (tree.tableCount > 0) state.noteTables();
     this.#releaseLog();
+  }
+
+  /**
+   * Before `close`, when the log is durable: leaves little to replay, and no long segment that the next start would
+   * have to read whole. Work that is unfinished at this time of the wall clock is dropped.
+   */
+  tidy(untilMs: number): void {
+    const hasTime = (): boolean => this.#host.env.clock.wallMs() < untilMs;
+    if (hasTime()) this.maintenance.flushAll(hasTime);
+    this.#releaseLog();
+    if (hasTime()) this.parts.log.endInShortSegment();
+    while (hasTime() && this.stepLog(false));
   }
 
   close(): void {

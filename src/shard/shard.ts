@@ -57,6 +57,7 @@ export class Shard {
   /** A turn was asked for while another call was at work. */
   #isTurnAsked = false;
   #isStopping = false;
+  #tidyUntilMs = 0;
   #isStopped = false;
 
   /**
@@ -254,6 +255,7 @@ export class Shard {
         return this.#data.parts.store.arenas.returned(request.arena);
       case "stop":
         this.#isStopping = true;
+        this.#tidyUntilMs = request.tidyUntilMs;
         return;
       default:
         return this.#exchange.take(request);
@@ -350,7 +352,9 @@ export class Shard {
 
   #stopIfAsked(): void {
     if (!this.#isStopping || this.#isStopped || !this.#vectors.close("save") || !this.#data.commit.finish()) return;
+    const isReplaced = this.#exchange.prepared !== null;
     this.#exchange.close();
+    if (!isReplaced) this.#data.tidy(this.#tidyUntilMs);
     this.#data.close();
     this.#data.parts.hardState.close();
     this.#isStopped = true;

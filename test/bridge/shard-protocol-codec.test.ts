@@ -168,7 +168,7 @@ const requests: { readonly [K in ShardRequest["type"]]: fc.Arbitrary<Extract<Sha
   rangeRead: fc.record({ type: fc.constant("rangeRead" as const), requestId: safe, id: u32, ordinal: u32 }),
   rangeClose: fc.record({ type: fc.constant("rangeClose" as const), id: u32 }),
   empty: fc.record({ type: fc.constant("empty" as const), requestId: safe, votesFrom: index }),
-  stop: fc.record({ type: fc.constant("stop" as const) }),
+  stop: fc.record({ type: fc.constant("stop" as const), tidyUntilMs: fc.maxSafeNat() }),
 };
 
 const system = fc.array(fc.record({ key: bytes, value: optionalBytes }));

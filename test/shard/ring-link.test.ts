@@ -134,7 +134,7 @@ class RemoteShard {
   }
 
   async stop(): Promise<void> {
-    this.link.send({ type: "stop" });
+    this.link.send({ type: "stop", tidyUntilMs: 0 });
     this.link.flush();
     await this.until("stopped");
   }

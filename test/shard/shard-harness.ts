@@ -239,8 +239,8 @@ export class ShardHarness implements Disposable {
     this.stamps.pass(1);
   }
 
-  stop(): void {
-    this.shard.handle({ type: "stop" });
+  stop(tidyUntilMs = 0): void {
+    this.shard.handle({ type: "stop", tidyUntilMs });
     this.shard.turn();
   }
 

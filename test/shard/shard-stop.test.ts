@@ -1,9 +1,10 @@
 /** A shard that is told to stop says how that ended, whatever its disk does. */
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
+import { logIndex } from "../../src/core/ids.ts";
 import { Log } from "../../src/log/log.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
-import { KIB, put, ShardHarness } from "./shard-harness.ts";
+import { KIB, put, ShardHarness, testOptions } from "./shard-harness.ts";
 
 setDefaultTimeout(60_000);
 
@@ -34,4 +35,76 @@ test("a failed write of the last proof is reported", () => {
   });
   harness.stop();
   expect(harness.ofType("failed").map(({ code }) => code)).toEqual(["IO"]);
+});
+
+describe("a stop with time to spare", () => {
+  const KEYS = 40;
+
+  /** Fills two memtables, and leaves the log in a long segment with another one made in advance. */
+  function filled(disk: SimDisk): ShardHarness {
+    const log = { ...testOptions("/data").log, segmentBytes: 1024 * KIB };
+    const tree = { ...testOptions("/data").tree, tableBytesMax: 1024 * KIB };
+    const options = { log, tree, stepBytes: 256 * KIB };
+    const harness = new ShardHarness({ directory: "/data", disk, memtableBytes: 1024 * KIB, options });
+    for (let i = 0; i < KEYS; i++) {
+      harness.run(put(`k${i}`, String(i).repeat(i < 10 ? 12_000 : 6_000)));
+      if (i === 5) harness.send({ type: "flush", requestId: 1 });
+      harness.shard.backgroundStep();
+    }
+    return harness;
+  }
+
+  const newDisk = (): SimDisk => new SimDisk(1, { capacityBytes: 1 << 30, sync: null });
+
+  function expectEverything(harness: ShardHarness): void {
+    const content = harness.content();
+    expect(content.size).toBe(KEYS);
+    for (const [key, value] of content) expect(value).toBe(key.slice(1).repeat(12_000 / (key.length - 1)));
+  }
+
+  test.each([
+    ["leaves nothing to replay, and only a short segment to read", Number.MAX_SAFE_INTEGER, true],
+    ["is not needed for the data", 0, false],
+  ])("%s", (_, untilMs, isTidy) => {
+    using harness = filled(newDisk());
+    harness.stop(untilMs);
+    expect(harness.ofType("stopped")).toHaveLength(1);
+    for (let start = 0; start < 2; start++) {
+      harness.reopen();
+      harness.send({ type: "commit", commitIndex: logIndex(harness.lastIndex) });
+      harness.shard.turn();
+      const { store, log } = harness.shard.currentParts!;
+      expect(store.active.entryCount === 0).toBe(isTidy);
+      expect(log.recovery.segmentBytesRead < 300 * KIB).toBe(isTidy);
+      expectEverything(harness);
+      harness.stop(untilMs);
+    }
+  });
+
+  test("ends at its time, in the middle of a flush", () => {
+    using harness = filled(newDisk());
+    let nowMs = 0;
+    spyOn(harness.clock, "wallMs").mockImplementation(() => nowMs++);
+    harness.stop(3);
+    expect(harness.ofType("stopped")).toHaveLength(1);
+    harness.reopen();
+    expect(harness.shard.currentParts!.store.active.entryCount).toBeGreaterThan(0);
+    expectEverything(harness);
+  });
+
+  test.each(["sync", "rename", "syncDirectory"] as const)(
+    "loses nothing if any %s in it fails before a crash",
+    (call) => {
+      for (let nth = 1; ; nth++) {
+        const disk = newDisk();
+        using harness = filled(disk);
+        disk.planCall(call, nth, { kind: "fail", code: "IO" });
+        harness.stop(Number.MAX_SAFE_INTEGER);
+        if (harness.ofType("stopped").length > 0) return expect(nth).toBeGreaterThan(2);
+        disk.crash({ sector: 0 });
+        harness.reopen();
+        expectEverything(harness);
+      }
+    },
+  );
 });

@@ -154,9 +154,9 @@ export class ShardGroup extends GroupState {
     if (successor !== NO_NODE) this.succession?.handOverTo(successor);
   }
 
-  stop(): void {
+  stop(tidyUntilMs: number): void {
     if (this.hasFailed) return;
-    this.port.link.send({ type: "stop" });
+    this.port.link.send({ type: "stop", tidyUntilMs });
     this.port.link.flush();
     this.port.link.applyCommitted();
   }

@@ -43,6 +43,9 @@ const FULL_SHARE = 0.75;
 const LINK_BYTES = 16;
 /** How often a job that is carried out elsewhere is looked at. */
 const ELSEWHERE_POLL_MS = 2;
+/** A stop flushes a memtable with more than this, or with more log behind it. Less is not worth a table. */
+const STOP_MEMTABLE_BYTES = 256 * 1024;
+const STOP_LOG_BYTES = 1024 * 1024;
 
 const QUARANTINED = errorResult("CORRUPTION", "a damaged table is quarantined, so not everything can be compacted");
 
@@ -76,7 +79,7 @@ export class Maintenance {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #garbage: ShardEnvironment["garbage"];
-  readonly #compactors: Compactors | null;
+  #compactors: Compactors | null;
   readonly #events: MaintenanceEvents;
   readonly #ageMs: number;
   readonly #stepBytes: number;
@@ -244,6 +247,27 @@ export class Maintenance {
     this.#activeFrom = this.#logPosition;
   }
 
+  /** Before a stop: flushes all memtables on this thread while there is time. Nothing may be applied afterwards. */
+  flushAll(hasTime: () => boolean): void {
+    const { active, arenas } = this.#store;
+    this.#compactors = null;
+    this.#compactions.abort();
+    if (this.isFlushingElsewhere) this.#abandonFlush();
+    this.#store.writeOpen();
+    const isLong = active.bytesUsed > STOP_MEMTABLE_BYTES || this.#logPosition - this.#activeFrom > STOP_LOG_BYTES;
+    if (isLong && active.entryCount > 0) {
+      // Main returns no arena any more, so the active one is flushed without a successor.
+      const arena = arenas.activeArena;
+      this.#store.places?.freeze(arena);
+      const position = this.#events.position();
+      this.#frozen.push({ arena, byteCount: active.bytesUsed, position, fenceCount: this.#fences.size });
+    }
+    this.#guarded(() => {
+      while (hasTime() && this.#stepFlush(this.#stepBytes) !== "idle");
+      return false;
+    });
+  }
+
   /** One bounded step: of `stepBytes`, or more if the writes require it. True: there may be more to do. */
   step(stepBytes: number = this.#stepBytes): boolean {
     const isClearing = this.#tree.clearStep();
@@ -350,6 +374,7 @@ export class Maintenance {
     this.#flush = null;
     this.#frozen.shift();
     this.#fences.flushed(frozen.fenceCount);
+    if (frozen.arena === this.#store.arenas.activeArena) return "flushed";
     this.#store.memtables.retire(frozen.arena);
     this.#store.places?.drop(frozen.arena);
     this.#events.arenaFlushed(frozen.arena);

@@ -117,7 +117,7 @@ export class EngineReplica {
   }
 
   #stop(): void {
-    this.#shard?.handle({ type: "stop" });
+    this.#shard?.handle({ type: "stop", tidyUntilMs: 0 });
     this.#work(() => this.#shard?.stopped === true);
     if (this.#isUp) this.abandon();
   }

@@ -153,7 +153,7 @@ export class EngineSim {
   stop(): void {
     const { host } = this;
     this.trace.note("stop");
-    host.send({ type: "stop" });
+    host.send({ type: "stop", tidyUntilMs: Number.MAX_SAFE_INTEGER });
     for (let round = 0; round < ROUNDS_MAX && host.isUp; round++) {
       host.run((shard) => shard.turn());
       host.pass(5);
