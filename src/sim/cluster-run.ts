@@ -21,6 +21,8 @@ export interface ClusterRun {
   readonly restMs: number;
   /** Number of compared replica states. */
   readonly stateCount: number;
+  /** Number of transactions that shared their commit with others. */
+  readonly mergedCount: number;
   /** The last lines of the trace. */
   readonly tail: readonly string[];
 }

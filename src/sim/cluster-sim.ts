@@ -111,6 +111,7 @@ class ClusterSim {
   readonly #watch: NodeChecker;
   readonly #watchClients: WatchClients;
   readonly #tasks: Tasks;
+  readonly #books: { readonly mergedCount: number };
   readonly #quorum: QuorumClients | null;
   readonly #scenario: Scenario;
   readonly #shape: SimClusterShape;
@@ -148,7 +149,9 @@ class ClusterSim {
     const usedCount = SCENARIOS[scenario].usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(weather, usedNodes, shortening.clientsMax);
-    this.#tasks = this.#newTasks(scenario);
+    this.#tasks = new Tasks(this.#scheduler, this.#nodes);
+    this.#books = openBank(this.#tasks, this.#scheduler, tellerCountOf(seed, scenario), SCENARIOS[scenario].thinkMsMax);
+    this.#startTasks(this.#tasks, scenario);
     this.#quorum = quorumClientCount === 0 ? null : new QuorumClients(this.#tasks, this.#nodes, quorumClientCount);
     this.witness = new Witness(hasTurnover(scenario) ? 1 : this.#nodes.length);
     if (weather === "indexes") this.#tasks.start([new IndexClients(new Auditor(this.#tasks, this.witness)).setUp()]);
@@ -167,13 +170,10 @@ class ClusterSim {
   /**
    * A chronicle reads a little ahead of the present, which moves the time of its shards and so lets keys expire early.
    */
-  #newTasks(scenario: Scenario): Tasks {
-    const tasks = new Tasks(this.#scheduler, this.#nodes);
-    openBank(tasks, this.#scheduler, tellerCountOf(this.#seed, scenario), SCENARIOS[scenario].thinkMsMax);
+  #startTasks(tasks: Tasks, scenario: Scenario): void {
     if (scenario === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
     else if (this.#seed % 5 === 4) tasks.start(new Chronicle(tasks).tasks());
     if (this.#seed % 5 === 1) tasks.start([load(tasks)]);
-    return tasks;
   }
 
   #startProofs(): void {
@@ -240,6 +240,7 @@ class ClusterSim {
       simulatedMs: this.#scheduler.nowMs,
       restMs,
       stateCount: this.#states.comparedCount,
+      mergedCount: this.#books.mergedCount,
       tail: this.#trace.tail(100),
     };
   }

@@ -44,6 +44,8 @@ export class Tally {
   misfortuneCount = 0;
   /** Number of compared replica states. */
   stateCount = 0;
+  /** Number of transactions that shared their commit with others. */
+  mergedCount = 0;
   /** Keys whose history was too long to check. */
   undecidedCount = 0;
   simulatedMs = 0;
@@ -59,6 +61,7 @@ export class Tally {
     this.renewalCount += run.renewalCount;
     this.misfortuneCount += run.misfortuneCount;
     this.stateCount += run.stateCount;
+    this.mergedCount += run.mergedCount;
     this.undecidedCount += run.undecidedCount;
     this.simulatedMs += run.simulatedMs;
     this.restMsMax = Math.max(this.restMsMax, run.restMs);

@@ -31,6 +31,7 @@ test("crashes, partitions and lost messages break no promise", async () => {
   expect(result.callCount).toBeGreaterThan(SEED_COUNT * 50);
   expect(result.restartCount).toBeGreaterThan(SEED_COUNT);
   expect(result.renewalCount).toBeGreaterThan(0);
+  expect(result.mergedCount).toBeGreaterThan(0);
   expect(result.undecidedCount).toBe(0);
 });
 

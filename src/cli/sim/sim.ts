@@ -99,7 +99,7 @@ class Campaign {
     process.stdout.write(
       `${this.#doneCount} runs (${weather}) from seed ${seed} in ${seconds.toFixed(1)} s: ${tally.callCount} calls, ` +
         `${tally.misfortuneCount} misfortunes, ${tally.restartCount} restarts, ${tally.stateCount} states compared, ` +
-        `${failureCount} failures${undecided}\n` +
+        `${tally.mergedCount} transactions merged, ${failureCount} failures${undecided}\n` +
         `${simulatedSeconds.toFixed(0)} simulated seconds, ${(simulatedSeconds / seconds).toFixed(1)} a second; ` +
         `at rest ${tally.restMsMax.toFixed(0)} simulated ms after the last misfortune at the latest\n`,
     );

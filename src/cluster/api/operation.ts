@@ -79,6 +79,8 @@ export class ConnectionOrdering implements Ordering {
   ownReadCount = 0;
   heldWrites: (() => void)[] | null = null;
 
+  /** Its unanswered operations in the lanes, without the steps of commits (bucket-look-ups.ts). */
+  slowCount = 0;
   /** Set while the connection has two-phase commits, or operations that wait for them. */
   keyOrder: KeyOrder | null = null;
   /** A u32 that is unique among this node's connections; 0 stands for none. */

@@ -75,7 +75,8 @@ export type Ending =
 
 export interface AttemptTerms {
   readonly node: RoutingParts;
-  readonly ordering: ConnectionOrdering;
+  /** Null for a merged commit, which belongs to no connection. */
+  readonly ordering: ConnectionOrdering | null;
   readonly id: AttemptId;
   readonly isUnlogged: boolean;
   readonly once: Once | undefined;
@@ -129,7 +130,7 @@ export class Attempt {
   }
 
   get isAbandoned(): boolean {
-    return this.#terms.ordering.hasEnded;
+    return this.#terms.ordering?.hasEnded === true;
   }
 
   /** The cluster's time by which the locked keys expire. */
@@ -187,6 +188,8 @@ export class Attempt {
 
   *decide(result: Result): Steps<Ending> {
     const { stream, sequence } = this.#terms.id;
+    // The check judges only the final state, so merged transactions could swap unique values.
+    if (this.#uniqueShards.size > 0 && this.#terms.ordering === null) return done(OUTLIVED);
     for (const shard of this.#uniqueShards) {
       const refusal = yield* this.#checkUnique(shard);
       if (refusal !== null) return refusal;

@@ -17,6 +17,8 @@ import { Attempt, type Ending } from "./attempt.ts";
 import { runBucketWork, runJob } from "./job-steps.ts";
 import { runBulk } from "./bulk-steps.ts";
 import type { BucketWork, Bulk, CommitJob } from "./job.ts";
+import { MergeQueue } from "./merge-queue.ts";
+import { type Member, runMerged } from "./merged-steps.ts";
 import { deliver, runSteps, type ShardWork, type Steps } from "./steps.ts";
 
 /** The pause before the third and later attempts. */
@@ -45,6 +47,7 @@ export class Commits {
   readonly #idle: AttemptId[] = [];
   readonly #epochs: number[] = [];
   readonly #waitingForRoom: (() => void)[] = [];
+  readonly #queue: MergeQueue;
   #openKeys = 0;
   readonly #counts = {
     transactions_open: 0,
@@ -56,12 +59,17 @@ export class Commits {
   constructor(node: RoutingParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
+    this.#queue = new MergeQueue(node, {
+      alone: (ordering, job, done) => this.#start(ordering, taskOf(job), node.settings.requestTimeoutMs, done),
+      together: (members, timeoutMs, done) => this.#start(null, mergedTask(members), timeoutMs, done),
+    });
   }
 
   run(ordering: ConnectionOrdering, job: CommitJob, answer: Done): void {
-    const { buckets, keyCount, isUnlogged, options } = job;
-    const steps = (attempt: Attempt): Steps<Ending> => runJob(attempt, job);
-    runSteps(this.#dispatcher, this.#run(ordering, { buckets, keyCount, isUnlogged, options, steps }, answer));
+    if (!job.isMergeable || ordering.writeLevel === "all" || !this.#node.features.isAgreed(Feature.twoPhaseCommit))
+      return runSteps(this.#dispatcher, this.#run(ordering, taskOf(job), answer));
+    const followsOthers = ordering.slowCount > 0 || this.#dispatcher.lookUps.any;
+    this.#queue.add(ordering, job, followsOthers, this.#opened(job, answer));
   }
 
   runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: Done): void {
@@ -81,6 +89,7 @@ export class Commits {
     const gates = this.#node.lanes.map(({ group }) => group.locks);
     return {
       ...this.#counts,
+      transactions_merged: this.#queue.mergedCount,
       transaction_locks: gates.reduce((sum, gate) => sum + gate.current().held.owners.size, 0),
       transaction_decisions: gates.reduce((sum, gate) => sum + gate.current().decisions.size, 0),
       transaction_lock_waiters: gates.reduce((sum, gate) => sum + gate.waitingCount, 0),
@@ -92,27 +101,50 @@ export class Commits {
     // The connection's next request may have another level.
     const { writeLevel } = ordering;
     if (isLarge(task) && this.#openKeys >= OPEN_KEYS_MAX) yield (resume) => this.#waitingForRoom.push(resume);
-    this.#openKeys += task.keyCount;
+    const end = this.#opened(task, answer);
+    end(yield* this.#attempts(ordering, task, writeLevel, this.#node.settings.requestTimeoutMs));
+  }
+
+  /** Counts a transaction as open. Returns the function that ends and answers it. */
+  #opened({ keyCount, options }: Pick<Task, "keyCount" | "options">, answer: Done): Done {
+    this.#openKeys += keyCount;
     this.#counts.transactions_open += 1;
-    const result = yield* this.#attempts(ordering, task, writeLevel);
-    this.#openKeys -= task.keyCount;
-    this.#counts.transactions_open -= 1;
-    this.#counts[result.kind === "error" ? "transactions_failed" : "transactions_committed"] += 1;
-    if (this.#waitingForRoom.length > 0) this.#node.later(() => this.#admitWaiting());
-    answer(result.kind === "written" && task.options?.isVersioned !== true ? result.result : result);
+    return (result) => {
+      this.#openKeys -= keyCount;
+      this.#counts.transactions_open -= 1;
+      this.#counts[result.kind === "error" ? "transactions_failed" : "transactions_committed"] += 1;
+      if (this.#waitingForRoom.length > 0) this.#node.later(() => this.#admitWaiting());
+      answer(result.kind === "written" && options?.isVersioned !== true ? result.result : result);
+    };
+  }
+
+  /** Makes the attempts for the queue, which gets no transaction with the level ALL. */
+  #start(ordering: ConnectionOrdering | null, task: Task, timeoutMs: number, done: Done): void {
+    const attempts = this.#attempts(ordering, task, null, timeoutMs);
+    runSteps(
+      this.#dispatcher,
+      (function* () {
+        done(yield* attempts);
+      })(),
+    );
   }
 
   #admitWaiting(): void {
     while (this.#openKeys < OPEN_KEYS_MAX && this.#waitingForRoom.length > 0) this.#waitingForRoom.shift()?.();
   }
 
-  *#attempts(ordering: ConnectionOrdering, task: Task, writeLevel: Level | null): Steps<Result> {
+  *#attempts(
+    ordering: ConnectionOrdering | null,
+    task: Task,
+    writeLevel: Level | null,
+    timeoutMs: number,
+  ): Steps<Result> {
     const node = this.#node;
-    const deadlineMs = node.time.monotonicMs() + node.settings.requestTimeoutMs;
+    const deadlineMs = node.time.monotonicMs() + timeoutMs;
     const { isUnlogged } = task;
     const once = task.options?.once;
     const growths = new Map<string, Map<string, number>>();
-    for (let tries = 0, fencedIn: number | undefined; !ordering.hasEnded; tries++) {
+    for (let tries = 0, fencedIn: number | undefined; ordering?.hasEnded !== true; tries++) {
       const error = (yield this.#lookUps(task, ordering, fencedIn)).find(({ kind }) => kind === "error");
       if (error !== undefined) return error;
       const refusal = isUnlogged ? null : yield* this.#confirmUnique(task);
@@ -147,7 +179,7 @@ export class Commits {
    * Returns a read of each bucket whose id is in question. The dispatcher then finds the id, after the connection's
    * earlier operations.
    */
-  #lookUps({ buckets }: Task, ordering: ConnectionOrdering, fencedIn: number | undefined): readonly ShardWork[] {
+  #lookUps({ buckets }: Task, ordering: ConnectionOrdering | null, fencedIn: number | undefined): readonly ShardWork[] {
     const reads: ShardWork[] = [];
     for (const name of buckets) {
       const bucket = this.#node.catalog.ref(name);
@@ -183,6 +215,17 @@ export class Commits {
     if (isReleased && attempt.isClean && id.sequence < SEQUENCE_MAX && this.#idle.length < IDLE_STREAMS_MAX)
       this.#idle.push(id);
   }
+}
+
+function taskOf(job: CommitJob): Task {
+  const { buckets, keyCount, isUnlogged, options } = job;
+  return { buckets, keyCount, isUnlogged, options, steps: (attempt) => runJob(attempt, job) };
+}
+
+/** All members have the same buckets. */
+function mergedTask(members: readonly Member[]): Task {
+  const steps = (attempt: Attempt): Steps<Ending> => runMerged(attempt, members);
+  return { buckets: members[0]!.job.buckets, keyCount: 0, isUnlogged: false, options: undefined, steps };
 }
 
 function isLarge({ keyCount }: Task): boolean {

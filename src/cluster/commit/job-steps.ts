@@ -13,7 +13,7 @@ import { isLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
-import { type Part, partBytes, Plan } from "./plan.ts";
+import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
@@ -21,7 +21,7 @@ import { valueOrigin } from "../writes/schema-gate.ts";
 /** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
 /** Larger transactions are staged. */
-const DECISION_BYTES_MAX = 256 * 1024;
+export const DECISION_BYTES_MAX = 256 * 1024;
 const GROWTH_MARGIN = 1 + 1 / 32;
 const GROWTH_MARGIN_BYTES = 16;
 
@@ -36,16 +36,15 @@ export function* runJob(attempt: Attempt, job: CommitJob): Steps<Ending> {
     parts.length,
     parts.reduce((sum, { byteCount }) => sum + Math.min(byteCount, attempt.partBytesMax), 0),
   );
-  return yield* commitPlan(attempt, plan, job);
+  return yield* commitPlan(attempt, plan, () => evaluateJob(attempt, plan, job));
 }
 
-/** The attempt may have earlier parts, which write nothing. */
-function* commitPlan(attempt: Attempt, plan: Plan, job: CommitJob): Steps<Ending> {
-  const { parts } = plan;
-  const refusal = (yield* attempt.lock(parts)) ?? (job.isUnlogged ? yield* attempt.release() : null);
+/** `evaluate` gives the locked parts their writes. The attempt may have earlier parts, which write nothing. */
+export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => Steps<Result>): Steps<Ending> {
+  const refusal = (yield* attempt.lock(parts)) ?? (attempt.isUnlogged ? yield* attempt.release() : null);
   if (refusal !== null) return refusal;
-  const result = yield* evaluateJob(attempt, plan, job);
-  if (job.isUnlogged) return done(result);
+  const result = yield* evaluate();
+  if (attempt.isUnlogged) return done(result);
   if (!attempt.fits(parts)) return done(TOO_LARGE);
   if (outgrowsLocks(attempt, parts)) return AGAIN;
   const byteCount = parts.reduce((sum, part) => sum + partBytes(part), 0);
@@ -71,23 +70,30 @@ export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob
   return plan;
 }
 
-/** Gives each locked part its writes. The job works with this node's times, like its client. */
-export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan, job: CommitJob): Steps<Result> {
+/**
+ * Adds the job's writes to the locked parts. `keys` are those of the job. It works with this node's times, like its
+ * client.
+ */
+export function* evaluateJob(
+  { node, nowMs, valueBytesMax }: Attempt,
+  plan: Plan,
+  job: CommitJob,
+  keys: readonly PlannedKey[] = plan.keys,
+): Steps<Result> {
   if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
   const { aheadMs } = node.time;
   const workspace = new Workspace(nowMs - aheadMs, valueBytesMax, (name) => isLedger(node.catalog.ref(name)));
   const nextTurn = (resume: () => void): void => node.later(resume);
   let count = 0;
-  for (const { keys, found } of plan.parts) {
-    for (const { ref, key, wanted, position } of keys) {
-      if (wanted === Wanted.nothing) continue;
-      workspace.load(ref.name, key, versionIn(found[position]!, -aheadMs));
-      if (++count % KEYS_PER_TURN === 0) yield nextTurn;
-    }
+  for (const { ref, key, wanted, part, position } of keys) {
+    if (wanted === Wanted.nothing) continue;
+    workspace.load(ref.name, key, versionIn(plan.parts[part]!.found[position]!, -aheadMs));
+    if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
   const evaluation = job.evaluate(workspace);
   let step = evaluation.next();
   for (; step.done !== true; step = evaluation.next()) if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+  const earlierCounts = plan.parts.map(({ writes }) => writes.length);
   for (const { bucket, key, value, expiryMs, cause } of step.value.kind === "error" ? [] : workspace.writes()) {
     const planned = plan.find(bucket, key);
     assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
@@ -100,7 +106,7 @@ export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan
     if (ref.schema && value !== null && valueOrigin(cause) !== "none")
       refusal ??= node.lanes[planned.shard]!.group.schemas.judge(ref.schema, key, value);
     if (refusal !== null) {
-      for (const other of plan.parts) other.writes.length = 0;
+      for (const [i, other] of plan.parts.entries()) other.writes.length = earlierCounts[i]!;
       return refusal;
     }
     writes.push({ position, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
@@ -168,11 +174,11 @@ export function* runBucketWork(attempt: Attempt, work: BucketWork): Steps<Ending
       resume();
     });
   if (transaction === null) return done(CONFLICT);
-  const job = { ...transactionJob("", transaction, undefined), isUnlogged: false };
+  const job = transactionJob("", transaction, undefined);
   if (!job.buckets.isSubsetOf(work.buckets)) return done(CONFLICT);
   const plan = yield* planOf(attempt, job);
   if (plan.lacksBucket) return done(NO_BUCKET);
   // These parts overtake the writers that wait for the first lock.
   for (const part of plan.parts) part.waitPolicy = WaitPolicy.following;
-  return yield* commitPlan(attempt, plan, job);
+  return yield* commitPlan(attempt, plan, () => evaluateJob(attempt, plan, job));
 }

@@ -6,15 +6,23 @@ import { answersValue, writeRow } from "../../keys/command-table.ts";
 import { transactionKeys } from "../../keys/command-keys.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
-import { type CommandType, rangeOf } from "../../record/command-format.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { type LockedKey, Wanted } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { Condition, RangeCondition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import {
+  type Condition,
+  type RangeCondition,
+  type Transaction,
+  TRANSACTION_OPERATIONS_MAX,
+  type TransactionOperation,
+} from "../../record/transaction-format.ts";
 import { WriteGrowth } from "../writes/write-growth.ts";
 import type { WriteOptions } from "../api/write.ts";
 
 /** One use of a key. The bucket is a name. */
 export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };
+
+export type Put = Extract<TransactionOperation, { kind: "write" }>;
 
 export interface CommitJob {
   /** The first key determines the home shard. A key may occur several times. */
@@ -27,6 +35,10 @@ export interface CommitJob {
   /** True if the job only reads, so that holds in the leaders' memory are enough. */
   readonly isUnlogged: boolean;
   readonly options: WriteOptions | undefined;
+  /** Whether it may share a commit with others (merge-queue.ts). */
+  readonly isMergeable: boolean;
+  /** Its operations, if all are plain puts and it has no condition. Each is one of its uses. */
+  readonly puts: readonly Put[] | null;
   /** Yields after each operation, so that a long one can be interrupted. After an error nothing is written. */
   evaluate(workspace: Workspace): Iterator<void, Result>;
 }
@@ -82,13 +94,20 @@ function owned<Item extends Condition | TransactionOperation>(item: Item): Item 
 }
 
 export function transactionJob(bucket: string, transaction: Transaction, options: WriteOptions | undefined): CommitJob {
+  const { conditions, operations, ranges = [] } = transaction;
+  const keyCount = conditions.length + operations.length;
+  const readsOnly = isUnlogged(transaction, options);
+  // A decision records the outcome of one session only.
+  const isPlain = ranges.length === 0 && options?.once === undefined;
   return {
     uses: () => usesOf(bucket, transaction),
     buckets: bucketsOf(bucket, transaction),
-    keyCount: transaction.conditions.length + transaction.operations.length,
-    ranges: transaction.ranges?.map((range) => ({ ...range, bucket: range.bucket ?? bucket })) ?? [],
-    isUnlogged: isUnlogged(transaction, options),
+    keyCount,
+    ranges: ranges.map((range) => ({ ...range, bucket: range.bucket ?? bucket })),
+    isUnlogged: readsOnly,
     options,
+    isMergeable: isPlain && !readsOnly && keyCount <= TRANSACTION_OPERATIONS_MAX,
+    puts: conditions.length === 0 && operations.every(isPut) ? operations : null,
     evaluate: (workspace) => evaluate(workspace, bucket, transaction),
   };
 }
@@ -106,12 +125,18 @@ export function lockedJob(work: LockedWork): CommitJob {
     ranges: [],
     isUnlogged: !work.keys.some(({ isExclusive }) => isExclusive),
     options: undefined,
+    isMergeable: false,
+    puts: null,
     *evaluate(workspace) {
       yield;
       const result = work.run(workspace);
       return workspace.excess ?? result;
     },
   };
+}
+
+function isPut(operation: TransactionOperation): operation is Put {
+  return operation.kind === "write" && operation.type === CommandType.put && operation.toBucket === undefined;
 }
 
 function* evaluate(
@@ -153,6 +178,11 @@ function* usesOf(ownBucket: string, { conditions, operations }: Transaction): Ge
       continue;
     }
     const { type, modifiers, key, value, expiryMs, toBucket = bucket } = operation;
+    if (type === CommandType.put) {
+      const addedBytes = key.length + value.length;
+      yield { bucket, key, isExclusive: true, wanted: Wanted.nothing, addedBytes, mark: null };
+      continue;
+    }
     const { byteCount } = GROWTH.of({ type, modifiers, bucket: 0, key: rangeOf(key), value: rangeOf(value), expiryMs });
     const keys = transactionKeys({ conditions: [], operations: [operation] });
     const addedBytes = Math.ceil(byteCount / keys.length);

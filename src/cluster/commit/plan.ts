@@ -28,6 +28,9 @@ export interface PlannedKey extends Mutable<LockedKey> {
   /** The index of its part in the plan, and its position there. */
   part: number;
   position: number;
+  useCount: number;
+  /** In a merged commit: the first member that uses it. */
+  firstUser: object | null;
 }
 
 export interface Part {
@@ -57,14 +60,14 @@ export class Plan {
   readonly #buckets = new Map<string, { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> }>();
   /** The id of a bucket was unknown. */
   lacksBucket = false;
-  readonly #keys: PlannedKey[] = [];
+  readonly keys: PlannedKey[] = [];
   readonly #node: Pick<RoutingParts, "catalog" | "tokens" | "lanes">;
 
   constructor(node: Pick<RoutingParts, "catalog" | "tokens" | "lanes">) {
     this.#node = node;
   }
 
-  add({ bucket, key, isExclusive, wanted, addedBytes, mark }: KeyUse): void {
+  add({ bucket, key, isExclusive, wanted, addedBytes, mark }: KeyUse): PlannedKey {
     const { ref, keys } = this.#bucket(bucket);
     const name = byteString(key);
     let planned = keys.get(name);
@@ -83,15 +86,19 @@ export class Plan {
         shard,
         part: 0,
         position: 0,
+        useCount: 0,
+        firstUser: null,
       };
       keys.set(name, planned);
-      this.#keys.push(planned);
+      this.keys.push(planned);
     }
     planned.isExclusive ||= isExclusive;
     // The coordinator has to know whether a key that it adds to a ledger exists.
     planned.wanted |= ref.settings.integrity === "ledger" ? wanted | Wanted.metadata : wanted;
     planned.addedBytes = Math.min(U32_MAX, planned.addedBytes + addedBytes);
     planned.mark ??= mark;
+    planned.useCount += 1;
+    return planned;
   }
 
   /** Makes the parts, after all keys are added. */
@@ -99,7 +106,7 @@ export class Plan {
     const ranges = conditions.map((range) => ({ ...range, bucket: this.#bucket(range.bucket).ref.id }));
     const bytesMax = Math.min(PART_BYTES_MAX, partBytesMax);
     const open = new Map<number, Part>();
-    for (const planned of this.#keys) {
+    for (const planned of this.keys) {
       const byteCount = Math.max(planned.key.length, planned.addedBytes) + KEY_OVERHEAD_BYTES;
       let part = open.get(planned.shard) ?? this.#begin(planned.shard, ranges, WaitPolicy.patient);
       if (part.keys.length === PART_KEYS_MAX || (part.keys.length > 0 && part.byteCount + byteCount > bytesMax)) {
@@ -128,8 +135,11 @@ export class Plan {
   }
 
   #bucket(name: string): { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> } {
-    const found = this.#buckets.get(name) ?? { ref: this.#node.catalog.ref(name), keys: new Map() };
-    this.#buckets.set(name, found);
+    let found = this.#buckets.get(name);
+    if (found === undefined) {
+      found = { ref: this.#node.catalog.ref(name), keys: new Map() };
+      this.#buckets.set(name, found);
+    }
     this.lacksBucket ||= found.ref.id === 0;
     return found;
   }

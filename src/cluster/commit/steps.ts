@@ -25,7 +25,7 @@ export interface ShardWork {
   readonly shard: number;
   readonly work: Work;
   /** The connection whose earlier operations it follows. */
-  readonly ordering?: ConnectionOrdering;
+  readonly ordering?: ConnectionOrdering | null;
   /** If given, the dispatcher looks up the bucket's present id. */
   readonly bucket?: BucketRef;
 }

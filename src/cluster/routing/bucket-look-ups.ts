@@ -81,12 +81,14 @@ export class BucketLookUps {
   /** Counts an operation that is sent with the present id of its bucket. */
   begun({ bucket, ordering }: Operation): void {
     if (bucket === null || ordering === null) return;
+    ordering.slowCount += 1;
     this.#underway.set(bucket, (this.#underway.get(bucket) ?? 0) + 1);
   }
 
   /** The operation has come back, with any outcome. */
   ended({ bucket, ordering }: Operation): void {
     if (bucket === null || ordering === null) return;
+    ordering.slowCount -= 1;
     const count = (this.#underway.get(bucket) ?? 0) - 1;
     if (count > 0) {
       this.#underway.set(bucket, count);

@@ -49,6 +49,8 @@ export interface RoutingParts {
   readonly random: Random;
   /** The longest value that every member accepts. */
   readonly commonValueBytesMax: number;
+  /** See turns.ts. */
+  readonly turns: { readonly backlog: { onRelief(run: () => void): void }; wake(): void };
   /** Calls `run` in a later turn, when no shard is congested. */
   later(run: () => void): void;
 }

@@ -48,6 +48,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["key_reads_total", "Reads of single keys, by what answered them.", figures("source", { memtable: "reads_from_memory", shard: "reads_from_shard" })],
   ["transactions_total", "Transactions with locks that this node has coordinated.", figures("outcome", { committed: "transactions_committed", failed: "transactions_failed" })],
   ["transaction_retries_total", "Their repeated attempts.", (n) => n.figures["transactions_repeated"]],
+  ["transactions_merged_total", "Those that shared their commit with others.", (n) => n.figures["transactions_merged"]],
   ["transactions_open", "Those that are under way.", (n) => n.figures["transactions_open"]],
   ["transaction_locks", "Locks in the replicas of this node.", (n) => n.figures["transaction_locks"]],
   ["transaction_lock_waiters", "Operations that wait for a lock.", (n) => n.figures["transaction_lock_waiters"]],

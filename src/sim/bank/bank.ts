@@ -7,16 +7,18 @@ import type { Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Books } from "./books.ts";
+import { BURST_TASKS } from "./bursts.ts";
 import { audit, type Teller, TELLER_TASKS } from "./teller.ts";
 import { startScripts } from "./script-requests.ts";
 
 const GIVE_UP_MS = 700;
+const TASKS = [...TELLER_TASKS, ...BURST_TASKS];
 
-export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number, thinkMsMax: number): void {
+export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number, thinkMsMax: number): Books {
   const { random } = scheduler;
   const books = new Books(tasks.violations);
   function* work(teller: Teller): Task {
-    while (!tasks.isClosing) yield* random.pick(TELLER_TASKS)(teller);
+    while (!tasks.isClosing) yield* random.pick(TASKS)(teller);
     while (!(yield* audit(teller)));
   }
   const newTeller = (): Task => work({ books, random, nowMs: () => scheduler.nowMs, once: null });
@@ -32,6 +34,7 @@ export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number
       scheduler.schedule(0, null, () => resume(owned));
     },
   });
+  return books;
 }
 
 /** Whether a node still has a lock or a decision of a transaction. */

@@ -14,6 +14,9 @@ interface Transfer {
 
 export class Books {
   readonly violations: string[];
+  /** The transactions that nodes have committed together with others. */
+  mergedCount = 0;
+  readonly #mergedBy = new WeakMap<object, number>();
   readonly #transfers: Transfer[] = [];
   readonly #takenRounds = new Set<number>();
   #event = 0;
@@ -25,6 +28,12 @@ export class Books {
   /** Numbers the present instant. */
   now(): number {
     return ++this.#event;
+  }
+
+  /** `count` is the total of this process. */
+  noteMerged(process: object, count: number): void {
+    this.mergedCount += count - (this.#mergedBy.get(process) ?? 0);
+    this.#mergedBy.set(process, count);
   }
 
   /** Returns the id of a new transfer. */

@@ -28,7 +28,7 @@ import { gather } from "../../core/waiting.ts";
 
 const ACCOUNT_COUNT = 8;
 /** Nothing else uses these buckets. Accounts alternate between them. */
-const BUCKETS = ["14", "15"] as const;
+export const BUCKETS = ["14", "15"] as const;
 const ACCOUNTS = Array.from({ length: ACCOUNT_COUNT }, (_, i) => ({
   bucket: BUCKETS[i % 2]!,
   key: utf8(`account/${i}`),
@@ -169,8 +169,9 @@ function* transferByScripts(teller: Teller): Task {
   if (isMissed) teller.books.violations.push("a script does not see the one before it in its pipeline");
 }
 
-function* takeRoundByScript({ books, random, nowMs }: Teller): Task {
-  const round = Math.floor(nowMs() / ROUND_MS);
+function* takeRoundByScript(teller: Teller): Task {
+  const { books, random } = teller;
+  const round = roundOf(teller);
   const keys = [`round/${round}/${random.chance(0.5) ? "a" : "b"}`];
   const answer = yield pipeline([
     { source: ROUND_SCRIPT, bucket: BUCKETS[0], keys, args: [`round/${round}/*`, String(books.now())] },
@@ -271,8 +272,9 @@ function accountsIn(journals: ReadonlyMap<string, string>): string[] {
 }
 
 /** Writes one of two keys if neither exists, by conditions on the keys or on their range. */
-function* takeRound({ books, random, nowMs }: Teller): Task {
-  const round = Math.floor(nowMs() / ROUND_MS);
+function* takeRound(teller: Teller): Task {
+  const { books, random } = teller;
+  const round = roundOf(teller);
   const keys = [utf8(`round/${round}/a`), utf8(`round/${round}/b`)];
   const operations = [writingTo({ bucket: BUCKETS[0], key: random.pick(keys) }, CommandType.put, String(books.now()))];
   const ranges = [{ low: utf8(`round/${round}/`), high: utf8(`round/${round}/z`), count: 0 }];
@@ -296,7 +298,7 @@ function* report({ books, random }: Teller): Task {
     books.violations.push("values that were written together differ");
 }
 
-function* readAll(places: readonly Place[]): Task<readonly string[] | null> {
+export function* readAll(places: readonly Place[]): Task<readonly string[] | null> {
   const found = yield transact(BUCKETS[0], { conditions: [], operations: places.map(readingOf), isBulk: true });
   if (found.kind !== "results" || found.results.some(({ kind }) => kind === "error")) return null;
   return found.results.map(textOf);
@@ -309,35 +311,43 @@ interface Place {
 
 type Writing = WriteOperation & Place;
 
+export function roundOf({ nowMs }: Teller): number {
+  return Math.floor(nowMs() / ROUND_MS);
+}
+
 /** The arguments by which a script finds a key. */
 function namesOf({ bucket, key }: Place): string[] {
   return [bucket, text(key)];
 }
 
-function newTransfer({ books, random }: Teller): { readonly id: number; readonly operations: readonly Writing[] } {
+export function newTransfer({ books, random }: Teller): {
+  readonly id: number;
+  readonly from: number;
+  readonly operations: readonly Writing[];
+} {
   const from = random.below(ACCOUNT_COUNT);
   const to = (from + random.between(1, ACCOUNT_COUNT - 1)) % ACCOUNT_COUNT;
   const id = books.begin([from, to]);
   const amount = random.between(1, 99);
   const debit = writingTo(ACCOUNTS[from]!, CommandType.append, `${id}:${-amount};`);
   const credit = writingTo(ACCOUNTS[to]!, CommandType.append, `${id}:${amount};`);
-  return { id, operations: [debit, credit] };
+  return { id, from, operations: [debit, credit] };
 }
 
-function noteOutcome({ books }: Teller, id: number, result: Result): void {
+export function noteOutcome({ books }: Teller, id: number, result: Result): void {
   if (result.kind !== "error") books.acknowledged(id);
   // A damaged leader refuses a command that the other replicas execute.
   else if (retryOf(result.code) !== "unknown" && result.code !== "CORRUPTION") books.refused(id);
 }
 
-function writingTo({ bucket, key }: Place, type: CommandType, value: string): Writing {
+export function writingTo({ bucket, key }: Place, type: CommandType, value: string): Writing {
   return { ...writing(type, key, utf8(value)), bucket };
 }
 
-function readingOf({ bucket, key }: Place): TransactionOperation {
+export function readingOf({ bucket, key }: Place): TransactionOperation {
   return { ...reading(key), bucket };
 }
 
-function textOf(result: Result): string {
+export function textOf(result: Result): string {
   return result.kind === "version" || result.kind === "stamped" ? text(result.value) : "";
 }

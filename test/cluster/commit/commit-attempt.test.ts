@@ -24,6 +24,10 @@ const stamped = (result) => ({ kind: "written", stampHigh: 2, stampLow: 2, resul
 
 /** Runs an attempt on the shards 0 and 1 against these answers, round by round. */
 function attemptWith(...rounds) {
+  return attemptOf({}, rounds);
+}
+
+function attemptOf(ordering, rounds) {
   const node = {
     catalog: new Catalog(0),
     tokens: { shardOf: (_, key) => key[0] },
@@ -44,6 +48,7 @@ function attemptWith(...rounds) {
   const job = transactionJob("0", { conditions: [], operations }, undefined);
   const attempt = new Attempt({
     node,
+    ordering,
     id: { stream: 1, sequence: 1 },
     isUnlogged: false,
     isPatient: false,
@@ -70,6 +75,12 @@ test("an attempt is repeated only if it certainly did nothing, and keeps its loc
   expect(attemptWith(both, [LOST], [stamped(integerResult(0))])).toBe("again, abort 0, abort 1");
   expect(attemptWith(both, [LOST], [stamped(NIL)])).toBe("UNKNOWN_OUTCOME, abort 0, abort 1");
   expect(attemptWith(both, [LOST], [LOST])).toBe("UNKNOWN_OUTCOME");
+});
+
+test("a merged commit gives up if a shard has a unique index, because its members could swap values", () => {
+  const unique = lockAnswerResult({ stamp: { high: 1, low: 1 }, epoch: 0, found: [NIL, OK] });
+  expect(attemptOf(null, [[locked(0), unique]])).toBe("UNAVAILABLE, abort 0, abort 1");
+  expect(attemptOf({}, [[locked(0), unique], [OK], [OK], [stamped(OK)]])).toBe("done, commit 1");
 });
 
 test("work under the lock of a bucket locks no key if the bucket was dropped meanwhile", () => {

@@ -56,6 +56,26 @@ export const PLANTED_COMMIT_BUGS = {
     "yield* deliver(finishesOf(decision, decision.stamp, features))",
     "true",
   ),
+  "write skew: a merged transaction reads what another one writes": bug(
+    "cluster/commit/merged-steps",
+    "conflicts ||= planned.isExclusive",
+    "conflicts ||= false",
+  ),
+  "a merged transaction gets the results of another": bug(
+    "cluster/commit/merge-queue",
+    "outcome.result.results[place]!",
+    "outcome.result.results[0]!",
+  ),
+  "a merged transaction runs again after an unknown outcome": bug(
+    "cluster/commit/merge-queue",
+    '"UNKNOWN_OUTCOME") return outcome;',
+    '"UNKNOWN_OUTCOME") return LEFT_OUT;',
+  ),
+  "a merged transaction overtakes a write of its connection": bug(
+    "cluster/commit/commits",
+    "ordering.slowCount > 0 || this.#dispatcher.lookUps.any",
+    "false",
+  ),
   "a follower reads a locked key": bug(
     "cluster/group/group-state",
     "this.locks.any && this.locks.blocksRead(bucket, key, 0)",

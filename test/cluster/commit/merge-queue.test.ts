@@ -1,0 +1,78 @@
+/** Which transactions the queue merges, and how long it lets them wait. */
+import { expect, test } from "bun:test";
+import { ConnectionOrdering } from "../../../src/cluster/api/operation.ts";
+import { Catalog } from "../../../src/cluster/catalog/catalog.ts";
+import { transactionJob } from "../../../src/cluster/commit/job.ts";
+import { MergeQueue } from "../../../src/cluster/commit/merge-queue.ts";
+import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { NO_NODE } from "../../../src/core/ids.ts";
+import { CommandType } from "../../../src/record/command-format.ts";
+import { writing } from "../../../src/sim/requests.ts";
+
+/** A key's last character is its shard, and shard 3 has no leader. No commit is ever answered. */
+function newQueue() {
+  const [begun, answers, turn, timers] = [[], [], [], []];
+  const clock = { nowMs: 0 };
+  const node = {
+    catalog: new Catalog(0),
+    tokens: { shardOf: (_, key) => key.at(-1) - 48 },
+    lanes: [0, 1, 2, 3].map((shard) => ({ group: { accepting: shard < 3 }, leader: NO_NODE })),
+    commonValueBytesMax: 4096,
+    settings: { requestTimeoutMs: 1000 },
+    time: { monotonicMs: () => clock.nowMs, after: (_, run) => timers.push(run) },
+    turns: { backlog: { onRelief: (run) => turn.push(run) }, wake: () => undefined },
+  };
+  const nameOf = (job) => text([...job.uses()][0].key);
+  const queue = new MergeQueue(node, {
+    alone: (_, job) => begun.push(nameOf(job)),
+    together: (members) => begun.push(`(${members.map(({ job }) => nameOf(job)).join(" ")})`),
+  });
+  function add(keys: string, { bucket = "0", valueBytes = 1 } = {}): ConnectionOrdering {
+    const operations = keys.split(" ").map((key) => writing(CommandType.put, utf8(key), new Uint8Array(valueBytes)));
+    const ordering = new ConnectionOrdering(4, 1);
+    const job = transactionJob(bucket, { conditions: [], operations }, undefined);
+    queue.add(ordering, job, false, ({ message }) => answers.push(`${keys}: ${message}`));
+    return ordering;
+  }
+  /** Returns the commits that have begun. */
+  function nextTurn(): string {
+    for (const run of turn.splice(0)) run();
+    return begun.splice(0).join(" ");
+  }
+  function stall(ms: number): void {
+    clock.nowMs += ms;
+    for (const run of timers.splice(0)) run();
+  }
+  return { add, nextTurn, stall, answers };
+}
+
+test("a merged commit has one set of buckets, a limit of bytes, and only shards with a leader", () => {
+  const { add, nextTurn } = newQueue();
+  add("a0 a1");
+  add("b0 b3");
+  add("c0 c1", { bucket: "1" });
+  for (const name of "def") add(`${name}1 ${name}2`, { valueBytes: 600 });
+  add("g0 g1", { valueBytes: 3000 });
+  expect(nextTurn()).toBe("g0 b0 (a0 d1 e1) f1 c0");
+});
+
+test("a transaction waits for an earlier one on its keys until that stalls, and not longer than a request may", () => {
+  const { add, nextTurn, stall, answers } = newQueue();
+  for (const name of "abc") add(`${name}0 hot1`);
+  expect([nextTurn(), nextTurn()]).toEqual(["a0", ""]);
+  stall(100);
+  expect(nextTurn()).toBe("b0");
+  stall(1000);
+  expect(nextTurn()).toBe("");
+  expect(answers).toEqual([expect.stringMatching(/^c0 hot1: earlier transactions/)]);
+});
+
+test("a connection that ends drops its waiting transaction, but not the one that it has just sent", () => {
+  const { add, nextTurn, stall, answers } = newQueue();
+  add("a0 hot1").hasEnded = true;
+  add("b0 hot1").hasEnded = true;
+  expect(nextTurn()).toBe("(a0)");
+  stall(100);
+  expect(nextTurn()).toBe("");
+  expect(answers).toEqual([expect.stringMatching(/^b0 hot1: the client has gone/)]);
+});
