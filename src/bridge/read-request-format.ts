@@ -4,7 +4,7 @@
  *
  *   u8 type   1 get     u32 bucket, blob key, u8 metadata only
  *             2 page    u32 bucket, optional blob after, u32 examine max, u32 bytes max, optional blob pattern,
- *                       u8 count
+ *                       u8 mode: 0 keys, 1 count, 2 expiries (Feature.keyCounts)
  *             3 sample  u32 bucket, u32 random
  *             4 scan    u32 bucket, blob prefix, bound lower, bound upper, u8 reverse, u8 keys only, u32 entries max,
  *                       u32 bytes max, u8 as of a stamp: then u32 high, u32 low
@@ -12,6 +12,7 @@
  *             5 stamped u32 bucket, blob key, u8 metadata only
  *             6 stamped, watched: the same (Feature.watchedKeys)
  *             7 get with a query: u32 bucket, blob key, blob query (Feature.queries)
+ *             8 estimate  the fields of ESTIMATE (Feature.keyCounts)
  *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
  *            30 feed    the fields of FEED (Feature.changes)
  *            40 backup  backup-read-format.ts (Feature.backups)
@@ -25,7 +26,7 @@ import { decodeBackupRead, encodeBackupRead } from "./backup-read-format.ts";
 import { INDEX_QUERY } from "./index-read-format.ts";
 import { INTEGRITY_QUERY } from "./integrity-read-format.ts";
 import { PAST_QUERY } from "./past-read-format.ts";
-import { blob, flag, nullable, record, u32, u64 } from "../core/bytes/message-fields.ts";
+import { blob, flag, list, nullable, record, u32, u64 } from "../core/bytes/message-fields.ts";
 import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
 
 const READ = {
@@ -34,6 +35,7 @@ const READ = {
   sample: 3,
   scan: 4,
   stamped: 5,
+  estimate: 8,
   past: 20,
   feed: 30,
   backup: 40,
@@ -42,6 +44,8 @@ const READ = {
 } as const satisfies Record<ReadRequest["type"], number>;
 const READ_WATCHED = 6;
 const READ_QUERY = 7;
+const PAGE_MODES = ["keys", "count", "expiries"] as const;
+const ESTIMATE = record({ bucket: u32, buckets: list(u32, 4) });
 const FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
 
 export function encodeRead(read: ReadRequest, into: ByteWriter): void {
@@ -66,7 +70,10 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
       into.u32(read.examineMax);
       into.u32(read.bytesMax);
       into.optionalBlob(read.pattern);
-      into.u8(read.mode === "count" ? 1 : 0);
+      into.u8(PAGE_MODES.indexOf(read.mode));
+      break;
+    case "estimate":
+      ESTIMATE.write(read, into);
       break;
     case "past":
       into.u32(read.bucket);
@@ -125,8 +132,10 @@ export function decodeRead(from: ByteReader): ReadRequest {
         examineMax: from.u32(),
         bytesMax: from.u32(),
         pattern: from.optionalBlob(),
-        mode: from.flag() ? "count" : "keys",
+        mode: decodePageMode(from),
       };
+    case READ.estimate:
+      return { type: "estimate", ...ESTIMATE.read(from) };
     case READ.past:
       return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
     case READ.integrity:
@@ -144,6 +153,12 @@ export function decodeRead(from: ByteReader): ReadRequest {
     default:
       throw from.invalid(`a read of unknown type ${type}`);
   }
+}
+
+function decodePageMode(from: ByteReader): (typeof PAGE_MODES)[number] {
+  const mode = PAGE_MODES[from.u8()];
+  if (mode === undefined) throw from.invalid("a page of unknown mode");
+  return mode;
 }
 
 function encodeScan(scan: ScanRequest, into: ByteWriter): void {

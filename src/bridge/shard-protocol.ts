@@ -55,8 +55,11 @@ export type ReadRequest =
       readonly examineMax: number;
       readonly bytesMax: number;
       readonly pattern: Uint8Array | null;
-      readonly mode: "keys" | "count";
+      /** `expiries` is `count` with the field `expiries` in its result (Feature.keyCounts). */
+      readonly mode: "keys" | "count" | "expiries";
     }
+  /** Result: bytes, the KEY_COUNTS of `buckets` (record/key-count.ts). `bucket` is the system bucket. */
+  | { readonly type: "estimate"; readonly bucket: number; readonly buckets: readonly number[] }
   /** A read at a pinned moment, or in the history of the bucket. */
   | { readonly type: "past"; readonly bucket: number; readonly query: PastQuery }
   /** Result: bytes (a visible key of the bucket, selected by `random`, a u32), or nil if there is none. */

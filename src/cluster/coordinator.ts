@@ -27,6 +27,7 @@ import type { NodeIndexes } from "./indexes/node-indexes.ts";
 import type { Integrity } from "./integrity/integrity.ts";
 import type { LedgerWaits } from "./integrity/ledger-waits.ts";
 import type { Interactive } from "./interactive/interactive.ts";
+import type { KeyEstimates } from "./key-use/key-estimates.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
@@ -167,6 +168,7 @@ export interface Status {
   readonly features: Features;
   /** The hottest keys of buckets. */
   readonly keyUse: Pick<KeyUse, "report">;
+  readonly keyEstimates: Pick<KeyEstimates, "of" | "refresh">;
   shards(): readonly ShardStatus[];
   /** Statistics for INFO, by name. */
   figures(): Readonly<Record<string, number>>;

@@ -20,6 +20,7 @@ import { NodeIndexes } from "./indexes/node-indexes.ts";
 import { LedgerWaits } from "./integrity/ledger-waits.ts";
 import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
+import { KeyEstimates } from "./key-use/key-estimates.ts";
 import { KeyUse } from "./key-use/key-use.ts";
 import { NodeMoments } from "./moments/node-moments.ts";
 import { NOT_UPGRADED } from "./moments/past-routes.ts";
@@ -196,6 +197,13 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router, inde
     pointsPerShard: node.tokens.pointsPerShard,
     features,
     keyUse,
+    keyEstimates: new KeyEstimates({
+      clock: node.environment.clock,
+      features,
+      shardCount: lanes.length,
+      buckets: () => node.catalog.list(),
+      submit: (shard, work, done) => dispatcher.submitOwn(shard, work, done),
+    }),
     shards: () =>
       lanes.map(({ group }) => ({
         shard: group.shard,

@@ -77,6 +77,10 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     figures: coordinator.status.figures(),
     threads,
     shards,
+    keys: coordinator.buckets.list().flatMap((bucket) => {
+      const count = coordinator.status.keyEstimates.of(bucket);
+      return count === null ? [] : { bucket: bucket.name, keys: count.keys, expiring: count.expiring };
+    }),
     ...quorumFigures(core, local),
   };
 }

@@ -17,6 +17,7 @@
  *    12 stamped   stamp high u32, stamp low u32, value bytes u32, expiry u64, u32 length, value (empty when only the
  *                 metadata was asked for)
  *    13 written   stamp high u32, stamp low u32, the result of the write
+ *    14 page      as 6, then keys with an expiry u32, their mean time to live u64
  *
  * Little-endian. An error's code is sent as text: nodes of different versions agree on names, not on numbers.
  */
@@ -51,6 +52,7 @@ const KIND_ENTRIES = 10;
 const KIND_RESULTS = 11;
 const KIND_STAMPED = 12;
 const KIND_WRITTEN = 13;
+const KIND_PAGE_WITH_EXPIRIES = 14;
 /**
  * Nesting of results: `written` may contain those of a transaction, and these may contain those of an inner
  * transaction.
@@ -82,7 +84,7 @@ export function encodeResult(result: Result, into: ByteWriter): void {
       into.blob(result.value);
       return;
     case "page":
-      into.u8(KIND_PAGE);
+      into.u8(result.expiries === undefined ? KIND_PAGE : KIND_PAGE_WITH_EXPIRIES);
       encodePage(result, into);
       return;
     case "entries":
@@ -138,6 +140,8 @@ export function decodeResult(from: ByteReader, depth = 0): Result {
       return { kind: "version", valueBytes: from.u32(), expiryMs: from.u64(), value: from.blob() };
     case KIND_PAGE:
       return decodePage(from);
+    case KIND_PAGE_WITH_EXPIRIES:
+      return { ...decodePage(from), expiries: { expiring: from.u32(), ttlMs: from.u64() } };
     case KIND_ENTRIES:
       return decodeEntries(from);
     case KIND_RESULTS:
@@ -160,6 +164,9 @@ function encodePage(page: PageResult, into: ByteWriter): void {
   into.u64(page.byteCount);
   into.optionalBlob(page.next);
   into.blobs(page.keys);
+  if (page.expiries === undefined) return;
+  into.u32(page.expiries.expiring);
+  into.u64(page.expiries.ttlMs);
 }
 
 function decodePage(from: ByteReader): PageResult {

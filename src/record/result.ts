@@ -5,6 +5,7 @@
 import type { ErrorCode } from "../core/errors.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { type DurabilityLevel, durabilityLevel, SYNC } from "../core/durability.ts";
+import type { KeyCount } from "./key-count.ts";
 import type { FoundVersion } from "./version.ts";
 
 export type Result =
@@ -71,7 +72,7 @@ export class ValueInPlace implements VersionResult {
 /** One bounded step of a scan of a bucket in key order. */
 export interface PageResult {
   readonly kind: "page";
-  /** The keys that matched; empty in `count` mode. */
+  /** The keys that matched; empty in the modes that count. */
   readonly keys: readonly Uint8Array[];
   /** How many keys matched. */
   readonly matchCount: number;
@@ -79,6 +80,8 @@ export interface PageResult {
   readonly byteCount: number;
   /** The last key visited, after which the next page starts; null at the end. */
   readonly next: Uint8Array | null;
+  /** Only in `expiries` mode. */
+  readonly expiries?: Omit<KeyCount, "keys">;
 }
 
 export const OK: Result = { kind: "ok", durability: "sync" };

@@ -1,5 +1,5 @@
 /**
- * /** Iterates over all tables of a layout and over newer sources, which it takes over. It holds the tables until it is
+ * Iterates over all tables of a layout and over newer sources, which it takes over. It holds the tables until it is
  * disposed. Separate values are read on demand; pointers stay internal to the storage. At a quarantined table the
  * iteration fails (DamagedRunCursor). A version whose value is in a quarantined file can be skipped but not read. One
  * thread.
@@ -9,6 +9,7 @@ import { DamagedRunCursor } from "./cursors/damaged-run-cursor.ts";
 import { type KeyPrefix, runsWithin } from "./table/key-prefix.ts";
 import type { Layout, Run } from "./layout.ts";
 import { TwoWayMergeCursor } from "./cursors/merge-cursor.ts";
+import { NewestKeys } from "./cursors/newest-keys.ts";
 import { RunCursor } from "./cursors/run-cursor.ts";
 import type { Table } from "./table/table.ts";
 import type { ValueFiles } from "./values/value-files.ts";
@@ -47,6 +48,16 @@ export class TreeCursor extends TwoWayMergeCursor implements Disposable {
   override get value(): Uint8Array {
     const value = super.value;
     return super.kind === VersionKind.pointer ? this.#files.read(this.#pointer.read(value, 0)) : value;
+  }
+
+  /** Visits the keys with the prefix from `first` on, in place of this cursor. Its moves throw CORRUPTION. */
+  newestKeys(bucket: number, prefix: Uint8Array, first: Uint8Array): NewestKeys {
+    for (const source of this.sources) source.seek(bucket, first);
+    return new NewestKeys(this.sources, bucket, prefix, (pointer) => {
+      const { file, valueBytes } = this.#pointer.read(pointer, 0);
+      if (this.#files.hasDamage) this.#files.requireSound(file);
+      return valueBytes;
+    });
   }
 
   copyValue(): Uint8Array {

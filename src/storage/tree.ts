@@ -325,7 +325,7 @@ export class Tree {
    * Iterates over all versions in the present tables and in `above`; invalid before its first `seek`. It holds the
    * tables until it is disposed. With `within` it skips runs whose filters exclude the prefix.
    */
-  cursor(above: readonly TwoWayCursor[] = [], within: KeyPrefix | null = null): TwoWayCursor & Disposable {
+  cursor(above: readonly TwoWayCursor[] = [], within: KeyPrefix | null = null): TreeCursor {
     this.#noteLookUps(SCAN_LOOK_UPS);
     return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage);
   }

@@ -151,6 +151,12 @@ export class MemtableCursor implements TwoWayCursor {
     return this.#bytes.slice(start, start + this.#words[this.#version + VERSION_VALUE_BYTES]!);
   }
 
+  /** Moves to the newest version of a node, which need not be in the list yet. */
+  placeAt(node: number): void {
+    this.#node = node;
+    this.#version = Atomics.load(this.#words, node + NODE_VERSIONS);
+  }
+
   seek(bucket: number, key: Uint8Array): void {
     const high = prefixWord(key, 0, key.length);
     const low = prefixWord(key, 4, key.length);

@@ -2,7 +2,7 @@
  * The reading side of a memtable: one arena, for any thread, while another thread writes. memtable-format.ts describes
  * the guarantees for readers, and memtable-set.ts how long they hold.
  */
-import { type TwoWayCursor, VersionKind } from "../../record/version.ts";
+import { type TwoWayCursor, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { MemtableCursor } from "./memtable-cursor.ts";
 import {
   type ArenaShape,
@@ -136,6 +136,20 @@ export class MemtableReader {
   /** A cursor over all versions in internal-key order; invalid before `seek`. */
   cursor(): TwoWayCursor {
     return new MemtableCursor(this.#words, this.valueBytes, this.#waypoints);
+  }
+
+  /** Visits the newest version of every key, in the order of their hashes. Unlike a cursor, it needs no sorting. */
+  visitKeys(visit: (version: VersionCursor) => void): void {
+    const words = this.#words;
+    if (words[HAS_KEYS] === 0) return;
+    const { slotMask, nodeMask } = this.#shape;
+    const cursor = new MemtableCursor(words, this.valueBytes, this.#waypoints);
+    for (let index = 0; index <= slotMask; index++) {
+      const slot = words[DIRECTORY + index]!;
+      if (slot === 0) continue;
+      cursor.placeAt((slot & nodeMask) << 1);
+      visit(cursor);
+    }
   }
 
   #take(version: number): void {

@@ -37,7 +37,7 @@
  */
 import { commandBytesWithin } from "../../core/arena-bytes.ts";
 import { assert } from "../../core/assert.ts";
-import type { TwoWayCursor } from "../../record/version.ts";
+import type { TwoWayCursor, VersionCursor } from "../../record/version.ts";
 import { GETS_MAX } from "../gets-format.ts";
 import { MemtableReader } from "./memtable-reader.ts";
 import type { SharedState } from "../shared-state.ts";
@@ -135,6 +135,11 @@ export class MemtableSet {
       cursors.push(this.#reader(arena).cursor());
     }
     return cursors;
+  }
+
+  /** Visits the keys of each arena, newest arena first. For the writing thread. */
+  visitKeys(visit: (version: VersionCursor) => void): void {
+    for (let arena = this.#state.newestArena; arena >= this.#oldest; arena--) this.#reader(arena).visitKeys(visit);
   }
 
   /** This thread stops reading the arena. Arenas are retired in the order of their numbers. */

@@ -68,6 +68,8 @@ export const Feature = {
   jsonPaths: JSON_FEATURE,
   /** Schemas in the catalog and in the settings of shards, and their revision in a lock. */
   schemas: 29,
+  /** Reads that estimate the keys of buckets, and pages that count expiries. */
+  keyCounts: 30,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

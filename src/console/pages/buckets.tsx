@@ -10,7 +10,7 @@ import {
 } from "../../core/bucket-settings.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
-import { link } from "../address.ts";
+import { link, type PageProps } from "../address.ts";
 import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, send } from "../api.ts";
 import { Button, Choice, DialogButton, Field, millisecondsOf, numberOf, textOf } from "../parts/forms.tsx";
 import { Badge, Card, NameLink, whenLoaded } from "../parts/layout.tsx";
@@ -28,7 +28,9 @@ const KINDS: Readonly<Record<string, string>> = {
 };
 const COUNT_TIMEOUT_MS = 600_000;
 
-export function BucketsPage(): VNode {
+export function BucketsPage({ live: { figures } }: PageProps): VNode {
+  const estimates = figures.nodes.find(({ name }) => name === figures.node)?.report?.keys ?? [];
+  const keysOf = (name: string): number | undefined => estimates.find(({ bucket }) => bucket === name)?.keys;
   const [revision, setRevision] = useState(0);
   const reload = (): void => setRevision((count) => count + 1);
   const buckets = useLoaded("buckets", listBuckets, { revision });
@@ -38,7 +40,7 @@ export function BucketsPage(): VNode {
   const columns: readonly Column<Bucket>[] = [
     ["Bucket", 8, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
     ["Kind", 6, ({ consistency }) => <Badge tone={consistency === "quorum" ? "accent" : "plain"}>{consistency}</Badge>],
-    ["Content", 9, ({ name }) => <Content key={revision} name={name} />, "wrap"],
+    ["Content", 9, ({ name }) => <Content key={revision} name={name} estimate={keysOf(name)} />, "wrap"],
     ["Settings", 13, (bucket) => summary(false, { ...bucket }), "wrap"],
     ["Limits", 8, (bucket) => summary(true, { ...bucket }), "wrap"],
     ["Shard", 4, ({ shard, consistency }) => (consistency === "quorum" ? "ring" : String(shard ?? "all"))],
@@ -79,8 +81,8 @@ function summary(areLimits: boolean, shown: Shown): string {
   return texts.join(" · ") || "none";
 }
 
-/** Counting walks over all keys, so it waits for a click. */
-function Content({ name }: { readonly name: string }): VNode {
+/** An exact count walks over all keys, so it waits for a click. */
+function Content({ name, estimate }: { readonly name: string; readonly estimate: number | undefined }): VNode {
   const [text, setText] = useState<string | null>(null);
   const count = (): void => {
     setText("counting…");
@@ -89,7 +91,12 @@ function Content({ name }: { readonly name: string }): VNode {
       (cause) => setText(visibleText(cause.message)),
     );
   };
-  return <span aria-live="polite">{text ?? <Button onClick={count}>Count</Button>}</span>;
+  return (
+    <>
+      {text === null && estimate !== undefined && `about ${showCount(estimate, "key")} `}
+      <span aria-live="polite">{text ?? <Button onClick={count}>Count</Button>}</span>
+    </>
+  );
 }
 
 function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onChange: () => void }): VNode {

@@ -90,6 +90,8 @@ export interface NodeFigures {
   readonly figures: Readonly<Record<string, number>>;
   readonly threads: readonly ThreadFigures[];
   readonly shards: readonly ShardFigures[];
+  /** The last estimates of the buckets, over all shards of the cluster. Older releases do not report them. */
+  readonly keys?: readonly { readonly bucket: string; readonly keys: number; readonly expiring: number }[];
   /** Absent without a quorum bucket. */
   readonly quorum?: NodeQuorumFigures;
 }

@@ -105,7 +105,7 @@ export function measureBucket(actor: Actor, name: string, done: Done<CountedBuck
   onBucket(actor, name, need("bucket|info", "countKeys", name), done, (done) =>
     lookUp(actor, name, (bucket) => {
       if (bucket instanceof EnvelopeError) return done(bucket);
-      countBucket(actor.coordinator, bucket, actor.pace, (error, keys, bytes) =>
+      countBucket(actor.coordinator, bucket, actor.pace, (error, { keys }, bytes) =>
         done(failureOf(error) ?? (bucket.id === 0 ? noSuchBucket(name) : { bucket, keys, bytes })),
       );
     }),

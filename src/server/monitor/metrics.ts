@@ -59,6 +59,8 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["index_builds_unfinished", "Buckets in the replicas of this node whose indexes are being built or removed.", (n) => n.figures["index_builds_unfinished"]],
   ["index_build_steps_total", "Steps of that work which this node has logged.", (n) => n.figures["index_build_steps"]],
   ["index_reads_total", "Steps of queries and checks that this node has asked of shards.", (n) => n.figures["index_reads"]],
+  ["keys", "Estimated keys of a bucket in the whole cluster.", (n) => n.keys?.map(({ bucket, keys }) => [{ bucket }, keys])],
+  ["keys_expiring", "Those of them that have an expiry.", (n) => n.keys?.map(({ bucket, expiring }) => [{ bucket }, expiring])],
   ["turns_total", "Rounds of the main thread.", (n) => n.figures["turns"]],
   ["connections", "Open connections of clients.", ({ connections: c }) => by("protocol", { resp: c.open - c.binary, binary: c.binary, http: c.http })],
   ["connections_max", "Limit of connections.", (n) => n.connections.max],
@@ -195,7 +197,8 @@ export function visibleFigures(figures: NodeFigures, principal: Principal): Node
     const latencies = addLatencies(merged.get(name)?.latencies ?? NO_LATENCIES, series.latencies);
     merged.set(name, { ...series, bucket, latencies });
   }
-  const visible = { ...figures, operations: [...merged.values()] };
+  const keys = figures.keys?.filter(({ bucket }) => principal.may(Right.read, bucket, null)) ?? [];
+  const visible = { ...figures, operations: [...merged.values()], keys };
   const { quorum } = figures;
   if (quorum === undefined) return visible;
   const buckets = quorum.buckets.filter(({ name }) => principal.sees(name));

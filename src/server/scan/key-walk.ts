@@ -2,14 +2,17 @@
  * Iterates over the keys of a bucket in some or all shards: one shard after another, one page at a time. Each page is a
  * bounded step of the shard, so a long iteration does not delay others.
  */
-import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
+import { Feature } from "../../cluster/api/features.ts";
+import type { BucketRef, ShardPage, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { type Level, NO_PARTITIONS } from "../../core/levels.ts";
+import { addKeyCounts, type KeyCount, NO_KEY_COUNT } from "../../record/key-count.ts";
 import { errorResult, type PageResult, type Result, type ErrorResult } from "../../record/result.ts";
 import type { Pace } from "../port/turn-shares.ts";
 import { type Waiting, run } from "../../core/waiting.ts";
 
-const EXAMINE_MAX = 4096;
+/** Keys that a page examines in a few milliseconds. */
+const EXAMINE_MAX = { keys: 4096, count: 16_384, expiries: 16_384 } as const;
 /** Keys examined per page while others are active, so that a page fits into the share of a turn. */
 const EXAMINE_SHARED_MAX = 512;
 /** Keys that are examined in a microsecond. */
@@ -19,7 +22,7 @@ export interface KeyWalk {
   readonly coordinator: Coordinator;
   readonly bucket: BucketRef;
   readonly pattern: Uint8Array | null;
-  readonly mode: "keys" | "count";
+  readonly mode: ShardPage["mode"];
   /** The tenant to charge; null: none. */
   readonly pace: Pace | null;
   /** Default: all shards. A single bucket is always read in its own shard. */
@@ -52,7 +55,7 @@ function* walking(
   while (!isOver) {
     yield* untilShare(pace);
     const asked = bucket.shard ?? shard;
-    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX), pattern, mode, level, partition };
+    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX[mode]), pattern, mode, level, partition };
     yield (resume) => {
       const resolve = (_: number, result: Result): void => {
         const page = result.kind === "page" ? result : null;
@@ -76,19 +79,18 @@ export function countBucket(
   coordinator: Coordinator,
   bucket: BucketRef,
   pace: Pace | null,
-  done: (error: ErrorResult | null, keyCount: number, byteCount: number) => void,
+  done: (error: ErrorResult | null, count: KeyCount, byteCount: number) => void,
   level?: Level,
 ): void {
-  let keyCount = 0;
+  const mode = coordinator.status.features.isAgreed(Feature.keyCounts) ? "expiries" : "count";
+  let count = NO_KEY_COUNT;
   let byteCount = 0;
   const add = (page: PageResult): boolean => {
-    keyCount += page.matchCount;
+    count = addKeyCounts(count, { ...NO_KEY_COUNT, ...page.expiries, keys: page.matchCount });
     byteCount += page.byteCount;
     return true;
   };
-  walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace, level }, add, (error) =>
-    done(error, keyCount, byteCount),
-  );
+  walkKeys({ coordinator, bucket, pattern: null, mode, pace, level }, add, (error) => done(error, count, byteCount));
 }
 
 /** Refuses a page of a partition of a Raft bucket. The node may learn the kind of the bucket only with the page. */

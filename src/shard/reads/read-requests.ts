@@ -14,7 +14,12 @@ import { Gets } from "./gets.ts";
 import { answerPast } from "../past/past-reads.ts";
 import { answerRead } from "./reads.ts";
 import type { Recovered } from "../recovery.ts";
-import { ScanWalk } from "./scan-walk.ts";
+import { estimateKeys } from "./key-estimate.ts";
+
+/** A read that needs several steps. Each returns the answer, a walk that replaces this one, or null for more. */
+interface Walk {
+  step(): Result | Walk | null;
+}
 
 type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
 
@@ -31,7 +36,7 @@ export class ReadRequests {
   readonly #reply: (reply: ShardReply) => void;
   /** Ordered by index, then by arrival. */
   readonly #waiting: Read[] = [];
-  readonly #walks: { readonly requestId: number; readonly walk: ScanWalk }[] = [];
+  readonly #walks: { readonly requestId: number; readonly walk: Walk }[] = [];
   /** Made at its first use, so that an unused shard stays small. */
   #gets: Gets | null = null;
 
@@ -102,21 +107,26 @@ export class ReadRequests {
     });
   }
 
-  #read(read: Exclude<ReadRequest, IndexRead>, nowMs: number): Result | ScanWalk {
+  #read(read: Exclude<ReadRequest, IndexRead>, nowMs: number): Result | Walk {
     const { store, context, applier } = this.#parts;
     if (read.type === "integrity") return applier.integrity.answer(read);
+    if (read.type === "estimate") {
+      const steps = estimateKeys(store, read.buckets, nowMs);
+      const walk: Walk = { step: () => steps.next().value ?? null };
+      return walk.step() ?? walk;
+    }
     if (read.type !== "past") return answerRead(store, read, nowMs);
     return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }
 
-  #run(requestId: number, read: () => Result | ScanWalk): void {
-    let result: Result | ScanWalk;
+  #run(requestId: number, read: () => Result | Walk): void {
+    let result: Result | Walk;
     try {
       result = read();
     } catch (cause) {
       result = this.#failure(cause);
     }
-    if (result instanceof ScanWalk) this.#walks.push({ requestId, walk: result });
+    if ("step" in result) this.#walks.push({ requestId, walk: result });
     else this.#reply({ type: "readResult", requestId, result });
   }
 

@@ -3,16 +3,17 @@
  * memtables and tables, at the given wall-clock time. Results own their bytes, because main may keep them while a
  * quorum confirms the read. A read that meets many removed keys continues later as a scan-walk.ts. Shard thread.
  */
-import { assert, unreachable } from "../../core/assert.ts";
+import { unreachable } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { Random } from "../../core/random.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { answerQuery } from "../../keys/query.ts";
-import { NIL, type Result, stampedResult } from "../../record/result.ts";
-import { isVisible, type VersionCursor, VersionKind } from "../../record/version.ts";
-import { ValuePointer } from "../../storage/values/value-pointer-format.ts";
+import { meanMs } from "../../record/key-count.ts";
+import { NIL, type PageResult, type Result, stampedResult } from "../../record/result.ts";
+import { isVisible, type VersionCursor } from "../../record/version.ts";
+import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
 import { answerBackupRead } from "./backup-reads.ts";
 import { successorOf } from "../store/key-range.ts";
@@ -27,16 +28,12 @@ const SAMPLE_BYTES_MAX = 1024 * 1024;
 /** Bytes of a key that are chosen at random for a sample. */
 const SAMPLE_DEPTH_MAX = 48;
 
-/** One for each thread. */
-const POINTER = new ValuePointer();
-
-type SampledPage = Extract<Result, { kind: "page" }>;
 type GetRequest = Omit<Extract<ReadRequest, { type: "get" }>, "type">;
 type PageRequest = Extract<ReadRequest, { type: "page" }>;
 
 export function answerRead(
   store: VersionStore,
-  read: Exclude<ReadRequest, { type: "past" | "integrity" | "index" }>,
+  read: Exclude<ReadRequest, { type: "past" | "integrity" | "index" | "estimate" }>,
   nowMs: number,
 ): Result | ScanWalk {
   switch (read.type) {
@@ -82,37 +79,33 @@ function stamped(store: VersionStore, read: GetRequest, nowMs: number): Result {
   return result.kind === "version" ? stampedResult(store, result.value) : result;
 }
 
-function page(cursor: VersionCursor, request: PageRequest, nowMs: number): Result {
+/** Allocates nothing for a key that it only counts. */
+function page(cursor: TreeCursor, request: PageRequest, nowMs: number): PageResult {
   const { bucket, after, examineMax, bytesMax, pattern, mode } = request;
   const prefix = pattern === null ? EMPTY_BYTES : globPrefix(pattern);
   const keys: Uint8Array[] = [];
-  let matchCount = 0;
-  let keyBytes = 0;
-  let byteCount = 0;
+  const isListing = mode === "keys";
+  let [matchCount, keyBytes, valueBytes, expiring, ttlSumMs] = [0, 0, 0, 0, 0];
   let last: Uint8Array | null = null;
-  cursor.seek(bucket, firstBehind(after, prefix));
-  for (let examined = 0; isInside(cursor, bucket, prefix); examined++) {
-    if (examined >= examineMax || (matchCount > 0 && keyBytes + cursor.key.length > bytesMax && mode === "keys")) {
-      return { kind: "page", keys, matchCount, byteCount, next: last };
-    }
-    const key = cursor.key.slice();
-    if (isVisible(cursor.kind, cursor.expiryMs, nowMs) && (pattern === null || globMatches(pattern, key))) {
+  const found = cursor.newestKeys(bucket, prefix, firstBehind(after, prefix));
+  for (let left = examineMax; found.valid && left > 0; left--) {
+    if (isListing && matchCount > 0 && keyBytes + found.keyBytes > bytesMax) break;
+    if (isListing || left === 1) last = found.key.slice();
+    if (isVisible(found.kind, found.expiryMs, nowMs) && (pattern === null || globMatches(pattern, found.key))) {
       matchCount += 1;
-      byteCount += key.length + valueBytesAt(cursor);
-      if (mode === "keys") {
-        keys.push(key);
-        keyBytes += key.length;
+      keyBytes += found.keyBytes;
+      valueBytes += found.valueBytes;
+      if (isListing) keys.push(last!);
+      if (found.expiryMs !== 0) {
+        expiring += 1;
+        ttlSumMs += found.expiryMs - nowMs;
       }
     }
-    last = key;
-    skipKey(cursor, bucket, key);
+    found.next();
   }
-  return { kind: "page", keys, matchCount, byteCount, next: null };
-}
-
-/** Length of a value that may be in another file. */
-function valueBytesAt({ kind, value }: VersionCursor): number {
-  return kind === VersionKind.pointer ? POINTER.read(value, 0).valueBytes : value.length;
+  const counted = { keys, matchCount, byteCount: keyBytes + valueBytes, next: found.valid ? last : null };
+  if (mode !== "expiries") return { kind: "page", ...counted };
+  return { kind: "page", ...counted, expiries: { expiring, ttlMs: meanMs(ttlSumMs, expiring) } };
 }
 
 /** The first key to visit: after the last one, and not before the prefix of all matches. */
@@ -154,12 +147,10 @@ function sample(store: VersionStore, bucket: number, random: Random, nowMs: numb
   return chosen(sampledPage(store, bucket, place, nowMs).keys, random) ?? beginSample(store, bucket, place, nowMs);
 }
 
-function sampledPage(store: VersionStore, bucket: number, after: Uint8Array | null, nowMs: number): SampledPage {
+function sampledPage(store: VersionStore, bucket: number, after: Uint8Array | null, nowMs: number): PageResult {
   using cursor = store.cursor();
   const request = { bucket, after, pattern: null, examineMax: SAMPLE_KEYS_MAX, bytesMax: SAMPLE_BYTES_MAX } as const;
-  const found = page(cursor, { type: "page", mode: "keys", ...request }, nowMs);
-  assert(found.kind === "page", "a walk over keys gives a page");
-  return found;
+  return page(cursor, { type: "page", mode: "keys", ...request }, nowMs);
 }
 
 function chosen(keys: readonly Uint8Array[], random: Random): Result | null {

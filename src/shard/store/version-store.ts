@@ -17,8 +17,9 @@ import { isUserBucket } from "../../core/companions.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
-import { type FoundVersion, type TwoWayCursor, VersionKind } from "../../record/version.ts";
+import { type FoundVersion, VersionKind } from "../../record/version.ts";
 import type { KeyPrefix } from "../../storage/table/key-prefix.ts";
+import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import type { Tree } from "../../storage/tree.ts";
 import { ChangingValue } from "../../keys/changing-value.ts";
 import type { FoundValue } from "../../keys/key-context.ts";
@@ -361,7 +362,7 @@ export class VersionStore implements FoundValue {
    * All versions in internal-key order, or at least those `within` a prefix. Dispose of it before the next change of
    * arenas or tables.
    */
-  cursor(within: KeyPrefix | null = null): TwoWayCursor & Disposable {
+  cursor(within: KeyPrefix | null = null): TreeCursor {
     this.writeOpen();
     const { arenas, memtables } = this;
     for (let arena = memtables.oldestArena; arena <= arenas.activeArena; arena++) arenas.writerOf(arena).link();

@@ -37,6 +37,7 @@ export function judgeRead(
     case "integrity":
     case "index":
     case "feed":
+    case "estimate":
     case "stamped":
       return `a ${read.type} was answered, and nobody here asks for one`;
   }

@@ -53,6 +53,9 @@ export class RunCursor implements TwoWayCursor {
   get value(): Uint8Array {
     return this.#block.value;
   }
+  get valueBytes(): number {
+    return this.#block.entry.valueEnd - this.#block.entry.suffixEnd;
+  }
 
   copyValue(): Uint8Array {
     return this.#place.bytes.slice(this.#block.entry.suffixEnd, this.#block.entry.valueEnd);

@@ -1,12 +1,13 @@
 /**
  * INFO: Redis's sections, as far as they mean something here, and two of our own. Many clients ask for it at every
- * connect, so keys are counted (section keyspace) and shards asked (section shards) only if the request names the
- * section.
+ * connect. So keys are only estimated unless the request names the section keyspace, and the section shards appears
+ * only if it is named.
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { ShardStats } from "../../../cluster/coordinator.ts";
+import type { KeyCount } from "../../../record/key-count.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command/command-rights.ts";
@@ -39,7 +40,6 @@ const SECTIONS: Readonly<Record<string, (port: CommandPort, bucket: BucketRef) =
   CPU: cpuFields,
   Errorstats: errorFields,
   Cluster: () => [["cluster_enabled", 0]],
-  Keyspace: () => [],
   EnvelopeDB: envelopeFields,
 };
 
@@ -50,17 +50,22 @@ function info(client: ConnectedClient, request: RequestArguments): void {
   const isWide = asked.size === 0 || !asked.isDisjointFrom(WIDE);
   const pieces: string[] = [];
   for (const [title, fields] of Object.entries(SECTIONS)) {
-    const name = title.toLowerCase();
-    const isShown = asked.has(name) ? name !== "keyspace" : isWide;
-    if (isShown) pieces.push(section(title, fields(client.port, client.session.bucket)));
+    if (isWide || asked.has(title.toLowerCase()))
+      pieces.push(section(title, fields(client.port, client.session.bucket)));
   }
-  run(addSlowSections(client, asked, pieces));
+  run(addSlowSections(client, asked, isWide, pieces));
 }
 
 /** Adds the sections that need answers from the shards, and replies. */
-function* addSlowSections(client: ConnectedClient, asked: ReadonlySet<string>, pieces: string[]): Waiting {
+function* addSlowSections(
+  client: ConnectedClient,
+  asked: ReadonlySet<string>,
+  isWide: boolean,
+  pieces: string[],
+): Waiting {
   const answer = replyLater(client);
-  if (asked.has("keyspace")) pieces.push(section("Keyspace", yield* keyspaceFields(client)));
+  const isExact = asked.has("keyspace");
+  if (isExact || isWide) pieces.push(section("Keyspace", yield* keyspaceFields(client, isExact)));
   if (asked.has("shards")) pieces.push(section("Shards", yield* shardFields(client)));
   answer(null, verbatim(pieces.join("\r\n")));
 }
@@ -223,15 +228,20 @@ function memberField(member: MemberStatus, place: number): Fields[number] {
 }
 
 /** A line for each numbered bucket that has keys and that the user may read. */
-function* keyspaceFields({ coordinator, login, share }: ConnectedClient): Waiting<Fields> {
+function* keyspaceFields({ coordinator, login, share }: ConnectedClient, isExact: boolean): Waiting<Fields> {
+  const { keyEstimates } = coordinator.status;
   const fields: Fields[number][] = [];
+  if (!isExact) yield* awaited<void>((done) => keyEstimates.refresh(done));
   for (const number of NUMBERED_BUCKETS) {
     const bucket = numberedBucket(coordinator, number);
     if (!login.principal.may(Right.read, bucket.name, null)) continue;
-    const count = yield* awaited<number>((done) =>
-      countBucket(coordinator, bucket, share, (error, keys) => done(error === null ? keys : 0)),
-    );
-    if (count > 0) fields.push([`db${number}`, `keys=${count},expires=0,avg_ttl=0`]);
+    const count = isExact
+      ? yield* awaited<KeyCount | null>((done) =>
+          countBucket(coordinator, bucket, share, (error, count) => done(error === null ? count : null)),
+        )
+      : keyEstimates.of(bucket);
+    if (count === null || count.keys === 0) continue;
+    fields.push([`db${number}`, `keys=${count.keys},expires=${count.expiring},avg_ttl=${count.ttlMs}`]);
   }
   return fields;
 }

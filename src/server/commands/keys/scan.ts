@@ -171,7 +171,7 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
 function dbsize(client: ConnectedClient): void {
   const answer = replyLater(client);
   const { coordinator, session, share } = client;
-  countBucket(coordinator, session.bucket, share, (error, count) => answer(errorOf(error), count), levelOf(client));
+  countBucket(coordinator, session.bucket, share, (error, { keys }) => answer(errorOf(error), keys), levelOf(client));
 }
 
 /** Limit of keys that are counted in all shards together. */

@@ -46,6 +46,7 @@ export const MONITOR_ROUTES: readonly Route[] = [
     replyType: "text/plain",
     handle: async ({ node, caller, headers }) => {
       await withinRate(caller);
+      await new Promise<void>((done) => node.port.coordinator.status.keyEstimates.refresh(done));
       const format = acceptedFormat(headers.accept ?? "");
       const figures = visibleFigures(reportsOf(node).own("figures"), caller.login.principal);
       return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, encodeMetrics(metricsOf(figures), format));
@@ -57,6 +58,8 @@ export const MONITOR_ROUTES: readonly Route[] = [
     reply: ofAllNodes(FIGURES),
     handle: async ({ node, caller }) => {
       await withinRate(caller);
+      // The console asks every second, so it gets the new estimate with its next request.
+      node.port.coordinator.status.keyEstimates.refresh(() => undefined);
       return jsonReply(200, visibleClusterFigures(await gather(node, "figures"), caller.login.principal));
     },
   }),

@@ -1,0 +1,93 @@
+/**
+ * The estimated keys of the buckets, for INFO, metrics and the console. The leaders of the shards are asked only when
+ * somebody looks, and so seldom that they spend at most a twentieth of their time on it. A shard that does not answer
+ * counts with its last estimate. Main thread.
+ */
+import { decodeWhole } from "../../core/bytes/message-fields.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { Clock } from "../../env/clock.ts";
+import { addKeyCounts, KEY_COUNTS, type KeyCount, NO_KEY_COUNT } from "../../record/key-count.ts";
+import type { Done } from "../../record/result.ts";
+import { Feature, type Features } from "../api/features.ts";
+import type { Work } from "../api/operation.ts";
+import type { BucketRef } from "../api/request.ts";
+
+/** Only the oldest buckets up to this number have an estimate. */
+const BUCKETS_MAX = 500;
+/** A caller waits at most this long for a new estimate, and longer if there is no older one. */
+const WAIT_MS = 200;
+const FIRST_WAIT_MS = 1_000;
+/** An estimate is followed by a pause of so many times its duration. */
+const PAUSE_FACTOR = 20;
+const PAUSE_MS_MAX = 30_000;
+/** Pauses that were not needed are saved up to this, so that the quick estimates of small buckets are always new. */
+const SAVED_MS_MAX = 5_000;
+
+interface Host {
+  readonly clock: Clock;
+  readonly features: Features;
+  readonly shardCount: number;
+  buckets(): readonly BucketRef[];
+  submit(shard: number, work: Work, done: Done): void;
+}
+
+interface ShardEstimate {
+  /** By the id of the bucket, so that an emptied bucket has no count. */
+  counts: ReadonlyMap<number, KeyCount>;
+  /** Infinite while the shard is being asked. */
+  nextMs: number;
+}
+
+export class KeyEstimates {
+  readonly #host: Host;
+  readonly #shards: readonly ShardEstimate[];
+  /** The callers that wait for the shards; null if no wait is under way. */
+  #waiting: (() => void)[] | null = null;
+
+  constructor(host: Host) {
+    this.#host = host;
+    this.#shards = Array.from({ length: host.shardCount }, () => ({ counts: new Map(), nextMs: -Infinity }));
+  }
+
+  /** The last estimate. A quorum bucket has none. */
+  of({ id }: BucketRef): KeyCount | null {
+    const counts = this.#shards.flatMap(({ counts }) => counts.get(id) ?? []);
+    return counts.length === 0 ? null : counts.reduce(addKeyCounts, NO_KEY_COUNT);
+  }
+
+  /** Asks the shards that are due, and calls `done` when they have answered, or after WAIT_MS. */
+  refresh(done: () => void): void {
+    if (this.#waiting !== null) return void this.#waiting.push(done);
+    const { clock, features } = this.#host;
+    const due = [...this.#shards.keys()].filter((shard) => this.#shards[shard]!.nextMs <= clock.monotonicMs());
+    if (due.length === 0 || !features.isAgreed(Feature.keyCounts)) return done();
+    const waiting = [done];
+    this.#waiting = waiting;
+    const end = (): void => {
+      if (this.#waiting === waiting) this.#waiting = null;
+      timer.cancel();
+      for (const waiter of waiting.splice(0)) waiter();
+    };
+    const isFirst = this.#shards.every(({ nextMs }) => nextMs === -Infinity);
+    const timer = clock.after(isFirst ? FIRST_WAIT_MS : WAIT_MS, end);
+    const buckets = this.#host.buckets().filter(({ settings }) => settings.consistency !== "quorum");
+    const oldest = buckets.sort((a, b) => a.seed - b.seed).slice(0, BUCKETS_MAX);
+    let left = due.length;
+    for (const shard of due) this.#ask(shard, oldest, () => --left === 0 && end());
+  }
+
+  #ask(shard: number, all: readonly BucketRef[], done: () => void): void {
+    const { clock } = this.#host;
+    const estimate = this.#shards[shard]!;
+    const buckets = all.filter((bucket) => (bucket.shard ?? shard) === shard).map(({ id }) => id);
+    const beganMs = clock.monotonicMs();
+    const pauseFromMs = Math.max(estimate.nextMs, beganMs - SAVED_MS_MAX);
+    estimate.nextMs = Infinity;
+    this.#host.submit(shard, { kind: "read", read: { type: "estimate", bucket: SYSTEM_BUCKET, buckets } }, (result) => {
+      const counts = result.kind === "bytes" ? decodeWhole(KEY_COUNTS, result.bytes) : null;
+      if (counts !== null) estimate.counts = new Map(buckets.map((id, i) => [id, counts[i] ?? NO_KEY_COUNT]));
+      estimate.nextMs = pauseFromMs + Math.min((clock.monotonicMs() - beganMs) * PAUSE_FACTOR, PAUSE_MS_MAX);
+      done();
+    });
+  }
+}

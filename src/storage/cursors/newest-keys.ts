@@ -1,0 +1,165 @@
+/**
+ * Visits the newest version of each key with a prefix, over many sources. It serves walks over millions of keys, such
+ * as counts, and takes a quarter of the time of a MergeCursor:
+ *
+ *   - Each source skips its own older versions, so the merge handles a key once for each source that has it.
+ *   - The sources are compared by a number: their six key bytes after the prefix that all of them share.
+ *   - The sources are kept in a sorted list. The large ones provide most keys, and return to a place near its front.
+ *
+ * One thread.
+ */
+import { compareVersions, type TwoWayCursor, VersionKind } from "../../record/version.ts";
+import { sharedBytes } from "../table/block-format.ts";
+import { headOf } from "../table/key-head.ts";
+import { RunCursor } from "./run-cursor.ts";
+
+/** Versions of one key that are passed one by one before the source seeks past them. */
+const NEIGHBOURS_MAX = 8;
+/** What `KeySource.advance` returns behind the bucket. */
+const ENDED = -1;
+
+class KeySource {
+  readonly cursor: TwoWayCursor;
+  /** The same cursor if it reads a run. The compiler inlines its getters only where it sees no other class. */
+  readonly run: RunCursor | null;
+  /** A copy of the current key. */
+  key = new Uint8Array(32);
+  keyBytes = -1;
+  head = 0;
+
+  constructor(cursor: TwoWayCursor) {
+    this.cursor = cursor;
+    this.run = cursor instanceof RunCursor ? cursor : null;
+  }
+
+  /** Moves to the next key, and returns the bytes that it shares with the previous one. */
+  advance(bucket: number): number {
+    const { cursor, run } = this;
+    for (let count = 1; ; count++) {
+      let key: Uint8Array;
+      if (run !== null && count < NEIGHBOURS_MAX) {
+        run.next();
+        if (!run.valid || run.bucket !== bucket) return ENDED;
+        key = run.key;
+      } else {
+        if (count < NEIGHBOURS_MAX) cursor.next();
+        else cursor.seek(bucket, Uint8Array.from([...cursor.key, 0]));
+        if (!cursor.valid || cursor.bucket !== bucket) return ENDED;
+        key = cursor.key;
+      }
+      const shared = sharedBytes(key, key.length, this.key, this.keyBytes);
+      if (shared === key.length) continue;
+      this.keep(key, shared);
+      return shared;
+    }
+  }
+
+  keep(key: Uint8Array, from: number): void {
+    const isLonger = key.length > this.key.length;
+    if (isLonger) this.key = new Uint8Array(2 * key.length);
+    for (let i = isLonger ? 0 : from; i < key.length; i++) this.key[i] = key[i]!;
+    this.keyBytes = key.length;
+  }
+}
+
+export class NewestKeys {
+  valid = false;
+  /** Of a value or a tombstone, never of a pointer. */
+  kind: VersionKind = VersionKind.tombstone;
+  expiryMs = 0;
+  keyBytes = 0;
+  valueBytes = 0;
+  /** The sources that have keys left. The last is at the current version. */
+  readonly #sources: KeySource[];
+  readonly #bucket: number;
+  readonly #prefixBytes: number;
+  readonly #separateBytes: (pointer: Uint8Array) => number;
+  /** The current keys of all sources share so many bytes. */
+  #commonBytes = 0;
+
+  /**
+   * The cursors are at the first versions to visit, which are not before the prefix. `separateBytes` gives the length
+   * of a value that lies in another file.
+   */
+  constructor(
+    cursors: readonly TwoWayCursor[],
+    bucket: number,
+    prefix: Uint8Array,
+    separateBytes: (pointer: Uint8Array) => number,
+  ) {
+    this.#bucket = bucket;
+    this.#prefixBytes = prefix.length;
+    this.#separateBytes = separateBytes;
+    const sharedWith = (a: Uint8Array, b: Uint8Array): number => sharedBytes(a, a.length, b, b.length);
+    const inside = cursors.filter(
+      (cursor) => cursor.valid && cursor.bucket === bucket && sharedWith(cursor.key, prefix) === prefix.length,
+    );
+    this.#sources = inside.map((cursor) => new KeySource(cursor));
+    for (const source of this.#sources) source.keep(source.cursor.key, 0);
+    this.#useCommon(Math.min(...inside.map(({ key }) => sharedWith(key, inside[0]!.key))));
+    this.#sources.sort((a, b) => compareSources(b, a));
+    this.#take();
+  }
+
+  /** A view, valid until `next`. */
+  get key(): Uint8Array {
+    return this.#sources.at(-1)!.cursor.key;
+  }
+
+  next(): void {
+    const sources = this.#sources;
+    const top = sources[sources.length - 1]!;
+    for (let place = sources.length - 2; place >= 0; place = sources.length - 2) {
+      const older = sources[place]!;
+      if (older.head !== top.head || compareKeys(older, top) !== 0) break;
+      this.#advance(place);
+    }
+    this.#advance(sources.length - 1);
+    this.#take();
+  }
+
+  /** Moves a source to its next key, and to its new place in the list. */
+  #advance(from: number): void {
+    const sources = this.#sources;
+    const source = sources[from]!;
+    const shared = source.advance(this.#bucket);
+    if (shared < this.#prefixBytes) return void sources.splice(from, 1);
+    if (shared < this.#commonBytes) this.#useCommon(shared);
+    const head = headOf(source.key, this.#commonBytes, source.keyBytes);
+    source.head = head;
+    let place = from;
+    for (; place > 0; place--) {
+      const other = sources[place - 1]!;
+      if (other.head > head || (other.head === head && compareSources(other, source) > 0)) break;
+      sources[place] = other;
+    }
+    sources[place] = source;
+  }
+
+  #useCommon(byteCount: number): void {
+    this.#commonBytes = byteCount;
+    for (const source of this.#sources) source.head = headOf(source.key, byteCount, source.keyBytes);
+  }
+
+  #take(): void {
+    this.valid = this.#sources.length > 0;
+    if (!this.valid) return;
+    const { run, cursor, keyBytes } = this.#sources[this.#sources.length - 1]!;
+    this.keyBytes = keyBytes;
+    this.kind = run === null ? cursor.kind : run.kind;
+    this.expiryMs = run === null ? cursor.expiryMs : run.expiryMs;
+    this.valueBytes = run === null ? cursor.value.length : run.valueBytes;
+    if (this.kind !== VersionKind.pointer) return;
+    this.kind = VersionKind.value;
+    this.valueBytes = this.#separateBytes(cursor.value);
+  }
+}
+
+function compareKeys(a: KeySource, b: KeySource): number {
+  const shared = sharedBytes(a.key, a.keyBytes, b.key, b.keyBytes);
+  return shared < a.keyBytes && shared < b.keyBytes ? a.key[shared]! - b.key[shared]! : a.keyBytes - b.keyBytes;
+}
+
+function compareSources(a: KeySource, b: KeySource): number {
+  return compareKeys(a, b) || compareVersions(a.cursor, b.cursor);
+}
