@@ -3,6 +3,8 @@
  * key are sent in order, the others in parallel.
  */
 
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import { locatedBatchConflict, locatedConflict } from "./conflicts.ts";
@@ -15,17 +17,19 @@ import { checkOptions } from "./known-options.ts";
 import { errorFrom } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
 
-interface Step {
-  /** Values go through the schema when the batch is committed, because a schema may be asynchronous. */
-  readonly operation: () => Promise<KeyOperation>;
-  /** The result of an `increment` has the same type as this field. */
-  readonly by: number | bigint;
+type Put = Extract<KeyOperation, { readonly type: "put" }>;
+
+interface Step<T> {
+  /** A put gets its bytes when the batch is committed, because a schema may be asynchronous. */
+  readonly operation: Exclude<KeyOperation, Put> | (Omit<Put, "value"> & { value: Uint8Array });
+  /** The value of a put, or the amount of an increment, whose result has the same type. */
+  readonly given: T | number | bigint;
 }
 
 export class WriteBatch<T> implements Batch<T> {
   readonly #calls: KeyCalls;
   readonly #values: Values<T>;
-  readonly #steps: Step[] = [];
+  readonly #steps: Step<T>[] = [];
   #isCommitted = false;
 
   constructor(calls: KeyCalls, values: Values<T>) {
@@ -40,32 +44,29 @@ export class WriteBatch<T> implements Batch<T> {
   put(key: Key, value: T, options: Condition<T> & Expiry = {}): this {
     checkOptions("batch.put", options);
     const condition = wireCondition(options, this.#values);
-    const known = {
-      type: "put",
-      key: keyBytes(key),
-      expiry: wireExpiry(options),
-      condition,
-      returnOld: false,
-    } as const;
-    return this.#add(async () => ({ ...known, value: await this.#values.encode(value) }));
+    const expiry = wireExpiry(options);
+    return this.#add(
+      { type: "put", key: keyBytes(key), value: EMPTY_BYTES, expiry, condition, returnOld: false },
+      value,
+    );
   }
 
   delete(key: Key, options: Condition<T> = {}): this {
     checkOptions("batch.delete", options);
     const condition = wireCondition(options, this.#values);
     const operation = { type: "delete", key: keyBytes(key), condition, returnOld: false } as const;
-    return this.#add(async () => operation);
+    return this.#add(operation);
   }
 
   increment(key: Key, by: number | bigint = 1): this {
     const operation = { type: "increment", key: keyBytes(key), by: integer(by) } as const;
-    return this.#add(async () => operation, by);
+    return this.#add(operation, by);
   }
 
   append(key: Key, piece: string | Uint8Array): this {
     const value = pieceBytes(piece);
     const operation = { type: "append", key: keyBytes(key), value } as const;
-    return this.#add(async () => operation);
+    return this.#add(operation);
   }
 
   check(key: Key, condition: Condition<T>): this {
@@ -73,7 +74,7 @@ export class WriteBatch<T> implements Batch<T> {
     const wire = wireCondition(condition, this.#values);
     if (wire.kind === "always") throw new InvalidArgumentError("a check needs a condition");
     const operation = { type: "check", key: keyBytes(key), condition: wire } as const;
-    return this.#add(async () => operation);
+    return this.#add(operation);
   }
 
   async commit(given: CommitOptions = {}): Promise<readonly StepResult[]> {
@@ -81,10 +82,17 @@ export class WriteBatch<T> implements Batch<T> {
     const { atomic, ...options } = given;
     if (this.#isCommitted) throw new InvalidArgumentError("the batch has been committed");
     this.#isCommitted = true;
-    const operations = await Promise.all(this.#steps.map((step) => step.operation()));
+    const operations = this.#values.mayBeAsynchronous
+      ? await Promise.all(this.#steps.map(async (step) => this.#encoded(step)))
+      : (this.#steps.map((step) => this.#encoded(step)) as KeyOperation[]);
     if (atomic === true) {
       const replies = await this.#atomically(operations, options);
-      return replies.map((reply, place) => this.#resultOf(reply, place));
+      // Inside the process the puts of a batch share one reply, and so they share its result.
+      let last: StepResult;
+      return replies.map((reply, place) => {
+        if (reply.type !== "done" || reply !== replies[place - 1]) last = this.#resultOf(reply, place);
+        return last;
+      });
     }
     if (operations.some(({ type }) => type === "check")) {
       throw new InvalidArgumentError("a batch with a check is committed with `atomic: true`");
@@ -96,9 +104,17 @@ export class WriteBatch<T> implements Batch<T> {
     return results;
   }
 
-  #add(operation: Step["operation"], by: number | bigint = 0n): this {
+  #encoded({ operation, given }: Step<T>): KeyOperation | Promise<KeyOperation> {
+    if (operation.type !== "put") return operation;
+    const encoded = this.#values.encode(given as T);
+    if (!(encoded instanceof Uint8Array)) return encoded.then((value) => ({ ...operation, value }));
+    operation.value = encoded;
+    return operation;
+  }
+
+  #add(operation: Step<T>["operation"], given: Step<T>["given"] = 0n): this {
     if (this.#isCommitted) throw new InvalidArgumentError("the batch has been committed");
-    this.#steps.push({ operation, by });
+    this.#steps.push({ operation, given });
     return this;
   }
 
@@ -128,7 +144,7 @@ export class WriteBatch<T> implements Batch<T> {
         return { kind: "deleted", existed: reply.value };
       case "integer":
         return withVersion(
-          { kind: "number", value: sumLike(this.#steps[place]?.by ?? 0n, reply.value) },
+          { kind: "number", value: sumLike(this.#steps[place]?.given as number | bigint, reply.value) },
           reply.version,
         );
       case "error":
@@ -151,11 +167,11 @@ interface PlacedOperation {
   readonly place: number;
 }
 
-/** The operations on each key, in order. */
+/** The operations on each key, in order. Keys with the same hash count as one, which only makes them wait. */
 function byKey(operations: readonly KeyOperation[]): Iterable<readonly PlacedOperation[]> {
-  const keys = new Map<string, PlacedOperation[]>();
+  const keys = new Map<number, PlacedOperation[]>();
   for (const [place, operation] of operations.entries()) {
-    const name = operation.key.join();
+    const name = murmur3(operation.key, 0, operation.key.length, 0);
     const known = keys.get(name);
     if (known === undefined) keys.set(name, [{ operation, place }]);
     else known.push({ operation, place });

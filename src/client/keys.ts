@@ -72,12 +72,15 @@ export function wireMode(mode: ReadMode): { readonly mode: BinaryReadMode; reado
   return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
 }
 
+const NO_EXPIRY: WireExpiry = { kind: "none" };
+const ALWAYS: WireCondition = { kind: "always" };
+
 export function wireExpiry({ ttlMs, expiresAt, keepTtl }: Expiry): WireExpiry {
   const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
   if (count > 1) throw new InvalidArgumentError("one of ttlMs, expiresAt and keepTtl, not several");
   if (ttlMs !== undefined) return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
   if (expiresAt !== undefined) return { kind: "at", ms: instant(expiresAt) };
-  return keepTtl === undefined ? { kind: "none" } : { kind: "keep" };
+  return keepTtl === undefined ? NO_EXPIRY : { kind: "keep" };
 }
 
 /** The new expiry of an existing key. */
@@ -101,9 +104,7 @@ export function wireCondition<T>(
   if (ifAbsent === true || ifVersion === null) return { kind: "absent" };
   if (ifPresent === true) return { kind: "present" };
   if (ifVersion !== undefined) return { kind: "version", version: checkedVersion(ifVersion) };
-  return condition.ifValue === undefined
-    ? { kind: "always" }
-    : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
+  return condition.ifValue === undefined ? ALWAYS : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
 }
 
 /** Checks an increment. */

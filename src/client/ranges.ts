@@ -31,25 +31,64 @@ export function valueEntry<T>(values: Values<T>, { key, expiryMs }: ScanReplyEnt
   return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
 }
 
-/** With the option `versions`, the pages must have them. */
-export async function* scanEntries<T>(
+/**
+ * With the option `versions`, the pages must have them. Resuming a generator costs more than reading an entry inside
+ * the process. So while the generator waits at a `yield`, `next` takes the following entries of its page without it.
+ */
+export function scanEntries<T>(
   pages: Pages,
   values: Values<T>,
   options: ScanOptions,
 ): AsyncGenerator<KeyEntry, void, undefined> {
-  checkOptions("scan", options);
-  const { keysOnly, versions } = options;
-  if (versions === true && keysOnly === true) throw new InvalidArgumentError("keysOnly or versions, not both");
-  for await (const page of pages(options)) {
-    for (const stored of page) {
-      if (keysOnly === true) yield keyEntry(values, stored);
-      else {
-        const value = values.decode(stored.value, stored.key, stored.isOwned);
-        const entry = valueEntry(values, stored, value instanceof Promise ? await value : value);
-        yield versions === true ? Object.assign(entry, { version: stored.version }) : entry;
-      }
-    }
+  let page: readonly ScanReplyEntry[] = [];
+  let place = 0;
+  let keysOnly = false;
+  let versions = false;
+  /** Calls that the generator has not answered, which none may overtake. `return` and `throw` count for ever. */
+  let queuedCount = 0;
+  const entryOf = (stored: ScanReplyEntry, value: T): KeyEntry => {
+    const entry = valueEntry(values, stored, value);
+    return versions ? Object.assign(entry, { version: stored.version }) : entry;
+  };
+  const nextEntry = (): KeyEntry | Promise<KeyEntry> => {
+    const stored = page[place++]!;
+    if (keysOnly) return keyEntry(values, stored);
+    const value = values.decode(stored.value, stored.key, stored.isOwned);
+    if (!(value instanceof Promise)) return entryOf(stored, value);
+    // Even a codec may return promises, and only the generator awaits them.
+    queuedCount = Number.POSITIVE_INFINITY;
+    return value.then((valid) => entryOf(stored, valid));
+  };
+  async function* walk(): AsyncGenerator<KeyEntry, void, undefined> {
+    checkOptions("scan", options);
+    keysOnly = options.keysOnly === true;
+    versions = options.versions === true;
+    if (versions && keysOnly) throw new InvalidArgumentError("keysOnly or versions, not both");
+    for await (page of pages(options)) for (place = 0; place < page.length; ) yield nextEntry();
   }
+  const generator = walk();
+  if (values.mayBeAsynchronous) return generator;
+  const { next, return: end, throw: fail } = generator;
+  generator.next = () => {
+    if (queuedCount > 0 || place >= page.length) {
+      queuedCount += 1;
+      return next.call(generator).finally(() => queuedCount--);
+    }
+    try {
+      return Promise.resolve({ value: nextEntry() as KeyEntry, done: false });
+    } catch (cause) {
+      return generator.throw(cause);
+    }
+  };
+  generator.return = (value) => {
+    queuedCount += 1;
+    return end.call(generator, value);
+  };
+  generator.throw = (cause) => {
+    queuedCount += 1;
+    return fail.call(generator, cause);
+  };
+  return generator;
 }
 
 /** A scan of the present has no versions, so this scans the keys and reads each value with its version. */

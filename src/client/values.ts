@@ -37,6 +37,11 @@ export class Values<T> {
     return this.#codec.name;
   }
 
+  /** Whether `encode` and `decode` may return promises. */
+  get mayBeAsynchronous(): boolean {
+    return this.#schema !== null;
+  }
+
   /** Stores the output of the schema, which may have added defaults. */
   encode(value: T): Uint8Array | Promise<Uint8Array> {
     if (this.#schema === null) return this.encodeUnchecked(value);

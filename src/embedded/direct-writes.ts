@@ -2,6 +2,11 @@
  * Single writes that go straight to the coordinator, without a request, a timer and a retry loop for each. They count
  * against the same limits as other calls and use the channel's session, so they keep their order with requests. A write
  * that is invalid, has to wait or has to be repeated becomes an ordinary request. Main thread.
+ *
+ * A turn normally waits for the event loop, so that the writes of all events share it. A caller that awaits one
+ * write after the other gains nothing from that. So if a write was answered alone, and the next one begins before the
+ * event loop has continued, its turn runs in a microtask. Such a *streak* ends after a millisecond, so that timers and
+ * sockets are served.
  */
 import type { PlainRequest, RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
 import type { CallOptions, KeyOptions } from "../client/database.ts";
@@ -9,6 +14,7 @@ import { bytesOf, type HandleDefaults, isConditional, KeyCalls } from "../client
 import type { Patience } from "../client/transport/patience.ts";
 import { impatienceError, judge, lostError } from "../client/transport/retry-policy.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
+import { realNextTick, realQueueMicrotask } from "../env/unfaked-timer.ts";
 import type { BucketRef } from "../node/local-reads.ts";
 import type { NodeCore } from "../node/node-core.ts";
 import { isWrite, problemWith, type WriteOperation } from "../server/binary/key-commands.ts";
@@ -21,6 +27,7 @@ import type { OpenWrites } from "./open-writes.ts";
 
 /** Writes that begin within this time share one timer. */
 const GROUP_MS = 1;
+const STREAK_MS = 1;
 const WRITE_REPLIES = ["done", "flag", "integer", "value", "absent", "list"] as const;
 
 /** The parts of an open database that direct calls use. */
@@ -93,6 +100,8 @@ export class DirectWriter {
   readonly #groups = new Set<WriteGroup>();
   #newest: WriteGroup | null = null;
   #newestSinceMs = 0;
+  /** Null outside a streak, and infinite before its first write. */
+  #streakEndMs: number | null = null;
 
   constructor(host: DirectHost) {
     this.host = host;
@@ -131,29 +140,60 @@ export class DirectWriter {
     const nowMs = this.host.core.environment.clock.monotonicMs();
     if (this.#newest !== null && this.#newest.openCount > 0 && nowMs - this.#newestSinceMs < GROUP_MS)
       return this.#newest;
-    const group = new WriteGroup(this.host, () => this.#groups.delete(group));
+    const group = new WriteGroup(this.host, this.#groupEnded);
+    if (this.#streakEndMs === Number.POSITIVE_INFINITY) this.#streakEndMs = nowMs + STREAK_MS;
+    if (this.#streakEndMs !== null && nowMs < this.#streakEndMs) this.#hurry(group);
+    else group.startTimer();
     this.#groups.add(group);
     this.#newest = group;
     this.#newestSinceMs = nowMs;
     return group;
   }
+
+  /** The turn usually answers the group, which then needs no timer. */
+  #hurry(group: WriteGroup): void {
+    const { core, gate } = this.host;
+    core.node.turns.expectRun();
+    realQueueMicrotask(() => {
+      gate.run(this.#runTurn, undefined);
+      if (group.openCount > 0) group.startTimer();
+    });
+  }
+
+  readonly #runTurn = (): void => this.host.core.node.turnNow();
+
+  readonly #groupEnded = (group: WriteGroup, writeCount: number): void => {
+    this.#groups.delete(group);
+    if (writeCount > 1 || this.host.writes.count > 0 || this.#streakEndMs !== null) return;
+    this.#streakEndMs = Number.POSITIVE_INFINITY;
+    // A tick that a microtask asks for runs when there are no more microtasks.
+    realQueueMicrotask(() => realNextTick(this.#endStreak));
+  };
+
+  readonly #endStreak = (): void => {
+    this.#streakEndMs = null;
+  };
 }
 
 /** Writes with one deadline. Its timer keeps the process alive until the last one has ended. */
 class WriteGroup {
   openCount = 0;
   readonly #host: DirectHost;
-  readonly #patience: Patience;
-  readonly #ended: () => void;
+  #patience: Patience | null = null;
+  readonly #ended: (group: WriteGroup, writeCount: number) => void;
   /** By tag; null after the write has ended. */
   readonly #writes: (OpenWrite | null)[] = [];
   #awaited: PromiseWithResolvers<void> | null = null;
 
-  constructor(host: DirectHost, ended: () => void) {
+  constructor(host: DirectHost, ended: (group: WriteGroup, writeCount: number) => void) {
     this.#host = host;
     this.#ended = ended;
-    this.#patience = host.caller.patience({});
-    this.#patience.onEnd = () => this.rejectAll(impatienceError(this.#patience, true, null));
+  }
+
+  startTimer(): void {
+    const patience = this.#host.caller.patience({});
+    patience.onEnd = () => this.rejectAll(impatienceError(patience, true, null));
+    this.#patience = patience;
   }
 
   /** Returns the tag of the write. */
@@ -177,7 +217,8 @@ class WriteGroup {
     if (reply.type !== "error") return write.resolve(detachedResult(reply));
     const verdict = judge({ kind: "reply", reply }, false);
     if (verdict.kind === "failed") return write.reject(verdict.error);
-    write.resolve(calls.send(operation, tellsVersion, { timeoutMs: this.#patience.remainingMs }, WRITE_REPLIES));
+    const timeoutMs = this.#patience?.remainingMs ?? this.#host.caller.settings.timeoutMs;
+    write.resolve(calls.send(operation, tellsVersion, { timeoutMs }, WRITE_REPLIES));
   }
 
   rejectAll(error: Error): void {
@@ -192,8 +233,8 @@ class WriteGroup {
     this.#host.caller.admission.leave(write.byteCount);
     this.openCount -= 1;
     if (this.openCount === 0) {
-      this.#patience.release();
-      this.#ended();
+      this.#patience?.release();
+      this.#ended(this, this.#writes.length);
       this.#awaited?.resolve();
     }
     return write;

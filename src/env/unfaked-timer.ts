@@ -9,6 +9,7 @@ import type { Timer } from "./clock.ts";
 /** Saved before a framework replaces it. */
 export const realSetImmediate = globalThis.setImmediate;
 export const realQueueMicrotask = globalThis.queueMicrotask;
+export const realNextTick = process.nextTick;
 
 /** All of these frameworks mark the function that they install. */
 export function areTimersFake(): boolean {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { BucketUsage } from "../../src/cluster/writes/bucket-usage.ts";
 import { Router } from "../../src/cluster/router.ts";
+import { Log } from "../../src/log/log.ts";
 import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";
 import { errorResult } from "../../src/record/result.ts";
@@ -222,4 +223,44 @@ test("writes wait while the node is congested, and keep their order", async () =
   expect(begun.mock.calls.length).toBeWithin(1, 1_000);
   expect(Number(await bucket.get("k"))).toBe(1_999);
   await Promise.all(writes);
+});
+
+test("a caller that awaits each put does not wait for the event loop each time, and still lets it run", async () => {
+  await using db = await open(MEMORY);
+  const bucket = db.bucket("0", { codec: text });
+  let loopCount = 0;
+  const count = (): void => {
+    loopCount += 1;
+    immediate = setImmediate(count);
+  };
+  let immediate = setImmediate(count);
+  let putCount = 0;
+  while (putCount < 200 || loopCount < 5) await bucket.put("k", `${++putCount}`);
+  clearImmediate(immediate);
+  expect(loopCount).toBeLessThan(putCount * 0.75);
+  expect(bucket.getSync("k")).toBe(`${putCount}`);
+});
+
+test("puts of separate events share a turn, also directly after a put that was alone", async () => {
+  await using db = await open(MEMORY);
+  const bucket = db.bucket("0", { codec: text });
+  await bucket.put("k", "1");
+  await bucket.put("k", "2");
+  using writes = spyOn(Log.prototype, "stage");
+  const put = (key: string) => new Promise((resolve) => setImmediate(() => resolve(bucket.put(key, "v"))));
+  await Promise.all(["a", "b", "c"].map(put));
+  expect(writes).toHaveBeenCalledTimes(1);
+});
+
+test("a scan answers calls that are not awaited in their order, and nothing after its end or an error", async () => {
+  await using db = await open(MEMORY);
+  await db.bucket("0", { codec: text }).putMany([...entries(5, "1"), ["k5", "no JSON"], ["k6", "1"]]);
+  const keysOf = async (...steps: Promise<IteratorResult<edb.KeyEntry>>[]) =>
+    (await Promise.allSettled(steps)).map((step) => (step.status === "rejected" ? "error" : step.value.value?.key));
+  const ended = db.bucket("0").scan();
+  expect(await keysOf(ended.next(), ended.next())).toEqual(["k0", "k1"]);
+  expect(await keysOf(ended.next(), ended.return(), ended.next())).toEqual(["k2", undefined, undefined]);
+  const failed = db.bucket("0").scan({ start: "k3" });
+  await failed.next();
+  expect(await keysOf(failed.next(), failed.next(), failed.next())).toEqual(["k4", "error", undefined]);
 });

@@ -11,7 +11,13 @@ import { stampOfNumber } from "../../core/stamp.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { BatchRequest, BinaryReadMode, KeyOperation, OperationRequest } from "../../wire/binary-messages.ts";
+import type {
+  BatchRequest,
+  BinaryReadMode,
+  KeyOperation,
+  OperationReply,
+  OperationRequest,
+} from "../../wire/binary-messages.ts";
 import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { RequestOf } from "../../wire/binary-request-format.ts";
 import { viewAt } from "../scan/past-points.ts";
@@ -304,7 +310,15 @@ export class KeyRequests implements Waiter {
     if (result.kind === "written") {
       const reply = this.#transacted(forms, result.result);
       if (reply.type !== "results") return reply;
-      const replies = reply.results.map((one, i) => (forms[i]?.isWrite === true ? writtenReply(one, result) : one));
+      // Neighbours with the same reply, as puts have, also share the one with the version.
+      let last: OperationReply | undefined;
+      let written: OperationReply;
+      const replies = reply.results.map((one, i) => {
+        if (forms[i]?.isWrite !== true) return one;
+        if (one !== last) written = writtenReply(one, result);
+        last = one;
+        return written;
+      });
       return { type: "results", results: replies };
     }
     if (result.kind !== "results") return failure("IO", `unexpected result of a transaction: ${result.kind}`);
