@@ -3,11 +3,13 @@
  *
  *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · u8 stamped · blob key
  *   values   u32 number of the first key, then for each:  u8 1 · u64 expiry · blob value,  or  u8 0 · any result,
- *            or  u8 2: the same answer as the one before
+ *            or  u8 2: the same answer as the one before,  or  u8 3 · u64 expiry: the value is the reply's `tail`
+ *
+ * A long value is not copied into `values`. It is the *tail* of its reply: a view of the table or file that has it.
  */
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { copyBytes } from "../core/bytes/bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import { type Result, ValueInPlace } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";
@@ -15,6 +17,11 @@ import type { FoundVersion } from "../record/version.ts";
 
 /** Most keys of a request: enough to use all outstanding loads of a core several times. */
 export const GETS_MAX = 64;
+/** A value of this length is the tail of its reply. */
+export const TAIL_BYTES_MIN = 16 * 1024;
+
+/** A reply `values` as the result of its request. */
+export type ValuesResult = Extract<Result, { kind: "bytes" }> & { readonly tail?: Uint8Array };
 
 type KeyQuery = Pick<WantedKey, "bucket" | "metadataOnly" | "isStamped"> & { readonly key: ByteRange };
 
@@ -46,12 +53,16 @@ export class WantedKey {
   }
 }
 
-export function encodeValue(found: Omit<FoundVersion, "origin" | "value">, into: ByteWriter): void {
+/** Returns the tail, or null if the value was copied. */
+export function encodeValue(found: Omit<FoundVersion, "origin" | "value">, into: ByteWriter): Uint8Array | null {
   // This may throw, so it comes before the first byte.
-  const { valueBytes } = found;
-  into.u8(1);
+  const { valueBytes, valueStart, valueEnd } = found;
+  const isTail = valueEnd - valueStart >= TAIL_BYTES_MIN;
+  into.u8(isTail ? 3 : 1);
   into.u64(found.expiryMs);
-  encodeRange(valueBytes, found.valueStart, found.valueEnd, into);
+  if (isTail) return valueBytes.subarray(valueStart, valueEnd);
+  encodeRange(valueBytes, valueStart, valueEnd, into);
+  return null;
 }
 
 export function encodeOtherAnswer(result: Result, into: ByteWriter): void {
@@ -64,7 +75,7 @@ export function encodeSameAnswer(into: ByteWriter): void {
 }
 
 /** As in answers from memtables, a plain value stays in the reader's bytes, and a stamped one is a copy. */
-export function decodeAnswer(from: ByteReader, previous: Result): Result {
+export function decodeAnswer(from: ByteReader, previous: Result, tail: Uint8Array = EMPTY_BYTES): Result {
   const form = from.u8();
   if (form === 2) return previous;
   if (form === 0) {
@@ -72,6 +83,7 @@ export function decodeAnswer(from: ByteReader, previous: Result): Result {
     return result.kind === "stamped" ? { ...result, value: result.value.slice() } : result;
   }
   const expiryMs = from.u64();
+  if (form === 3) return new ValueInPlace(tail, 0, tail.length, expiryMs);
   return new ValueInPlace(from.bytes, from.skip(from.u32()), from.offset, expiryMs);
 }
 

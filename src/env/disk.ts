@@ -35,6 +35,8 @@ export interface DiskFile {
    * background, so that a later sync is short. It makes nothing durable and never fails.
    */
   startWriteback?(end: number): void;
+  /** Gives an empty file this length and its space, to be read as zeros, without writing. False if that has failed. */
+  allocate?(byteCount: number): boolean;
   truncate(byteCount: number): void;
   close(): void;
 }

@@ -28,6 +28,9 @@ import { SpareSegments } from "./segments/spare-segments.ts";
  */
 const PREPARE_AT_FRACTION = 1 / 16;
 
+/** For groups of this length, writing zeros in advance takes longer than it saves their syncs. */
+const LONG_GROUP_BYTES = 64 * 1024;
+
 /** Limit of sealed segments without a hint while the shard is busy. The next start would have to read them whole. */
 const UNHINTED_SEGMENTS_MAX = 12;
 
@@ -326,7 +329,10 @@ export class LogUpkeep {
   #begin(active: Segment, segmentBytes: number): SegmentPreparation {
     const spare = segmentBytes === this.#options.segmentBytes ? this.spares.take(active.id + 1) : null;
     if (spare !== null) return spare;
-    return SegmentPreparation.begin(this.#disk, this.#directory, active.id + 1, segmentBytes);
+    const preparation = SegmentPreparation.begin(this.#disk, this.#directory, active.id + 1, segmentBytes);
+    const { endOffset, groupCount } = active.groups;
+    if (groupCount > 0 && endOffset / groupCount >= LONG_GROUP_BYTES) preparation.allocate();
+    return preparation;
   }
 
   #headerBehind(active: Segment, { segmentBytes, isRecycled }: SegmentPreparation): SegmentHeader {

@@ -42,6 +42,8 @@ const IDLE_PROOF_MS = 50;
 const STEP_BYTES = 256 * 1024;
 /** Tables that are only written may gather this many times `level0Tables` runs. */
 const UNREAD_RUNS_FACTOR = 3;
+/** Large values stay in the log if they take this part of their memtable. */
+const SEPARATED_SHARE_MIN = 1 / 3;
 const MS_OF_HOUR = 3_600_000;
 
 export interface RunningShards {
@@ -232,6 +234,7 @@ export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
 function valueOptions(settings: NodeSettings): ValueOptions {
   return {
     thresholdBytes: settings.separateValueBytes,
+    shareMin: SEPARATED_SHARE_MIN,
     collectBelow: settings.collectBelowPercent / 100,
     segmentBytes: settings.segmentBytes,
     hotKeyBytes: settings.hotKeyBytes,

@@ -107,7 +107,7 @@ export function continueWith(
   report(env.log, options, log, tree);
   const state = new SharedState(memory.state);
   const { values } = options.tree;
-  const places = values === undefined ? null : new ValuePlaces(log, values.thresholdBytes);
+  const places = values === undefined ? null : new ValuePlaces(log, values);
   const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);
   const fences = new Fences();
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);

@@ -58,6 +58,11 @@ export interface TreeIdentity {
 export interface ValueOptions {
   /** A put with at least this many value bytes stays in the log, and tables hold a pointer to it. */
   readonly thresholdBytes: number;
+  /**
+   * A memtable in which such values take a smaller part (0–1) is flushed whole. Its segments would be collected at
+   * once, which writes its tables a second time. Absent: 0.
+   */
+  readonly shareMin?: number;
   /** A value file is collected if tables point to less than this part (0–1) of it. 0: never. */
   readonly collectBelow: number;
   /** A collection moves about this many bytes into one value segment, and then publishes the result. */

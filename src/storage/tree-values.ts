@@ -16,6 +16,9 @@ import type { ValueFiles } from "./values/value-files.ts";
 import { ValueLiveness } from "./values/value-liveness.ts";
 import type { ValueOptions } from "./tree-options.ts";
 
+/** Garbage of this many segments may wait for idle time. Under overwrites, waiting leaves less to move. */
+const GARBAGE_SEGMENTS = 16;
+
 export interface ValueStats {
   /** Files with values outside the tables, their bytes, and the bytes to which tables point. */
   readonly valueFileCount: number;
@@ -35,6 +38,8 @@ export interface SeparatedFlush {
 
 export class TreeValues {
   readonly files: ValueFiles;
+  /** Whether the files together have so much garbage that collections must not wait for idle time. */
+  isCollectionBehind = false;
   readonly #manifest: Manifest;
   readonly #options: ValueOptions | undefined;
   readonly #hot: HotReads | null;
@@ -66,7 +71,7 @@ export class TreeValues {
 
   /** The source for a flush of this memtable. */
   flushed(source: VersionCursor, locator: ValueLocator | null): SeparatedFlush {
-    if (this.#options === undefined) return { source, written: null };
+    if (this.#options === undefined || (locator === null && this.#hot === null)) return { source, written: null };
     const written = this.#hot === null ? null : new KeyHashes();
     const separated = new SeparatingCursor(source, locator ?? NO_PLACES, this.#options.thresholdBytes, written);
     return { source: separated, written };
@@ -87,6 +92,9 @@ export class TreeValues {
     for (const id of files.removed) this.files.of(id).obsolete = true;
     this.#liveness.apply(difference);
     this.#changeCount += 1;
+    const { valueFileBytes, valueBytesLive } = this.stats();
+    const isSparse = valueBytesLive < valueFileBytes * (this.#options?.collectBelow ?? 0);
+    this.isCollectionBehind = isSparse && valueFileBytes - valueBytesLive > GARBAGE_SEGMENTS * this.segmentBytes;
   }
 
   /** The next collection that is due, or null. While nothing has changed this costs nothing. */

@@ -206,6 +206,11 @@ export class Tree {
     batch.search(this.#layout);
   }
 
+  /** See tree-values.ts. */
+  get isCollectionBehind(): boolean {
+    return this.#values.isCollectionBehind;
+  }
+
   /** Whether tables are withheld: quarantined, or with pointers into a quarantined file. */
   get hasDamage(): boolean {
     return this.#claims.hasWithheld;

@@ -264,7 +264,13 @@ const replies: { readonly [K in ShardReply["type"]]: fc.Arbitrary<Extract<ShardR
     configuration: bytes,
     description: bytes,
   }),
-  values: fc.record({ type: fc.constant("values" as const), requestId: safe, isLast: fc.boolean(), bytes }),
+  values: fc.record({
+    type: fc.constant("values" as const),
+    requestId: safe,
+    isLast: fc.boolean(),
+    bytes,
+    tail: bytes,
+  }),
   snapshotPiece: fc.record({ type: fc.constant("snapshotPiece" as const), requestId: safe, bytes }),
   installBegun: fc.record({
     type: fc.constant("installBegun" as const),

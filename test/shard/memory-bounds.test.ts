@@ -28,10 +28,10 @@ test("the entries of one turn are written in several groups if they exceed the s
 });
 
 test("the places of a memtable's values are dropped when it is in tables", () => {
-  const places = new ValuePlaces({} as Log, 0);
-  const { active } = places;
+  const places = new ValuePlaces({} as Log, { thresholdBytes: 0 } as never);
+  places.note({ valueStart: 0, valueEnd: 10, stampHigh: 1, stampLow: 1 } as never, 0, 50);
   places.freeze(7);
-  expect(places.of(7)).toBe(active);
+  expect(places.of(7, 100)).not.toBeNull();
   places.drop(7);
-  expect(places.of(7)).toBeNull();
+  expect(places.of(7, 100)).toBeNull();
 });

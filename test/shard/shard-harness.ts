@@ -435,7 +435,9 @@ export class ShardHarness implements Disposable {
       testOptions(join(this.directory, "shard-0000"), options),
       memory,
       (reply) => {
-        this.replies.push(reply.type === "values" ? { ...reply, bytes: reply.bytes.slice() } : reply);
+        this.replies.push(
+          reply.type === "values" ? { ...reply, bytes: reply.bytes.slice(), tail: reply.tail.slice() } : reply,
+        );
         if (reply.type === "opened") boot = reply.boot;
         if (reply.type === "arenasRecalled") this.#returnAll();
         if (reply.type !== "arenaRetired") return;

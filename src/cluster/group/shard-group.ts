@@ -255,7 +255,7 @@ export class ShardGroup extends GroupState {
         core?.reader.answered(reply.requestId, reply.result);
         break;
       case "values":
-        core?.reader.answered(reply.requestId, { kind: "bytes", bytes: reply.bytes }, reply.isLast);
+        core?.reader.answered(reply.requestId, { kind: "bytes", bytes: reply.bytes, tail: reply.tail }, reply.isLast);
         break;
       case "entriesRead":
         core?.raft.entriesRead(reply.from, reply.entries.map(raftEntry));

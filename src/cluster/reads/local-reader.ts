@@ -10,7 +10,7 @@
  * have been elected meanwhile.
  */
 
-import { GETS_MAX, WantedKey } from "../../bridge/gets-format.ts";
+import { GETS_MAX, TAIL_BYTES_MIN, type ValuesResult, WantedKey } from "../../bridge/gets-format.ts";
 import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
@@ -68,6 +68,8 @@ export class LocalReader {
   #gathered = new ReadBatch();
   readonly #emptyBatches: ReadBatch[] = [];
   #misses: Misses | null = null;
+  /** The shard's last value was long. Then even a single read is sent as `gets`, whose answer needs no copy. */
+  #expectsLong = false;
   readonly #missedKeys = new ByteWriter();
   /** The gate of a read that began under a lease; null if the lease still holds. */
   readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
@@ -152,7 +154,9 @@ export class LocalReader {
   }
 
   /** The shard's answer to a read. */
-  answered(requestId: number, result: Result, isLast = true): void {
+  answered(requestId: number, result: Result | ValuesResult, isLast = true): void {
+    if (result.kind === "version") this.#expectsLong = result.value.length >= TAIL_BYTES_MIN;
+    else if ("tail" in result) this.#expectsLong = result.tail?.length !== 0;
     this.#reads.answered(requestId, result, this.#gateAfterLease, isLast);
   }
 
@@ -206,7 +210,8 @@ export class LocalReader {
     this.shardCount += 1;
     read.limitMs = this.#limitMs(read, hash);
     read.waiter = this.#rows.missed(read, hash, read.waiter);
-    if ((isOneOfMany && query === undefined) || read.isStamped) this.#addMiss(read, hash, gate, onLease);
+    if (((isOneOfMany || this.#expectsLong) && query === undefined) || read.isStamped)
+      this.#addMiss(read, hash, gate, onLease);
     else
       this.#ask(
         { type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly, query },

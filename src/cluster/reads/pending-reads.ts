@@ -5,6 +5,7 @@
  * of a turn share a round, called a gate here. No round is needed with a single voter, or if the leader's lease holds
  * from before the read until after it. Main thread only.
  */
+import type { ValuesResult } from "../../bridge/gets-format.ts";
 import type { Result } from "../../record/result.ts";
 import { errorResult, NIL } from "../../record/result.ts";
 import type { Proof, ReadMode, Waiter } from "../api/request.ts";
@@ -47,6 +48,10 @@ interface PendingRead {
   /** The shard answers the read after it has applied this entry. */
   readonly minIndex: number;
   result: Result | null;
+}
+
+function isLong({ bytes, tail }: ValuesResult): boolean {
+  return bytes.length > LONG_VALUE_BYTES || (tail !== undefined && tail.length > 0);
 }
 
 export class PendingReads {
@@ -109,8 +114,8 @@ export class PendingReads {
     if (gate === null || gate.state === "confirmed") read.waiter.resolve(read.tag, result);
     else if (gate.state === "failed") read.waiter.resolve(read.tag, LEADER_LOST);
     else if (hasLongValue(result)) gate.evaluated.push({ ...read, result: this.#long.keep(result) });
-    else if (read.waiter instanceof ShardGets && result.kind === "bytes" && result.bytes.length > LONG_VALUE_BYTES) {
-      gate.evaluated.push({ ...read, waiter: read.waiter.keep(result.bytes, this.#long), result: NIL });
+    else if (read.waiter instanceof ShardGets && result.kind === "bytes" && isLong(result)) {
+      gate.evaluated.push({ ...read, waiter: read.waiter.keep(result, this.#long), result: NIL });
     } else {
       // The bytes of a reply `values` are only lent.
       const kept = result.kind === "bytes" ? { ...result, bytes: result.bytes.slice() } : result;

@@ -31,11 +31,14 @@ const ROW_KEY = 5;
 /** A row takes at most this part of the memory. */
 const ROW_SHARE_MAX = 1 / 1024;
 const ROW_BYTES_ALWAYS = 256;
+/** A shard on this thread finds a longer value in less time than it takes to copy it here. */
+const LOCAL_ROW_BYTES_MAX = 2048;
 const TWO_32 = 0x1_0000_0000;
 
 export class RowCache {
   readonly #port: Pick<ShardPort, "state" | "memtables">;
   readonly #bytesMax: number;
+  readonly #rowBytesMax: number;
   /** The sets, then the rows. Empty until the first read goes to tables. */
   #words = new Int32Array(0);
   #bytes = EMPTY_BYTES;
@@ -45,9 +48,11 @@ export class RowCache {
   /** Prevents the optimizer from removing the loads of `warm`. */
   readonly #warmth = new Int32Array(1);
 
-  constructor(port: Pick<ShardPort, "state" | "memtables">, bytesMax: number) {
+  constructor(port: Pick<ShardPort, "state" | "memtables" | "steps">, bytesMax: number) {
     this.#port = port;
     this.#bytesMax = bytesMax;
+    const shareBytes = Math.max(ROW_BYTES_ALWAYS, bytesMax * ROW_SHARE_MAX);
+    this.#rowBytesMax = port.steps === null ? shareBytes : Math.min(shareBytes, LOCAL_ROW_BYTES_MAX);
   }
 
   /** Loads the memory that `find` with these hashes will need, for all of them at once. */
@@ -114,7 +119,7 @@ export class RowCache {
     const way = this.#wayOf(hash);
     const byteCount = key.length + value.length;
     if (way === 0 || words[way + WAYS] !== 0) return;
-    if (byteCount > Math.max(ROW_BYTES_ALWAYS, this.#bytesMax * ROW_SHARE_MAX)) return;
+    if (byteCount > this.#rowBytesMax) return;
 
     const row = this.#endWord;
     this.#endWord += ROW_KEY + ((byteCount + 3) >>> 2);

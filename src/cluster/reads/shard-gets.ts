@@ -2,7 +2,7 @@
  * Reads of single keys that go to the shard in one request `gets`. They need the same index and proof, so they wait as
  * one read (pending-reads.ts), whose waiter is this object. It answers each of them exactly once. Main thread only.
  */
-import { decodeAnswer } from "../../bridge/gets-format.ts";
+import { decodeAnswer, type ValuesResult } from "../../bridge/gets-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
@@ -23,9 +23,10 @@ export class ShardGets implements Waiter {
   /** Takes the bytes of a reply `values`, or an error for all reads without an answer. */
   resolve(_tag: number, result: Result): void {
     if (result.kind === "bytes") {
+      const { tail }: ValuesResult = result;
       const from = new ByteReader("PROTOCOL", "a shard").over(result.bytes);
       for (let i = from.u32(), answer = NIL; from.remaining > 0; i++) {
-        answer = decodeAnswer(from, answer);
+        answer = decodeAnswer(from, answer, tail);
         this.#answer(i, answer);
       }
     } else for (let i = 0; i < this.#waiters.length; i++) this.#answer(i, result);
@@ -34,13 +35,13 @@ export class ShardGets implements Waiter {
   /**
    * Copies the answers in the bytes of a reply `values`. The returned waiter passes them on, unless it gets an error.
    */
-  keep(bytes: Uint8Array, long: LongResults): Waiter {
+  keep({ bytes, tail }: ValuesResult, long: LongResults): Waiter {
     const from = new ByteReader("PROTOCOL", "a shard").over(bytes);
     const first = from.u32();
     const answers: Result[] = [];
     while (from.remaining > 0) {
       const previous = answers.at(-1) ?? NIL;
-      const answer = decodeAnswer(from, previous);
+      const answer = decodeAnswer(from, previous, tail);
       answers.push(answer !== previous && hasValue(answer) ? long.keep(answer) : answer);
     }
     return {

@@ -14,6 +14,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../record/entry-for
 
 /** Slabs are small enough for the allocator to reuse their memory, so the kernel need not clear it again. */
 const SLAB_BYTES = 256 * 1024;
+const EXPECTED_BYTES_MAX = 384 * 1024;
 
 export class ProposalBatch {
   readonly #clock: HybridClock;
@@ -69,6 +70,9 @@ export class ProposalBatch {
     );
     const entry = this.#slab.subarray(this.#start, this.#end);
     this.#begin(this.#end);
+    // The next entry is probably as long. It begins in a slab that has room for it, so that it need not be moved there.
+    const expectedBytes = Math.min(entry.length, EXPECTED_BYTES_MAX);
+    if (this.#start + expectedBytes > this.#slab.length) this.#move(expectedBytes);
     return entry;
   }
 

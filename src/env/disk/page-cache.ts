@@ -35,6 +35,7 @@ function advise(view: Uint8Array, start: number, byteCount: number, advice: numb
 const SYNC_FILE_RANGE_WRITE = 2;
 const FUNCTIONS = {
   sync_file_range: { args: [FFIType.i32, FFIType.i64, FFIType.i64, FFIType.u32], returns: FFIType.i32 },
+  fallocate: { args: [FFIType.i32, FFIType.i32, FFIType.i64, FFIType.i64], returns: FFIType.i32 },
 } as const;
 
 let symbols: ReturnType<typeof cFunctions<typeof FUNCTIONS>> | undefined;
@@ -47,4 +48,10 @@ let symbols: ReturnType<typeof cFunctions<typeof FUNCTIONS>> | undefined;
 export function startWriteback(fd: number, start: number, end: number): void {
   if (symbols === undefined) symbols = cFunctions(FUNCTIONS);
   symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
+}
+
+/** Reserves the blocks of a file without writing zeros (fallocate(2) on Linux). False if it cannot. */
+export function allocate(fd: number, byteCount: number): boolean {
+  if (symbols === undefined) symbols = cFunctions(FUNCTIONS);
+  return symbols?.fallocate(fd, 0, 0, byteCount) === 0;
 }

@@ -32,7 +32,7 @@ import { DirectIoReader } from "./direct-io-reader.ts";
 import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
 import { lockDirectory } from "./directory-lock.ts";
-import { adviseNeeded, adviseScattered, startWriteback } from "./page-cache.ts";
+import { adviseNeeded, adviseScattered, allocate, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { reasonOf } from "../system-error.ts";
 import { noteMapped } from "../threads/thread-garbage.ts";
@@ -229,6 +229,10 @@ class RealFile implements DiskFile {
     if (end < start + WRITEBACK_BYTES) return;
     this.#writebackEnd = end - (end % WRITEBACK_BYTES);
     startWriteback(this.fd, start, this.#writebackEnd);
+  }
+
+  allocate(byteCount: number): boolean {
+    return allocate(this.fd, byteCount);
   }
 
   truncate(byteCount: number): void {

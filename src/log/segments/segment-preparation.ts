@@ -98,6 +98,11 @@ export class SegmentPreparation {
     return this.#filledBytes === this.segmentBytes;
   }
 
+  /** Reserves the space instead of writing zeros, if the file system can. Each sync then has to record its blocks. */
+  allocate(): void {
+    if (this.#file.allocate?.(this.segmentBytes) === true) this.#filledBytes = this.segmentBytes;
+  }
+
   /** Writes one piece of zeros; background work also syncs at intervals. */
   fillPiece(sync: boolean): void {
     const byteCount = Math.min(ZERO_PIECE_BYTES, this.segmentBytes - this.#filledBytes);

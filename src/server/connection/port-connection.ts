@@ -24,6 +24,8 @@ import { FIRST_BUCKET } from "../port/session.ts";
 import { outputBytesBeside, requestsAheadBytes } from "../port/settings.ts";
 import type { TurnTaker } from "../port/turn-shares.ts";
 
+const SENT_AT_ONCE_BYTES = 16 * 1024;
+
 /** All replies were sent, the socket is full, there are more than were to be sent, or the connection is gone. */
 export type SendOutcome = "sent" | "full" | "more" | "gone";
 
@@ -235,6 +237,15 @@ export abstract class PortConnection
     if (this.#isDirty) return;
     this.#isDirty = true;
     this.port.flushSoon(this);
+  }
+
+  /**
+   * Like `touch`, after a reply with a value. A long one is sent at once, while it is in the processor's cache, and the
+   * next connection reuses its buffer.
+   */
+  protected touchAfter(valueBytes: number): void {
+    this.touch();
+    if (valueBytes >= SENT_AT_ONCE_BYTES && !this.#isSocketFull) this.#send();
   }
 
   /**

@@ -16,7 +16,7 @@ import type { Connection } from "../../env/network.ts";
 import { answersValue } from "../../keys/command-table.ts";
 import type { Query } from "../../keys/query.ts";
 import { type ByteRange, CommandType, copyOf } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import { type Result, ValueInPlace } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -196,7 +196,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
     else this.transactions.resolve(tag, result);
-    this.touch();
+    this.touchAfter(result instanceof ValueInPlace ? result.valueBytes : 0);
   }
 
   get isSubscribed(): boolean {

@@ -105,6 +105,7 @@ export class Maintenance {
   #isFlushStuck = false;
   readonly #debtBytesMax: number;
   readonly #level0Tables: number;
+  readonly #hasHotKeys: boolean;
   readonly #flushWork: Instalments;
   readonly #compactionWork: Instalments;
   /** Times the writer had to wait for a flush. */
@@ -135,6 +136,7 @@ export class Maintenance {
     this.#compactionWork = new Instalments(limits.stepBytes);
     this.#debtBytesMax = limits.debtBytesMax;
     this.#level0Tables = limits.tree.level0Tables;
+    this.#hasHotKeys = (limits.tree.values?.hotKeyBytes ?? 0) > 0;
     this.#events = events;
   }
 
@@ -238,7 +240,8 @@ export class Maintenance {
     const position = this.#events.position();
     const rule = this.#frozenRule(position, this.#fences.size);
     const cursor = store.memtables.cursorOf(store.arenas.activeArena);
-    const job = this.#newFlush(cursor, position, rule, store.places?.active ?? null);
+    const locator = store.places?.of(store.arenas.activeArena, store.active.bytesUsed) ?? null;
+    const job = this.#newFlush(cursor, position, rule, locator);
     while (job.step(Number.POSITIVE_INFINITY));
     this.#fences.flushed(this.#fences.size);
     store.active.reset();
@@ -258,7 +261,6 @@ export class Maintenance {
     if (isLong && active.entryCount > 0) {
       // Main returns no arena any more, so the active one is flushed without a successor.
       const arena = arenas.activeArena;
-      this.#store.places?.freeze(arena);
       const position = this.#events.position();
       this.#frozen.push({ arena, byteCount: active.bytesUsed, position, fenceCount: this.#fences.size });
     }
@@ -346,8 +348,9 @@ export class Maintenance {
     return flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room);
   }
 
+  /** A collection frees at least as many bytes as it moves, so it keeps up if it moves as many as are written. */
   get #compactionRatio(): number {
-    return compactionRatio(this.#store.active.bytesMax, this.#pressure);
+    return compactionRatio(this.#store.active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
   }
 
   #noteStall(): void {
@@ -392,12 +395,13 @@ export class Maintenance {
     }
   }
 
-  /** A flush that leaves values in the log runs on this thread, because only it knows their places. */
+  /** A flush that leaves values in the log runs on this thread, because only it knows their places and hot keys. */
   #beginFlush({ arena, byteCount, position, fenceCount }: FrozenArena): RunningJob {
     const { places, memtables, arenas } = this.#store;
     const rule = this.#frozenRule(position, fenceCount);
-    const job = this.#newFlush(memtables.cursorOf(arena), position, rule, places?.of(arena) ?? null);
-    if (places !== null || arena === this.#outgrownArena) return runHere(job);
+    const locator = places?.of(arena, byteCount) ?? null;
+    const job = this.#newFlush(memtables.cursorOf(arena), position, rule, locator);
+    if (locator !== null || this.#hasHotKeys || arena === this.#outgrownArena) return runHere(job);
     const source = { kind: "memtable", arena: arenas.memoryOf(arena) } as const;
     return this.#compactors?.offer(job, source, byteCount, rule) ?? runHere(job);
   }

@@ -41,7 +41,7 @@ export class Gets {
     store: VersionStore,
     keys: Uint8Array,
     nowMs: number,
-    send: (part: Uint8Array, isLast: boolean) => void,
+    send: (part: Uint8Array, tail: Uint8Array, isLast: boolean) => void,
   ): void {
     let count = 0;
     for (const from = this.#reader.over(keys); from.remaining > 0; count++) {
@@ -50,15 +50,16 @@ export class Gets {
     this.#searchTables(store, keys, count);
     for (let i = 0; i < count; i++) {
       if (this.#writer.length === 0) this.#writer.u32(i);
+      let tail: Uint8Array | null = null;
       try {
-        this.#encode(store, keys, i, nowMs);
+        tail = this.#encode(store, keys, i, nowMs);
       } catch (cause) {
         encodeOtherAnswer(this.#failure(cause), this.#writer);
       }
-      if (i < count - 1 && this.#writer.length < PART_BYTES) continue;
+      if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES) continue;
       // Many clients may read one long value at once. It is read and sent only once for them.
       for (; i < count - 1 && isSame(keys, this.#wanted[i]!, this.#wanted[i + 1]!); i++) encodeSameAnswer(this.#writer);
-      send(this.#writer.written(), i === count - 1);
+      send(this.#writer.written(), tail ?? EMPTY_BYTES, i === count - 1);
       this.#writer.reset(KEPT_BYTES_MAX);
     }
   }
@@ -84,19 +85,23 @@ export class Gets {
     }
   }
 
-  #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): void {
+  /** Returns the tail of the reply, if this answer has one. */
+  #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): Uint8Array | null {
     const { bucket, start, end, hash, metadataOnly, isStamped } = this.#wanted[i]!;
     const batched = this.#batched[i];
     const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
     const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
-    if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) return encodeOtherAnswer(NIL, this.#writer);
-    if (isStamped) {
+    let answer: Result;
+    if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) answer = NIL;
+    else if (isStamped) {
       const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
-      return encodeOtherAnswer(stampedResult(found, value), this.#writer);
-    }
-    if (!metadataOnly) return encodeValue(found, this.#writer);
-    const valueBytes = found.valueEnd - found.valueStart;
-    encodeOtherAnswer({ kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES }, this.#writer);
+      answer = stampedResult(found, value);
+    } else if (metadataOnly) {
+      const valueBytes = found.valueEnd - found.valueStart;
+      answer = { kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES };
+    } else return encodeValue(found, this.#writer);
+    encodeOtherAnswer(answer, this.#writer);
+    return null;
   }
 }
 

@@ -87,8 +87,8 @@ export class ReadRequests {
         : this.#run(requestId, () => this.#read(read, nowMs));
     }
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
-    this.#gets.answer(store, request.keys, nowMs, (bytes, isLast) =>
-      this.#reply({ type: "values", requestId, bytes, isLast }),
+    this.#gets.answer(store, request.keys, nowMs, (bytes, tail, isLast) =>
+      this.#reply({ type: "values", requestId, bytes, tail, isLast }),
     );
   }
 

@@ -9,6 +9,7 @@ import { compareStamps } from "../../core/stamp.ts";
 import type { EntryPlace, Log } from "../../log/log.ts";
 import type { CommandReader } from "../../record/command-format.ts";
 import type { ValueLocator } from "../../storage/compaction/separating-cursor.ts";
+import type { ValueOptions } from "../../storage/tree-options.ts";
 
 const PLACES_MIN = 64;
 
@@ -18,12 +19,16 @@ type DamageTest = (segmentId: number) => boolean;
 export class ValuePlaces {
   readonly #log: Log;
   readonly #thresholdBytes: number;
+  readonly #shareMin: number;
+  /** The entry that is being applied, until it has been located; then 0. */
+  #index = 0;
   readonly #entry: EntryPlace = { segmentId: 0, offset: 0 };
   readonly #frozen = new Map<number, PlaceColumns>();
   readonly #isDamaged: DamageTest;
   #active: PlaceColumns;
 
-  constructor(log: Log, thresholdBytes: number) {
+  constructor(log: Log, { thresholdBytes, shareMin = 0 }: ValueOptions) {
+    this.#shareMin = shareMin;
     this.#log = log;
     this.#thresholdBytes = thresholdBytes;
     this.#isDamaged = (segmentId) => log.damagedSegments.some(({ id }) => id === segmentId);
@@ -32,12 +37,14 @@ export class ValuePlaces {
 
   /** The entry of the following commands. */
   beginEntry(index: LogIndex): void {
-    this.#log.locate(index, this.#entry);
+    this.#index = index;
   }
 
   /** A put into the active memtable; it begins at `offset` of its entry. */
   note(command: CommandReader, offset: number, commandBytes: number): void {
     if (command.valueEnd - command.valueStart < this.#thresholdBytes) return;
+    if (this.#index !== 0) this.#log.locate(this.#index as LogIndex, this.#entry);
+    this.#index = 0;
     const { segmentId, offset: entryOffset } = this.#entry;
     this.#active.add(command.stampHigh, command.stampLow, segmentId, entryOffset + offset, commandBytes);
   }
@@ -48,14 +55,10 @@ export class ValuePlaces {
     this.#active = new PlaceColumns(this.#isDamaged);
   }
 
-  /** The places of a frozen arena. */
-  of(arena: number): ValueLocator | null {
-    return this.#frozen.get(arena) ?? null;
-  }
-
-  /** The places of the active arena. */
-  get active(): ValueLocator {
-    return this.#active;
+  /** The places of an arena whose versions take `arenaBytes`; null if its large values are too few to separate. */
+  of(arena: number, arenaBytes: number): ValueLocator | null {
+    const places = this.#frozen.get(arena) ?? this.#active;
+    return places.totalBytes > arenaBytes * this.#shareMin ? places : null;
   }
 
   /** A frozen arena is in tables. */
@@ -73,6 +76,8 @@ class PlaceColumns implements ValueLocator {
   segmentId = 0;
   commandOffset = 0;
   commandBytes = 0;
+  /** Bytes of all commands. */
+  totalBytes = 0;
   readonly #isDamaged: DamageTest;
   #count = 0;
   #stampsHigh = new Uint32Array(PLACES_MIN);
@@ -94,6 +99,7 @@ class PlaceColumns implements ValueLocator {
     this.#offsets[at] = offset;
     this.#byteCounts[at] = byteCount;
     this.#count = at + 1;
+    this.totalBytes += byteCount;
   }
 
   find(stampHigh: number, stampLow: number): boolean {

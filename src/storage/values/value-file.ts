@@ -11,6 +11,7 @@
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES, equalBytes, readU32 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
+import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import type { ValueFileId } from "../../core/ids.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
@@ -127,7 +128,7 @@ export class ValueFile {
       return map.subarray(offset, offset + byteCount);
     }
     this.#file ??= this.#disk.open(this.#path, "read");
-    const bytes = new Uint8Array(byteCount);
+    const bytes = unclearedBytes(byteCount);
     try {
       if (this.#file.read(bytes, offset) !== byteCount) throw corruption(this.#path, offset, "a value cut short");
       return bytes;

@@ -37,7 +37,7 @@ function together(harness, reads, minIndex = 0) {
   harness.replies = [];
   harness.send({ type: "gets", requestId: 0, minIndex, nowMs: 0, keys: keys.copy() });
   harness.shard.turn();
-  for (const { bytes } of harness.ofType("values")) gets.resolve(0, { kind: "bytes", bytes });
+  for (const { bytes, tail } of harness.ofType("values")) gets.resolve(0, { kind: "bytes", bytes, tail });
   return answers;
 }
 
@@ -83,7 +83,8 @@ test("a long value that several reads in a row want is sent once", () => {
   const reads = [get("a"), get("a"), get("a"), get("b"), stamped, stamped, { ...stamped, metadataOnly: true }];
   const expected = reads.map((read) => said(harness.read(read)));
   expect(together(harness, reads)).toEqual(expected);
-  expect(harness.ofType("values").map(({ bytes }) => Math.floor(bytes.length / KIB))).toEqual([100, 100, 100, 0]);
+  expect(harness.ofType("values").map(({ tail }) => tail.length / KIB)).toEqual([100, 100, 0, 0]);
+  expect(harness.ofType("values").map(({ bytes }) => Math.floor(bytes.length / KIB))).toEqual([0, 0, 100, 0]);
 });
 
 test("a damaged table fails only the keys that need it", () => {
