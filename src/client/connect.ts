@@ -7,7 +7,6 @@ import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { checkedList } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
-import { openSocketChannel } from "./transport/open-socket.ts";
 import { type ConnectOptions, settingsOf } from "./settings.ts";
 
 /**
@@ -32,6 +31,8 @@ export async function connect(
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
+  // A program that only opens an embedded database need not load sockets, TLS and compression.
+  const { openSocketChannel } = await import("./transport/open-socket.ts");
   const caller = await RetryingCaller.connect(settings, (address, events) =>
     openSocketChannel(settings, address, events),
   );

@@ -8,6 +8,7 @@
  * requires. A defect (a failed assertion) is thrown where no handler can catch it. If the process continues, as Bun
  * does during a top-level await, the database does not answer any more (env/disk/node-gate.ts).
  */
+import packageJson from "../../package.json" with { type: "json" };
 import { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import { ChannelDatabase } from "../client/channel-database.ts";
 import { bytes, type Codec } from "../client/codec.ts";
@@ -36,8 +37,8 @@ import type { NodeGate } from "../env/disk/node-gate.ts";
 import { pinoLog, unfailingLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import { adoptDirectory, type Claim, type NodeCore, openCore } from "../node/node-core.ts";
-import { connectionsWithin, embeddedServices, openPorts, type OpenPorts } from "../node/node-ports.ts";
-import { openNetworks } from "../node/node-tls.ts";
+import type { OpenPorts } from "../node/node-ports.ts";
+import { binaryServices } from "../server/binary/binary-session.ts";
 import { resolve } from "node:path";
 import { parseKey } from "../env/encryption/master-key.ts";
 
@@ -100,7 +101,8 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
   try {
     core.node.startAlone();
     await core.until(() => core.node.hasLeaders);
-    const services = embeddedServices(core);
+    const settings = { ...core.settings, version: packageJson.version };
+    const services = binaryServices(core.node.coordinator, core.environment.clock, settings);
     const writes = new OpenWrites();
     const gate = gateOf(core);
     let newest: EmbeddedChannel;
@@ -204,6 +206,9 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
 async function openPortsOf(core: NodeCore, options: ServeOptions): Promise<OpenPorts> {
   const { environment } = core;
   const settings = servedSettings(core.settings, options);
+  // The ports are a quarter of all code, and most programs serve none.
+  const { connectionsWithin, openPorts } = await import("../node/node-ports.ts");
+  const { openNetworks } = await import("../node/node-tls.ts");
   const networks = openNetworks(settings, environment, descriptorsMax());
   try {
     const connectionsMax = connectionsWithin(settings, 1, networks.handshakesMax, environment.log);

@@ -5,7 +5,6 @@
  * were lost. Any thread.
  */
 import { writeSync } from "node:fs";
-import { isMainThread } from "node:worker_threads";
 import { errnoOf } from "./system-error.ts";
 import { LOG_WARN } from "../core/text/log-line.ts";
 
@@ -22,7 +21,7 @@ let shared: LogOutput | undefined;
 export function standardError(): LogOutput {
   if (shared !== undefined) return shared;
   // After the first use of `process.stderr` the runtime makes writes fail where they would block.
-  if (isMainThread) process.stderr.write("");
+  if (Bun.isMainThread) process.stderr.write("");
   const output = new LogOutput();
   process.on("exit", () => output.writeLast());
   shared = output;

@@ -15,7 +15,6 @@ type WriteLine = (level: WrittenLevel, fields: Record<string, unknown>, message:
 
 /** `level`: that of all modules, or the memory of another thread's levels. `fields` are repeated on every line. */
 export function pinoLog(level: LogLevel | SharedArrayBuffer, fields: Record<string, unknown>): PinoLog {
-  const output = standardError();
   let out: pino.Logger | null = null;
   const write: WriteLine = (level, more, message) => {
     try {
@@ -25,7 +24,7 @@ export function pinoLog(level: LogLevel | SharedArrayBuffer, fields: Record<stri
       const line = { level: LOG_WARN, time: Date.now(), ...fields, ...more, cause, msg: message };
       const texts = (_: string, value: unknown) =>
         typeof value === "bigint" || value === cause ? String(value) : value;
-      return output.write(visibleJson(`${JSON.stringify(line, texts)}\n`));
+      return standardError().write(visibleJson(`${JSON.stringify(line, texts)}\n`));
     }
     out[level](more, message);
   };

@@ -122,7 +122,7 @@ export class LogUpkeep {
     if (released !== null) {
       return this.#delete(released);
     }
-    if (this.#prepareStep(active)) return true;
+    if (!this.#isEnding && this.#prepareStep(active)) return true;
     if (isBusy && !this.#hintsAreFarBehind()) return false;
     return this.#hintStep(active, syncedPosition);
   }
@@ -134,11 +134,14 @@ export class LogUpkeep {
     return true;
   }
 
-  /** Makes the next segment a short one. False if `active` is short itself. */
-  shortenNext(active: Segment): boolean {
-    this.#isEnding = active.header.segmentBytes > grownSegmentBytes(0, this.#options.segmentBytes);
-    if (this.#isEnding) this.#abandonPreparation();
-    return this.#isEnding;
+  /**
+   * Ends the preparation of segments. True if a short one should follow `active`: not if that is short itself, and not
+   * after so few writes that many short runs would leave many segments.
+   */
+  beginEnd(active: Segment, writtenBytes: number): boolean {
+    this.#isEnding = true;
+    this.#abandonPreparation();
+    return Math.min(active.header.segmentBytes, writtenBytes) > grownSegmentBytes(0, this.#options.segmentBytes);
   }
 
   /** A damaged segment gets no hint. */

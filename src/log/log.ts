@@ -345,7 +345,7 @@ export class Log {
   endInShortSegment(): void {
     this.#check();
     try {
-      if (this.writable && this.#upkeep.shortenNext(this.#active)) this.#rotate(0);
+      if (this.#upkeep.beginEnd(this.#active, this.#writtenBytes) && this.writable) this.#rotate(0);
     } catch (failure) {
       if (!isDiskFull(failure)) throw failure;
     }

@@ -3,7 +3,7 @@
  * compactor. If a compactor ends unexpectedly, it is marked as dead, and the others or the shards themselves do its
  * work. Part of the composition root; main thread.
  */
-import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
+import type { MessagePort, Worker } from "node:worker_threads";
 import type { CompactorEnd } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
 import type { Logger } from "../env/environment.ts";
@@ -30,6 +30,7 @@ export function compactorThreads(
     const state = new SharedArrayBuffer(WORD_BYTES);
     const ports: MessagePort[] = [];
     for (const end of ends) {
+      const { MessageChannel } = process.getBuiltinModule("node:worker_threads");
       const { port1, port2 } = new MessageChannel();
       end.push({ port: port1, state });
       ports.push(port2);
@@ -40,6 +41,7 @@ export function compactorThreads(
   let isStopping = false;
   const startThread = (data: CompactorData): Worker => {
     assert(code !== null, "compactors have code to run");
+    const { Worker } = process.getBuiltinModule("node:worker_threads");
     const worker = new Worker(code, { workerData: data, transferList: [...data.ports] });
     worker.on("error", (error: unknown) => log.error("a compactor died", { error: String(error) }));
     worker.on("exit", () => {

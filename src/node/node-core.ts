@@ -31,7 +31,7 @@ import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
 
 const POLL_MS = 5;
 /** A small database opens within a few turns of the event loop, so conditions are first checked after each turn. */
-const EAGER_MS = 5;
+const EAGER_TURNS = 32;
 /** How long shards may finish their work when the node stops. */
 const STOP_MS_MAX = 4_000;
 const JOIN_SLACK_MS = 1_000;
@@ -229,10 +229,9 @@ export class NodeCore {
 
   /** Resolves as soon as the condition holds; rejects with the failure if that comes first. */
   async until(condition: () => boolean): Promise<void> {
-    const eagerUntil = this.#clock.monotonicMs() + EAGER_MS;
-    while (!condition()) {
+    for (let turn = 0; !condition(); turn++) {
       if (this.#failure !== null) throw this.#failure;
-      await (this.#clock.monotonicMs() < eagerUntil ? this.#turn() : this.#pause());
+      await (turn < EAGER_TURNS ? this.#turn() : this.#pause());
     }
   }
 

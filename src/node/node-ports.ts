@@ -16,7 +16,6 @@ import { isLoopback, NodeAccess } from "./node-access.ts";
 import { NodeMonitor } from "./node-monitor.ts";
 import type { NodeCore } from "./node-core.ts";
 import type { NodeNetworks } from "./node-tls.ts";
-import { binaryServices, type BinaryServices } from "../server/binary/binary-session.ts";
 import { ClientPort } from "../server/client-port.ts";
 import type { HttpNode, HttpSettings, NodeStatus } from "../server/http/http-node.ts";
 import type { HttpPort } from "../server/http-port.ts";
@@ -165,11 +164,6 @@ function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): 
     ...(node.ring.current !== null && { servesQuorumBuckets: node.quorum.local.group?.accepting === true }),
     ...(obstacle === null ? {} : { problem: obstacle }),
   };
-}
-
-/** The services for a client inside this process. */
-export function embeddedServices({ node, settings, environment }: NodeCore): BinaryServices {
-  return binaryServices(node.coordinator, environment.clock, { ...settings, version: packageJson.version });
 }
 
 /** Limits connections, so that storage always has descriptors. Throws CONFIG if none would be left for clients. */

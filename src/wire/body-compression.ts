@@ -17,11 +17,6 @@ const LEVEL = 1;
 /** The algorithms of this runtime, the better one first. */
 export const COMPRESSIONS: readonly CompressionName[] = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
 
-/** The first algorithm in the client's list that this runtime has. */
-export function chosenCompression(wanted: readonly CompressionName[]): CompressionName | null {
-  return wanted.find((name) => COMPRESSIONS.includes(name)) ?? null;
-}
-
 /**
  * The compressed body, or null to send the original: if it is short, if compression saves little, or if the other side
  * would refuse the expansion as too large.

@@ -454,3 +454,14 @@ test("20,000 writes at once wait for their turn", async () => {
   await Promise.all(Array.from({ length: 20_000 }, (_, i) => bucket.put(`k${i}`, i, { timeoutMs: 60_000 })));
   expect(await db.buckets.count("0")).toBe(20_000);
 }, 60_000);
+
+test("a program that serves no port loads none of their code", () => {
+  const program = `const { open } = await import(${JSON.stringify(import.meta.resolve("../../src/embedded.ts"))});
+    await (await open({ path: ":memory:" })).close();
+    console.log(Object.keys(require.cache).join("\\n"));`;
+  const loaded = Bun.spawnSync([process.execPath, "-e", program]).stdout.toString().split("\n");
+  expect(loaded.some((path) => path.endsWith("/src/shard/shard.ts"))).toBe(true);
+  const unwanted =
+    /\/src\/(lua|server\/(resp|http|commands))\/|open-socket|body-compression|node_modules\/(?!@msgpack)/;
+  expect(loaded.filter((path) => unwanted.test(path))).toEqual([]);
+}, 30_000);

@@ -2,7 +2,7 @@
  * This node's Ed25519 key, in the formats of C2SP signed notes. It is made when it is first needed, so a node that
  * signs nothing has no such file. Main thread only.
  */
-import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
+import type { KeyObject } from "node:crypto";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { sha256 } from "../../core/bytes/sha256.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
@@ -31,15 +31,19 @@ export class SigningKey {
       secret = environment.secret(SIGNING_SECRET_BYTES);
       identity.saveFile(SIGNING_KEY_FILE, secret);
     }
-    this.#secret = createPrivateKey({ key: Buffer.concat([PRIVATE_PREFIX, secret]), format: "der", type: "pkcs8" });
-    const encoded = createPublicKey(this.#secret).export({ format: "der", type: "spki" });
+    this.#secret = nodeCrypto().createPrivateKey({
+      key: Buffer.concat([PRIVATE_PREFIX, secret]),
+      format: "der",
+      type: "pkcs8",
+    });
+    const encoded = nodeCrypto().createPublicKey(this.#secret).export({ format: "der", type: "spki" });
     const typed = Uint8Array.of(ED25519, ...encoded.subarray(PUBLIC_PREFIX.length));
     const name = encodeURIComponent(identity.nodeName);
     this.verifierKey = `${name}+${keyHashOf(sha256(Buffer.concat([utf8(`${name}\n`), typed])))}+${typed.toBase64()}`;
   }
 
   sign(text: string): Uint8Array {
-    return sign(null, utf8(text), this.#secret);
+    return nodeCrypto().sign(null, utf8(text), this.#secret);
   }
 }
 
@@ -47,10 +51,15 @@ export class SigningKey {
 export function checkedLine(verifierKey: string, text: string, signature: Uint8Array): string | null {
   const { name, hash, publicKey } = parseKey(verifierKey);
   const key = { key: Buffer.concat([PUBLIC_PREFIX, publicKey]), format: "der", type: "spki" } as const;
-  if (!verify(null, utf8(text), key, signature)) return null;
+  if (!nodeCrypto().verify(null, utf8(text), key, signature)) return null;
   return signatureLine(name, Buffer.concat([Uint8Array.fromHex(hash), signature]));
 }
 
 export function isVerifierKey(key: string): boolean {
   return /^[^\s+]{1,1024}\+[0-9a-f]{8}\+A[Q-Za-f][A-Za-z0-9+/]{42}$/.test(key);
+}
+
+/** Loaded at its first use, because that takes some milliseconds and most databases never need it. */
+function nodeCrypto() {
+  return process.getBuiltinModule("node:crypto");
 }

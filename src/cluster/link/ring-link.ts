@@ -5,7 +5,7 @@
  * If a worker ends unexpectedly, its shards end with it, and the callback is called once. A worker that has stopped all
  * its shards on request ends without it. Main thread only.
  */
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest } from "../../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
@@ -79,6 +79,7 @@ export class ShardWorker {
       hold,
       dataKey,
     };
+    const { Worker } = process.getBuiltinModule("node:worker_threads");
     const worker = new Worker(entry, { workerData, transferList: compactors.map((end) => end.port) });
     worker.on("message", (event) => this.#options.onEvent?.(event));
     worker.on("error", (error: unknown) => this.#ended(`a shard worker died: ${describe(error)}`));

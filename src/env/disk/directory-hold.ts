@@ -29,8 +29,6 @@ import {
   writeSync,
 } from "node:fs";
 import { hostname } from "node:os";
-import { promisify } from "node:util";
-import { readFile } from "node:fs/promises";
 import { openBootTime } from "../boot-time.ts";
 import { errnoOf, nullIfMissing, nullOn } from "../system-error.ts";
 import { isRunning, ownThread, type SystemThread } from "../threads/system-thread.ts";
@@ -235,8 +233,13 @@ export class DirectoryHold {
   }
 }
 
-const writeLater = promisify(write) as (fd: number, text: string, position: number) => Promise<unknown>;
-const syncLater = promisify(fdatasync);
+function writeLater(fd: number, text: string, position: number): Promise<void> {
+  return new Promise((resolve, reject) => write(fd, text, position, (error) => (error ? reject(error) : resolve())));
+}
+
+function syncLater(fd: number): Promise<void> {
+  return new Promise((resolve, reject) => fdatasync(fd, (error) => (error ? reject(error) : resolve())));
+}
 
 /** The text of a lock file; null if it does not exist. */
 export function readText(path: string): string | null {
@@ -244,7 +247,7 @@ export function readText(path: string): string | null {
 }
 
 function readTextLater(path: string): Promise<string | null> {
-  return readFile(path, "latin1").catch(nullIfMissing);
+  return process.getBuiltinModule("node:fs/promises").readFile(path, "latin1").catch(nullIfMissing);
 }
 
 /** The JSON in a line of a lock file; null if the line is missing or incomplete. */

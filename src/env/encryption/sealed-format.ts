@@ -10,7 +10,6 @@
  *       32      4  CRC-32 of bytes 0–31
  *       36         ciphertext, then the tag of 16 bytes. The tag also covers the file's name
  */
-import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 import { concatBytes, equalBytes, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { randomBytes } from "./master-key.ts";
@@ -31,7 +30,9 @@ export function seal(key: Uint8Array, name: string, plain: Uint8Array): Uint8Arr
   header.set(derived(key, "key id", 8), 8);
   header.set(randomBytes(16), 16);
   view.setUint32(32, crc32(header.subarray(0, 32)), true);
-  const cipher = createCipheriv("aes-256-gcm", ...keyAndNonce(key, header)).setAAD(utf8(name));
+  const cipher = nodeCrypto()
+    .createCipheriv("aes-256-gcm", ...keyAndNonce(key, header))
+    .setAAD(utf8(name));
   return concatBytes([header, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
@@ -46,7 +47,7 @@ export function unseal(key: Uint8Array, name: string, bytes: Uint8Array): Uint8A
   if (!isSealed(bytes)) return "damaged";
   if (viewOf(bytes).getUint32(4, true) > VERSION) return "newer format";
   if (!equalBytes(bytes.subarray(8, 16), derived(key, "key id", 8))) return "wrong key";
-  const decipher = createDecipheriv("aes-256-gcm", ...keyAndNonce(key, bytes));
+  const decipher = nodeCrypto().createDecipheriv("aes-256-gcm", ...keyAndNonce(key, bytes));
   decipher.setAAD(utf8(name)).setAuthTag(bytes.subarray(-TAG_BYTES));
   const plain = decipher.update(bytes.subarray(HEADER_BYTES, -TAG_BYTES));
   try {
@@ -59,10 +60,15 @@ export function unseal(key: Uint8Array, name: string, bytes: Uint8Array): Uint8A
 
 /** Independent bytes for each purpose. */
 export function derived(key: Uint8Array, purpose: string, byteCount: number, salt: Uint8Array | "" = ""): Uint8Array {
-  return new Uint8Array(hkdfSync("sha256", key, salt, `envelopedb ${purpose}`, byteCount));
+  return new Uint8Array(nodeCrypto().hkdfSync("sha256", key, salt, `envelopedb ${purpose}`, byteCount));
 }
 
 function keyAndNonce(key: Uint8Array, header: Uint8Array): [Uint8Array, Uint8Array] {
   const bytes = derived(key, "seal", 44, header.subarray(16, 32));
   return [bytes.subarray(0, 32), bytes.subarray(32)];
+}
+
+/** Loaded at its first use, because that takes some milliseconds and most databases never need it. */
+function nodeCrypto() {
+  return process.getBuiltinModule("node:crypto");
 }

@@ -7,7 +7,7 @@
  * Each block thus depends on its own position alone, and any range of blocks can be read or written by itself. Words
  * are little-endian, as on all supported processors. Any thread; objects are not shared between threads.
  */
-import { type Cipheriv, createCipheriv, createDecipheriv, type Decipheriv } from "node:crypto";
+import type { Cipheriv, Decipheriv } from "node:crypto";
 import { assert } from "../../core/assert.ts";
 
 export const XTS_KEY_BYTES = 64;
@@ -29,6 +29,7 @@ export class Xts {
 
   constructor(key: Uint8Array) {
     assert(key.length === XTS_KEY_BYTES, "XTS has two keys of 256 bits");
+    const { createCipheriv, createDecipheriv } = process.getBuiltinModule("node:crypto");
     this.#encryption = createCipheriv("aes-256-ecb", key.subarray(0, 32), null).setAutoPadding(false);
     this.#decryption = createDecipheriv("aes-256-ecb", key.subarray(0, 32), null).setAutoPadding(false);
     this.#tweaks = createCipheriv("aes-256-ecb", key.subarray(32), null).setAutoPadding(false);

@@ -14,7 +14,6 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
-import { chosenCompression } from "../../wire/body-compression.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN, NO_REQUEST } from "../../wire/binary-format.ts";
 import type { BinaryLimits, BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
 import {
@@ -180,7 +179,8 @@ export class BinarySession {
 
   #welcome(pending: PendingRequest, hello: HelloRequest, version: number): void {
     const { limits, serverVersion, topology } = this.#services;
-    const compression = chosenCompression(hello.compression);
+    // The list has only known algorithms, and Bun has them all.
+    const compression = hello.compression[0] ?? null;
     this.clientName = shown(hello.clientName);
     this.clientVersion = shown(hello.clientVersion);
     const node = this.#coordinator.status.nodeName;

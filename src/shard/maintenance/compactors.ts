@@ -3,7 +3,6 @@
  * result when it steps the job, and never waits for it, except to cancel it: then it waits for the end of the
  * compactor's present step, so that no file appears later. All shards of a thread share one set. Shard thread.
  */
-import { receiveMessageOnPort } from "node:worker_threads";
 import type { CompactorEnd } from "../../bridge/worker-data.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { FrozenRule } from "../../storage/compaction/job.ts";
@@ -80,6 +79,7 @@ class CompactorLink {
   /** The result if it has arrived. */
   receive(jobId: number): CompactorReply | null {
     for (;;) {
+      const { receiveMessageOnPort } = process.getBuiltinModule("node:worker_threads");
       const received: { message: CompactorReply } | undefined = receiveMessageOnPort(this.#end.port);
       if (received === undefined) break;
       const { message } = received;

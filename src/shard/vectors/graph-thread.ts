@@ -2,7 +2,6 @@
  * The two ways from shards to their graphs. Normally each thread with shards starts one thread for graphs, at its first
  * vector index, and talks to it through a pair of rings. In the simulator, the graphs work between the shard's steps.
  */
-import { Worker } from "node:worker_threads";
 import { NOT_KEPT, RingProducer } from "../../bridge/ring.ts";
 import { createRingPair, MainRingPort, WorkerRingPort } from "../../bridge/ring-port.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -134,6 +133,7 @@ export class GraphThread implements GraphLink {
       rings,
       sleepsOn: typeof wake === "function" ? null : wake,
     };
+    const { Worker } = process.getBuiltinModule("node:worker_threads");
     const worker = new Worker(new URL(this.#options.code!), { workerData });
     worker.unref();
     if (typeof wake !== "function") return port;

@@ -79,7 +79,8 @@ export class BlockCache {
     this.#tables = new Uint32Array(slotCount);
     this.#blocks = new Uint32Array(slotCount);
     this.#uses = new Uint8Array(slotCount);
-    this.#next = Int32Array.from({ length: slotCount }, (_, i) => (i + 1 < slotCount ? i + 1 : NONE));
+    this.#next = new Int32Array(slotCount).fill(NONE);
+    for (let slot = 1; slot < slotCount; slot++) this.#next[slot - 1] = slot;
     this.#chains = new Int32Array(chainCount).fill(NONE);
     this.#chainNext = new Int32Array(slotCount).fill(NONE);
     this.#marks = new Uint32Array(chainCount);
