@@ -114,14 +114,17 @@ export class ClusterLink implements Disposable {
   }
 }
 
-/** Sends each command after the previous one succeeded, and returns the last reply. A failure ends the connection. */
+/**
+ * Sends each command after the previous one succeeded, and returns the last reply. A failure ends the connection, so
+ * that the next target is tried. An ordinary refusal does not, because every node would give the same.
+ */
 async function sendAll(connection: ServerConnection, commands: readonly Request[]): Promise<Reply> {
   try {
     let reply: Reply = { kind: "null" };
     for (const args of commands) reply = checked(await connection.request(args), args);
     return reply;
   } catch (cause) {
-    connection.close(CLOSED);
+    if (!(cause instanceof EnvelopeError && cause.code === "IO")) connection.close(CLOSED);
     throw cause;
   }
 }

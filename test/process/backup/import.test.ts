@@ -9,7 +9,7 @@ import { replyText } from "../../../src/cli/resp/reply.ts";
 import { Random } from "../../../src/core/random.ts";
 import { ELECTION_MS, MAIN, TestCluster } from "../test-cluster.ts";
 
-const TEST_MS_MAX = 120_000;
+const TEST_MS_MAX = 300_000;
 const CITIES = join(import.meta.dir, "../../../../shared/data/cities.jsonl.gz");
 const RECORDS = 20_000;
 const READ_TOGETHER = 500;

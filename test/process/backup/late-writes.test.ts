@@ -9,6 +9,8 @@ import { TestCluster } from "../test-cluster.ts";
 
 const SHAPE = { nodes: 3, shards: 2, workers: 0, linked: true, flags: ["--request-timeout-ms", "2000"] };
 const KEYS = Array.from({ length: 20_000 }, (_, i) => `k${i}`);
+/** Far more than the messages of an idle node, and far less than the keys. */
+const HELD_AFTER_BYTES = 100_000;
 
 /** Writes the old values to a file or a backup, and returns the command that loads them. */
 const TOOLS = {
@@ -32,12 +34,15 @@ test.each(["import", "restore"] as const)("writes that %s has abandoned do not u
   const [first, , third] = cluster.targets.split(",") as [string, string, string];
   const command = await TOOLS[tool](cluster.directory);
   const direct = cleanUp.adopt(await cluster.client([0]), (one) => one.close());
-  for (const link of cluster.links.from(2)) link.delayMs = 100;
+  // The bytes decide when the network stops. A tool can finish between two looks at its keys.
+  let sentBytes = 0;
+  const holdSoon = (byteCount: number): void => {
+    sentBytes += byteCount;
+    if (sentBytes > HELD_AFTER_BYTES) for (const link of cluster.links.from(2)) link.hold();
+  };
+  for (const link of cluster.links.from(2)) link.onBytes = holdSoon;
 
-  const loading = cli(...command, "--target", `${third},${first}`);
-  await until(async () => plain(await direct.command("EXISTS", "k300")) === "1");
-  for (const link of cluster.links.from(2)) link.hold();
-  const loaded = await loading;
+  const loaded = await cli(...command, "--target", `${third},${first}`);
   expect(loaded).toMatchObject({ code: 0, err: expect.stringContaining("trying again") });
   expect(plain(await direct.command("DBSIZE"))).toBe(String(KEYS.length));
 

@@ -95,6 +95,8 @@ export class PeerLink {
   bytesPerSecond: number = Number.POSITIVE_INFINITY;
   /** Chance of each chunk to close its connection instead of arriving. */
   lossChance = 0;
+  /** Is called with the length of each chunk that enters the link, before the chunk can pass. */
+  onBytes: (byteCount: number) => void = () => undefined;
   readonly #server: Server;
   readonly #connections = new Set<ProxiedConnection>();
   readonly #random = new Random(1);
@@ -159,6 +161,7 @@ export class PeerLink {
     this.delayMs = 0;
     this.bytesPerSecond = Number.POSITIVE_INFINITY;
     this.lossChance = 0;
+    this.onBytes = () => undefined;
     for (const connection of this.#connections) connection.moveOn();
   }
 
@@ -288,6 +291,7 @@ class Stream {
       this.#connection.destroy();
       return;
     }
+    link.onBytes(bytes.length);
     const now = performance.now();
     this.#freeAt = Math.max(this.#freeAt, now) + (bytes.length / link.bytesPerSecond) * 1000;
     this.#queue.push({ bytes, dueAt: this.#freeAt + link.delayMs });
