@@ -32,6 +32,7 @@ import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
 import type { SchemaAdmin } from "./routing/schema-admin.ts";
+import type { ScriptRoutes } from "./script-routes.ts";
 
 export type { ShardStats };
 
@@ -54,6 +55,7 @@ export interface Coordinator {
   readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry" | "soon" | "visitsMax">;
   readonly schemas: Pick<SchemaAdmin, "change" | "versions">;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
+  readonly scripts: ScriptRoutes;
   readonly ledgerWaits: Pick<LedgerWaits, "until">;
   wallMs(): number;
 }

@@ -32,6 +32,7 @@ import type { RingKeeper } from "./quorum/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { SchemaAdmin } from "./routing/schema-admin.ts";
+import { ScriptRoutes } from "./script-routes.ts";
 
 export class NodeCoordinator implements Coordinator {
   readonly dispatcher: Dispatcher;
@@ -50,6 +51,7 @@ export class NodeCoordinator implements Coordinator {
   readonly schemas: SchemaAdmin;
   readonly comparisons: NodeComparisons;
   readonly quorum: NodeQuorum;
+  readonly scripts: ScriptRoutes;
   readonly #node: NodeParts;
   readonly #router: Router;
 
@@ -66,7 +68,6 @@ export class NodeCoordinator implements Coordinator {
     this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
     this.members = membersOf(node);
     this.indexes = new NodeIndexes(node, dispatcher);
-    this.status = statusOf(node, this.#router, this.indexes);
     this.clients = new NodeClients(node, dispatcher);
     this.schemas = new SchemaAdmin(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher);
@@ -74,6 +75,8 @@ export class NodeCoordinator implements Coordinator {
     this.comparisons = new NodeComparisons(node, dispatcher);
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
+    this.scripts = new ScriptRoutes(node, this.#router, this.interactive);
+    this.status = statusOf(node, this.#router, this.indexes, this.scripts);
     this.changes = new NodeChanges(node, dispatcher);
     this.ledgerWaits = new LedgerWaits(node, dispatcher);
   }
@@ -181,7 +184,12 @@ function membersOf(node: NodeParts): Members {
   };
 }
 
-function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router, indexes: NodeIndexes): Status {
+function statusOf(
+  node: NodeParts,
+  { dispatcher, commits, keyUse }: Router,
+  indexes: NodeIndexes,
+  scripts: ScriptRoutes,
+): Status {
   const { lanes, features, health } = node;
   const askGroups = <Value>(
     ask: (group: ShardGroup, answer: (value: Value) => void) => void,
@@ -220,6 +228,7 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router, inde
       ...commits.figures(),
       schema_refusals: lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0),
       ...indexes.figures(),
+      ...scripts.figures,
       ...node.comparisons.figures(),
       ...flatQuorumFigures(node.quorum),
     }),

@@ -89,6 +89,13 @@ export class Workspace {
     return byteCount;
   }
 
+  /** The number of keys that were written or removed. */
+  get writtenCount(): number {
+    let count = 0;
+    for (const { evaluation } of this.#buckets.values()) count += evaluation.changes.versions.size;
+    return count;
+  }
+
   *writes(): Generator<PlainWrite> {
     for (const [bucket, { evaluation }] of this.#buckets) {
       for (const { key, value, expiryMs, cause } of evaluation.changes.versions.values())

@@ -22,6 +22,7 @@
  */
 
 import { hasCommitRecords, openBank } from "./bank/bank.ts";
+import { openBranch } from "./bank/branch.ts";
 import type { ClusterRun } from "./cluster-run.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
@@ -131,7 +132,9 @@ class ClusterSim {
     const scenario = scenarioOf(weather, random);
     this.#troubledMs = Math.min(SCENARIOS[scenario].troubledMs, shortening.troubledMsMax);
     const quorumClientCount = quorumClientCountOf(seed, scenario);
-    this.#shape = shapeOf(random, scenario, quorumClientCount > 0);
+    const shape = shapeOf(random, scenario, quorumClientCount > 0);
+    // A leader takes scripts only from followers whose clocks agree with its own.
+    this.#shape = weather === "scripts" ? { ...shape, hasExactClocks: true } : shape;
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
     const syncDelayMs = syncDelayOf(random, scenario);
     this.#scenario = scenario;
@@ -155,6 +158,7 @@ class ClusterSim {
     this.#quorum = quorumClientCount === 0 ? null : new QuorumClients(this.#tasks, this.#nodes, quorumClientCount);
     this.witness = new Witness(hasTurnover(scenario) ? 1 : this.#nodes.length);
     if (weather === "indexes") this.#tasks.start([new IndexClients(new Auditor(this.#tasks, this.witness)).setUp()]);
+    if (weather === "scripts") openBranch(this.#tasks, this.#scheduler);
     if (hasProofs(seed, weather)) this.#startProofs();
     else if (scenario === "divergence")
       this.#tasks.start([this.#divergence.inPlainBucket(this.#tasks, random.pick(this.#nodes))]);

@@ -22,6 +22,7 @@
  *   quorum     clients of quorum buckets under the ordinary faults, while clocks differ and nodes are away for days
  *   moves      the same clients, while nodes also join, leave, and lose their disks and are removed by force
  *   indexes    indexes are built, queried and dropped while documents are written, under the faults of other weathers
+ *   scripts    scripts run at the leader of a bucket in one shard (bank/branch.ts), under the faults of other weathers
  */
 import type { QuorumLimits } from "../core/levels.ts";
 
@@ -42,6 +43,7 @@ export const WEATHERS = [
   "quorum",
   "moves",
   "indexes",
+  "scripts",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 

@@ -139,6 +139,45 @@ test("scripts over shards succeed while transactions over shards change their ke
   expect(await clients[0].mget(keys)).toEqual(keys.map(() => String(count + replies.length)));
 });
 
+/** Creates a bucket in one shard. Returns clients that use it: first the one at its leader, then those at followers. */
+async function clientsIn(bucket: string, db: number): Promise<Redis[]> {
+  await clients[0].call("BUCKET", "CREATE", bucket, "PLACEMENT", "single");
+  await clients[0].call("BUCKET", "NUMBER", bucket, db);
+  const users = clients.map((client) => client.duplicate({ db }).on("error", () => undefined));
+  await Promise.all(users.map((user) => user.ping()));
+  const about = await users[0].call("BUCKET", "INFO", bucket);
+  const leader = await cluster.leader(Number(about[about.indexOf("shard") + 1]));
+  return [users[leader], ...users.filter((_, node) => node !== leader)];
+}
+
+async function runByLeader(client: Redis): Promise<number> {
+  return Number(/scripts_run_by_leader:(\d+)/.exec(await client.info())[1]);
+}
+
+test("a follower's scripts run at the leader with their caller's rights, unless they need their own node", async () => {
+  const [atLeader, ann, other] = await clientsIn("jobs", 5);
+  await atLeader.call("ACL", "SETUSER", "ann", "on", ">a-long-password", "~ann:*", "+@read", "+@write");
+  while ((await ann.auth("ann", "a-long-password").catch(String)) !== "OK");
+  await ann.select(5);
+  const add = (key: string) => ann.eval("return redis.call('append', ARGV[1], 'x')", 0, key).catch(String);
+  // A lane scatters for a second if the machine is slow.
+  let length = 0;
+  for (const before = await runByLeader(ann); (await runByLeader(ann)) === before; )
+    expect(await add("ann:1")).toBe(++length);
+  const refused = expect.stringContaining("can't access");
+  expect(await Promise.all([add("ann:1"), add("bob"), add("ann:1")])).toEqual([length + 1, refused, length + 2]);
+  expect(await atLeader.exists("bob")).toBe(0);
+
+  const subscriber = other.duplicate();
+  await subscriber.subscribe("news");
+  expect(await other.eval("return redis.call('publish', 'news', redis.call('incr', 'n'))", 0)).toBe(1);
+  const endless = other.eval("redis.call('incr', 'n') while true do end", 0).catch(String);
+  while ((await atLeader.script("KILL").catch(String)) !== "OK");
+  expect(await endless).toContain("killed by user");
+  expect(await atLeader.get("n")).toBe("1");
+  for (const client of [atLeader, ann, other, subscriber]) client.disconnect();
+});
+
 test(`${CALLS} calls of a rate limiter on one key are exact through two failovers`, async () => {
   const limiter = `local count = redis.call('incr', KEYS[1])
     if redis.call('pttl', KEYS[1]) < 0 then redis.call('pexpire', KEYS[1], 3600000) end return count`;
@@ -146,7 +185,8 @@ test(`${CALLS} calls of a rate limiter on one key are exact through two failover
   const counts: number[] = [];
   let unknownCount = 0;
   let goal = Number.POSITIVE_INFINITY;
-  const callers = times(3, async (client) => {
+  const users = await clientsIn("limits", 6);
+  const calling = users.map(async (client) => {
     while (counts.length < goal) {
       while (client.status !== "ready") await Bun.sleep(10);
       for (const [error, count] of await client.pipeline(Array(200).fill(["evalsha", sha, 1, "limited"])).exec()) {
@@ -157,6 +197,7 @@ test(`${CALLS} calls of a rate limiter on one key are exact through two failover
       }
     }
   });
+  const callers = Promise.all(calling);
   for (let failover = 1; failover <= 2; failover++) {
     for (const before = counts.length; counts.length < before + CALLS / 5; )
       await Promise.race([callers, Bun.sleep(10)]);
@@ -166,7 +207,8 @@ test(`${CALLS} calls of a rate limiter on one key are exact through two failover
   }
   goal = Math.max(CALLS, counts.length + CALLS / 10);
   await callers;
-  const stored = Number(await clients[0].get("limited"));
+  const stored = Number(await users[0].get("limited"));
+  for (const user of users) user.disconnect();
   expect(new Set(counts).size).toBe(counts.length);
   expect(stored).toBe(counts.reduce((a, b) => Math.max(a, b)));
   expect(stored - counts.length).toBeLessThanOrEqual(unknownCount);

@@ -70,6 +70,8 @@ export const Feature = {
   schemas: 29,
   /** Reads that estimate the keys of buckets, and pages that count expiries. */
   keyCounts: 30,
+  /** A follower sends the scripts of a bucket in one shard to its leader. */
+  leaderScripts: 31,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -205,5 +205,7 @@ export const CallType = {
   takeMoment: 10,
   /** Feature.integrity; see integrity/ledger-waits.ts. */
   awaitLedger: 30,
+  /** Feature.leaderScripts; see script-routes.ts. Unlike other calls, it may write. */
+  runScripts: 31,
 } as const;
 export type CallType = (typeof CallType)[keyof typeof CallType];

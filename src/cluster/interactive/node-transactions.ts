@@ -115,6 +115,11 @@ export class NodeTransactions implements Interactive {
     done(own instanceof EnvelopeError ? errorResult(own.code, own.message) : [...own, ...reports.flatMap(commitLocks)]);
   }
 
+  /** The locks that this node keeps as the leader of a shard, if it ever had any. */
+  locksIn(shard: number): ShardLocks | undefined {
+    return this.#shards.get(shard);
+  }
+
   #locksOf({ group }: ArrivedCall): ShardLocks {
     const { time, settings } = this.#host.node;
     const locks = this.#shards.get(group.shard) ?? new ShardLocks(group, time, settings.requestTimeoutMs);

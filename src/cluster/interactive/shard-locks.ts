@@ -83,6 +83,15 @@ export class ShardLocks {
     this.#table.release(id);
   }
 
+  /** Whether a write of one of these keys could have to wait for longer than `ms`. */
+  delays(bucket: number, keys: () => Iterable<Uint8Array>, ms: number): boolean {
+    const isLong = (lease: Lease | undefined): boolean => (lease?.delayMs ?? 0) > ms;
+    if (!this.#leases.values().some(isLong)) return false;
+    return Iterator.from(keys()).some((key) =>
+      this.#table.holdersOf(lockName(bucket, key)).some(({ id }) => isLong(this.#leases.get(id))),
+    );
+  }
+
   list(): Result {
     return { kind: "bytes", bytes: encodeWhole(LOCK_ROWS, [...this.#table.rows().take(ROWS_MAX)]) };
   }

@@ -35,6 +35,11 @@ export class Principal {
     this.#everywhere = everywhere;
   }
 
+  /** The limits of the token with which the user has logged in; null if there are none. */
+  get limits(): readonly Grant[] | null {
+    return this.#limit?.grants ?? null;
+  }
+
   /** Whether all of `rights` are granted on a key, or (null) on the whole bucket. */
   may(rights: number, bucket: string, key: ByteRange | null): boolean {
     if (this.#limit !== null && !this.#limit.may(rights, bucket, key)) return false;

@@ -38,6 +38,8 @@ export interface Caller {
     refused(command: string, bucket: string, outcome: string): unknown;
   };
   readonly share: { worked(micros: number): void };
+  /** Set if the client is connected to another node. A dismissed guest is gone, and that node runs its jobs. */
+  readonly guest?: { readonly isGone: boolean; readonly replyBytesMax: number; dismiss(): void };
 }
 
 export type Step = Invocation | TransactionOperation;

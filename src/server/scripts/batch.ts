@@ -12,7 +12,7 @@ import { Halt } from "../../lua/errors.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { bytesOf } from "./conversions.ts";
-import { KeyView, NO_MEMORY } from "./key-view.ts";
+import { type Haste, KeyView, NO_MEMORY } from "./key-view.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
 import type { Job } from "../command/scripting.ts";
@@ -21,6 +21,8 @@ import type { Job } from "../command/scripting.ts";
 const OUTPUT_BYTES = 1024 * 1024;
 /** A job is slow when it has lasted this share of `scriptStallMs`. */
 const SLOW_SHARE = 1 / 4;
+/** So many light jobs fit into that time. */
+const LIGHT_JOBS_MIN = 50;
 /** Limit of a script's duration with all its waits, beyond twice its own time. */
 const WAIT_MS_MAX = 20_000;
 /** A script with less memory is not ended for that of others. */
@@ -34,6 +36,7 @@ function stopped(reason: string): Result {
 
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
 const DELAYS_OTHERS = stopped("it delays the scripts before it");
+const NOT_AT_HOME = stopped("it must run on the node of its client");
 
 export class Batch implements Stage {
   readonly scheduler: ScriptScheduler;
@@ -47,21 +50,33 @@ export class Batch implements Stage {
   #spentMs = 0;
 
   /** `onSlow`: the first job has become slow, and stays the only one. */
-  constructor(scheduler: ScriptScheduler, ordering: Ordering, onSlow: () => void) {
+  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, onSlow: () => void) {
     this.scheduler = scheduler;
-    this.view = new KeyView(scheduler, ordering);
+    this.view = new KeyView(scheduler, ordering, haste);
     this.#onSlow = onSlow;
   }
 
   /**
-   * Runs the first jobs, or all. Returns null, or the error of the job behind `results`, which has spoiled the view.
+   * Runs the first jobs, or all. Returns null, or the error of the job behind `results`, which has spoiled the view,
+   * or MISREAD.
    */
   *run(jobs: readonly Job[]): Waiting<Result | null> {
+    yield* this.#runJobs(jobs);
+    yield* this.view.checkGuesses();
+    return this.view.failure;
+  }
+
+  /** Whether its jobs take so long that they should get their slices in turns. */
+  get isHeavy(): boolean {
+    return this.#spentMs > this.#slowMs && this.results.length < LIGHT_JOBS_MIN;
+  }
+
+  *#runJobs(jobs: readonly Job[]): Waiting {
     const { view, scheduler } = this;
     for (const job of jobs) {
       const results: Result[] = [];
       for (const step of job.steps) {
-        if (view.failure !== null) return view.failure;
+        if (view.failure !== null) return;
         if (!scheduler.hasTime) yield scheduler.nextSlice(this.#slow !== null);
         results.push(
           step.kind === "script"
@@ -69,11 +84,11 @@ export class Batch implements Stage {
             : this.#operation(job, step),
         );
       }
-      if (view.failure !== null) return view.failure;
+      if (job.caller.guest?.isGone === true) view.failure ??= NOT_AT_HOME;
+      if (view.failure !== null) return;
       this.results.push({ kind: "results", results });
-      if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs) break;
+      if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs || view.isFull) break;
     }
-    return null;
   }
 
   get #slowMs(): number {
@@ -104,7 +119,7 @@ export class Batch implements Stage {
       const ageMs = scheduler.host.clock.monotonicMs() - beganMs;
       view.failure ??= stop instanceof Halt ? stopped(stop.reason) : this.#overrun(spentMs, ageMs);
       // One long step may be a pause of the process.
-      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run);
+      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) yield* this.#becomeSlow(run);
       if (view.failure === null) yield* this.#suspend(run, stop === "waiting" ? run.awaited : null);
     }
     return view.failure;
@@ -116,8 +131,11 @@ export class Batch implements Stage {
     return ageMs > 2 * scriptTimeMs + WAIT_MS_MAX ? stopped("it waited too long for keys or for other scripts") : null;
   }
 
-  #becomeSlow({ caller }: ScriptRun): void {
-    if (this.results.length > 0) this.view.failure = DELAYS_OTHERS;
+  *#becomeSlow({ caller }: ScriptRun): Waiting {
+    // A wrong guess may be the reason for an endless loop.
+    yield* this.view.checkGuesses();
+    if (this.view.failure !== null) return;
+    if (this.results.length > 0 || caller.guest !== undefined) this.view.failure = DELAYS_OTHERS;
     else if (this.#slow === null) {
       this.#slow = { user: caller.login.principal.name, isKilled: false };
       this.#onSlow();

@@ -1,6 +1,5 @@
 /**
- * A queue of jobs that take effect in their order, also called a lane. The waiting jobs run as one batch and commit as
- * one transaction:
+ * A lane that runs its jobs on this node. The waiting jobs run as one batch and commit as one transaction:
  *
  *   fetch the keys ─▶ run the jobs ─▶ commit the writes, if no fetched version has changed ─▶ publish, answer
  *        ▲                                │ conflict
@@ -15,16 +14,20 @@ import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { type Wait, type Waiting, awaited } from "../../core/waiting.ts";
+import type { BucketKey } from "../../keys/overlay.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
-import { distinctKeys, type KeyView } from "./key-view.ts";
-import type { ScriptScheduler } from "./scheduler.ts";
+import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
+import { BATCH_JOBS_MAX, ScriptLane, STUCK_STALLS } from "./lane.ts";
 import type { Job } from "../command/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
 
-const BATCH_JOBS_MAX = 512;
 const BATCH_BYTES = 1024 * 1024;
+/** A batch that was made smaller grows slowly, because the chance of a conflict grows with its keys. */
+const BATCH_GROWTH = 1.25;
+/** Each run finds the keys whose names the last one could not know. Then every key is read before it is used. */
+const MISREADS_MAX = 4;
 const LOCKS_MAX = 4096;
 const CONFLICTS_MAX = 16;
 /**
@@ -48,104 +51,104 @@ const CONTENDED = errorResult(
   "UNAVAILABLE",
   `the keys of the script were changed during each of ${CONFLICTS_MAX} runs; nothing was done`,
 );
-const ABANDONED = errorResult("CANCELLED", "the client has gone");
 
-export interface LaneOwner {
-  finished(job: Job, result: Result): void;
-  /** The lane takes no more jobs of other callers, and gives these back. */
-  closed(lane: JobQueue, jobs: readonly Job[]): void;
-}
-
-export class JobQueue {
-  readonly name: string;
-  #jobs: Job[] = [];
-  readonly #scheduler: ScriptScheduler;
-  readonly #owner: LaneOwner;
-  readonly #ordering: Ordering;
+export class JobQueue extends ScriptLane {
+  readonly #ordering: Ordering = this.scheduler.host.coordinator.clients.newOrdering();
   #batchSize = BATCH_JOBS_MAX;
   /** The number of conflicts of the first job. */
   #conflictCount = 0;
   #chanceCount = 0;
   #waryCount = 0;
   #usedKeys: readonly WantedLock[] = [];
+  /** The runs of the first job that took a key for absent which exists, and these keys. */
+  #misreadCount = 0;
+  #coldKeys: readonly BucketKey[] = [];
   #hold: KeyHold | null = null;
   /** The runs of the present attempt. */
   readonly #batches: Batch[] = [];
 
-  constructor(name: string, scheduler: ScriptScheduler, owner: LaneOwner) {
-    this.name = name;
-    this.#scheduler = scheduler;
-    this.#owner = owner;
-    this.#ordering = scheduler.host.coordinator.clients.newOrdering();
-  }
-
-  add(job: Job): void {
-    this.#jobs.push(job);
-  }
-
-  *run(): Waiting {
-    do {
-      // The requests of this turn join the batch.
-      yield this.#scheduler.nextSlice(false);
-      while (this.#jobs[0]?.caller.isGone === true) this.#finish([ABANDONED]);
-      if (this.#jobs.length > 0) yield* this.#attempt();
-      this.#unlock();
-      for (const { view } of this.#batches.splice(0)) view.release();
-    } while (this.#jobs.length > 0);
-    this.#owner.closed(this, []);
-  }
-
-  *#attempt(): Waiting {
+  protected *attempt(): Waiting {
     if (this.#waryCount > 0 && this.#usedKeys.length > 0) yield this.#lock(false);
     // Chosen before the first read, because a job must not see a version from before its arrival.
     const jobs = this.#nextJobs();
-    const batch = this.#newBatch(() => this.#isolate(jobs));
-    const declared = declaredKeys(jobs);
-    yield* batch.view.fetch(this.#conflictCount > 0 ? distinctKeys([...this.#usedKeys, ...declared]) : declared);
+    yield* this.watched(jobs, this.#runBatch(jobs));
+    this.#unlock();
+    for (const { view } of this.#batches.splice(0)) view.release();
+  }
+
+  *#runBatch(jobs: Job[]): Waiting {
+    const { bucket, conditions } = jobs[0]!;
+    const haste = this.#misreadCount < MISREADS_MAX ? "guesses" : "peeks";
+    const batch = this.#newBatch(haste, () => this.#isolate(jobs));
+    const known = this.#conflictCount > 0 ? [...this.#usedKeys, ...this.#coldKeys] : this.#coldKeys;
+    yield* batch.view.fetch(known.length > 0 ? distinctKeys([...known, ...declaredKeys(jobs)]) : declaredKeys(jobs));
     const failure = yield* batch.run(jobs);
     const { results, view } = batch;
-    if (failure !== null) {
-      if (results.length > 0) this.#batchSize = results.length;
-      else this.#fail(failure, hasCode(failure, "UNAVAILABLE", ...OF_ONE_JOB) ? jobs.length : 1);
-      return;
-    }
-    const transaction = view.transaction(jobs[0]!.conditions);
+    if (failure === MISREAD) return this.#misread(batch);
+    if (failure !== null) return this.#spoiled(failure, jobs, results.length);
+    if (this.way === "together" && (view.hasListed || this.#meetsLock(bucket, view))) return this.scatter(bucket);
+    const transaction = view.transaction(conditions);
     if (this.#hold !== null && transaction !== null) yield this.#lock(true);
-    const refusal = transaction === null ? null : yield* this.#commit(transaction);
+    if (jobs.some(({ caller }) => caller.guest?.isGone)) return;
+    const refusal = transaction === null ? yield* view.confirm() : yield* this.#commit(transaction);
     if (refusal === null) this.#committed(batch);
     else if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
     else this.#fail(refusal, results.length);
+    if (this.way === "together" && batch.isHeavy) this.scatter(bucket);
+  }
+
+  #meetsLock(bucket: string, view: KeyView): boolean {
+    const { coordinator, settings } = this.scheduler.host;
+    const keys = (): Uint8Array[] => view.usedKeys().map(({ key }) => key);
+    const ms = STUCK_STALLS * settings.scriptStallMs;
+    return this.#hold === null && coordinator.scripts.isDelayed(coordinator.buckets.ref(bucket), keys, ms);
+  }
+
+  /** Further jobs could bring further cold keys, so the same ones run again. */
+  #misread({ view, results }: Batch): void {
+    this.#misreadCount += 1;
+    this.#coldKeys = [...this.#coldKeys, ...view.coldKeys];
+    this.#batchSize = Math.min(this.#batchSize, results.length + 1);
+  }
+
+  /** The job at this place has spoiled the view. */
+  #spoiled(failure: Result, jobs: readonly Job[], place: number): void {
+    const { bucket, caller } = jobs[place]!;
+    if (caller.guest !== undefined) caller.guest.dismiss();
+    else if (this.way === "together") this.scatter(bucket);
+    else if (place > 0) this.#batchSize = place;
+    else this.#fail(failure, hasCode(failure, "UNAVAILABLE", ...OF_ONE_JOB) ? jobs.length : 1);
   }
 
   /** `last`: the view of the run that had a conflict. */
   *#attemptLocked(jobs: readonly Job[], last: KeyView): Waiting {
-    const newBatch = (): Batch => this.#newBatch(() => undefined);
+    const newBatch = (): Batch => this.#newBatch("none", () => undefined);
     const work = last.hasListed
       ? bucketWork(last.usedBuckets(), jobs, newBatch, this.#patienceMs)
       : lockedWork(this.#usedKeys, jobs, newBatch);
     const refusal = yield* refusalOf((waiter) =>
-      this.#scheduler.host.coordinator.transactLocked(this.#ordering, work, waiter, 0),
+      this.scheduler.host.coordinator.transactLocked(this.#ordering, work, waiter, 0),
     );
     if (refusal === null) this.#committed(this.#batches.at(-1)!);
     else if (!hasCode(refusal, "CONFLICT", ...OF_ONE_JOB)) this.#fail(refusal, jobs.length);
   }
 
-  #newBatch(onSlow: () => void): Batch {
-    const batch = new Batch(this.#scheduler, this.#ordering, onSlow);
+  #newBatch(haste: Haste, onSlow: () => void): Batch {
+    const batch = new Batch(this.scheduler, this.#ordering, haste, onSlow);
     this.#batches.push(batch);
     return batch;
   }
 
   #committed({ effects, results }: Batch): void {
     for (const effect of effects) effect();
-    this.#finish(results);
+    this.finish(results);
   }
 
   /** A job with conditions is alone, because they must not fail others. */
   #nextJobs(): Job[] {
     const jobs: Job[] = [];
     let byteCount = 0;
-    for (const job of this.#jobs) {
+    for (const job of this.jobs) {
       if (job.conditions.length > 0) return jobs.length === 0 ? [job] : jobs;
       byteCount += job.byteCount;
       if (jobs.push(job) === this.#batchSize || byteCount > BATCH_BYTES) break;
@@ -154,62 +157,62 @@ export class JobQueue {
   }
 
   #commit(transaction: Transaction): Waiting<Result | null> {
-    const { coordinator } = this.#scheduler.host;
-    const bucket = coordinator.buckets.ref(this.#jobs[0]!.bucket);
+    const { coordinator } = this.scheduler.host;
+    const bucket = coordinator.buckets.ref(this.jobs[0]!.bucket);
     return refusalOf((waiter) => coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0));
   }
 
   *#conflicted({ view, results }: Batch): Waiting {
-    const { conditions } = this.#jobs[0]!;
+    const { conditions } = this.jobs[0]!;
     const unmet = conditions.length === 0 ? null : yield* this.#commit({ conditions, operations: [] });
-    if (unmet !== null) return this.#finish([unmet]);
+    if (unmet !== null) return this.finish([unmet]);
     this.#usedKeys = view.usedKeys();
     const isByChance = this.#waryCount <= 0 && results.length > 1 && this.#usedKeys.length >= results.length;
+    if (isByChance && this.way === "together") this.#batchSize = Math.ceil(results.length / 2);
     if (isByChance && ++this.#chanceCount <= CHANCE_CONFLICTS_MAX) return;
     this.#waryCount = WARY_BATCHES;
     // Further jobs could bring keys that are not locked. After many conflicts, a smaller batch finds the job that
     // causes them.
     if (++this.#conflictCount > 1)
       this.#batchSize = this.#conflictCount > 3 ? Math.ceil(results.length / 2) : results.length;
-    if (this.#conflictCount === CONFLICTS_MAX) this.#finish([CONTENDED]);
+    if (this.#conflictCount === CONFLICTS_MAX) this.finish([CONTENDED]);
     else if (this.#conflictCount > 1 && (view.hasListed || (conditions.length === 0 && this.#usedKeys.length > 0))) {
       // The locks of the lane would only delay others further.
       if (view.hasListed) this.#unlock();
-      yield* this.#attemptLocked(this.#jobs.slice(0, results.length), view);
+      yield* this.#attemptLocked(this.jobs.slice(0, results.length), view);
     }
   }
 
   #fail(error: Result, jobCount: number): void {
-    if (jobCount > 1 && hasCode(error, ...OF_ONE_JOB)) this.#batchSize = jobCount >>> 1;
-    else this.#finish(new Array<Result>(jobCount).fill(error));
+    if (jobCount === 1 || !hasCode(error, ...OF_ONE_JOB)) this.finish(new Array<Result>(jobCount).fill(error));
+    else if (this.way === "together") this.scatter(this.jobs[0]!.bucket);
+    else this.#batchSize = jobCount >>> 1;
   }
 
-  #finish(results: readonly Result[]): void {
+  protected override finish(results: readonly Result[]): void {
     this.#conflictCount = 0;
     this.#chanceCount = 0;
+    this.#misreadCount = 0;
+    this.#coldKeys = [];
     this.#waryCount -= 1;
-    this.#batchSize = Math.min(BATCH_JOBS_MAX, 2 * this.#batchSize);
-    const jobs = this.#jobs.splice(0, results.length);
-    for (let i = 0; i < jobs.length; i++) this.#owner.finished(jobs[i]!, results[i]!);
+    this.#batchSize = Math.min(BATCH_JOBS_MAX, Math.ceil(BATCH_GROWTH * this.#batchSize));
+    super.finish(results);
   }
 
   /** Lets other callers pass a slow job. It keeps its locks only if it has run to its end before. */
   #isolate(batched: Job[]): void {
-    const { caller } = this.#jobs[0]!;
-    const others = this.#jobs.filter((job) => job.caller !== caller);
-    this.#jobs = this.#jobs.filter((job) => job.caller === caller);
     batched.length = 1;
     if (this.#conflictCount === 0) this.#unlock();
-    this.#owner.closed(this, others);
+    this.scatter(batched[0]!.bucket, batched);
   }
 
   /** With each conflict the queue waits longer, and delays others longer. */
   get #patienceMs(): number {
-    return this.#scheduler.host.settings.scriptStallMs * Math.max(1, this.#conflictCount);
+    return this.scheduler.host.settings.scriptStallMs * Math.max(1, this.#conflictCount);
   }
 
   #lock(isCommitting: boolean): Wait {
-    const { coordinator, clock } = this.#scheduler.host;
+    const { coordinator, clock } = this.scheduler.host;
     const patienceMs = this.#patienceMs;
     const hold = this.#hold ?? coordinator.interactive.hold(this.#usedKeys.slice(0, LOCKS_MAX), patienceMs);
     this.#hold = hold;

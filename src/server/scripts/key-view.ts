@@ -1,22 +1,32 @@
 /**
  * The keys as a batch of scripts sees them: versions fetched from the leaders, under the batch's own writes. Every
  * version that was used becomes a condition of the commit. Versions may be of different moments, but then the commit
- * fails. Main thread only.
+ * fails.
+ *
+ * Where this node leads, the view *peeks* into the memtables, so a key costs no wait. An undeclared key that is in no
+ * memtable is *guessed* to be absent. One read checks all guesses after the run. Main thread only.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { isLedger, type Ordering } from "../../cluster/api/request.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
+import type { Peeks } from "../../cluster/script-routes.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { type Waiting, awaited } from "../../core/waiting.ts";
-import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
+import { CONFLICT, RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import { type BucketKey, conditionOn, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import { errorResult, type PageResult, type Result, type StampedResult } from "../../record/result.ts";
-import type { Condition, RangeCondition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import { errorResult, NIL, type PageResult, type Result, type StampedResult } from "../../record/result.ts";
+import {
+  type Condition,
+  type RangeCondition,
+  type Transaction,
+  TRANSACTION_OPERATIONS_MAX,
+  type TransactionOperation,
+} from "../../record/transaction-format.ts";
 import { type KeyWalk, walkKeys } from "../scan/key-walk.ts";
 import { bytesOf } from "./conversions.ts";
 import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
@@ -24,6 +34,9 @@ import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
 const READS_AT_ONCE = 256;
 /** If values of the largest size could exceed this together, their lengths are read first. */
 const UNMEASURED_BYTES_MAX = 256 * 1024 * 1024;
+const PEEKS_AT_ONCE = 2048;
+/** A batch takes no further job after so many keys, so that its commit still fits into one command. */
+const FULL_KEYS = (3 / 4) * TRANSACTION_OPERATIONS_MAX;
 const FIRST_LENGTHS = 32;
 /** Longer values are reserved in the memory of all scripts. */
 const SHORT_VALUE_BYTES = 64 * 1024;
@@ -39,6 +52,12 @@ export const NO_MEMORY = errorResult(
   "the running scripts need too much memory together; nothing was done",
 );
 
+/** The failure of a view that has guessed wrongly. Its jobs run again. */
+export const MISREAD = errorResult("CONFLICT", "a key that was taken for absent exists");
+
+/** The most that a view may do instead of reading. */
+export type Haste = "guesses" | "peeks" | "none";
+
 interface Fetched {
   readonly key: Uint8Array;
   readonly version: StampedResult | null;
@@ -51,6 +70,12 @@ export class KeyView {
   byteCount = 0;
   /** Keys that `has` has missed. */
   readonly missing: BucketKey[] = [];
+  /** Keys that were guessed to be absent, and exist. */
+  readonly coldKeys: BucketKey[] = [];
+  readonly #guessed: BucketKey[] = [];
+  readonly #peeks: Peeks | null;
+  #mayGuess: boolean;
+  #hasPeeked = false;
   readonly #scheduler: ScriptScheduler;
   readonly #host: ScriptHost;
   readonly #ordering: Ordering;
@@ -68,17 +93,19 @@ export class KeyView {
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
 
-  constructor(scheduler: ScriptScheduler, ordering: Ordering) {
+  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste) {
     this.#scheduler = scheduler;
     this.#host = scheduler.host;
     this.#ordering = ordering;
+    this.#peeks = haste === "none" ? null : scheduler.host.coordinator.scripts.newPeeks();
+    this.#mayGuess = haste === "guesses";
   }
 
   /** The first use fixes the time, at an instant at which no fetched version has expired. */
   get workspace(): Overlay {
     const { coordinator, settings } = this.#host;
     this.#workspace ??= new Overlay(
-      Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs), this.#firstExpiryMs - 1),
+      Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs, this.#peeks?.timeMs ?? 0), this.#firstExpiryMs - 1),
       settings.valueBytesMax,
       (name) => isLedger(coordinator.buckets.ref(name)),
     );
@@ -89,7 +116,8 @@ export class KeyView {
   has(bucket: string, given: Uint8Array): boolean {
     const { workspace } = this;
     if (workspace.has(bucket, given)) return true;
-    const fetched = this.#fetched.get(bucket)?.get(byteString(given));
+    const fetched =
+      this.#fetched.get(bucket)?.get(byteString(given)) ?? this.#peek(bucket, slabCopy(given), this.#mayGuess);
     if (fetched === undefined) {
       this.missing.push({ bucket, key: slabCopy(given) });
       return false;
@@ -108,13 +136,51 @@ export class KeyView {
   }
 
   /** The bytes of the keys must not change afterwards. */
-  *fetch(keys: readonly BucketKey[]): Waiting {
+  *fetch(wanted: readonly BucketKey[]): Waiting {
+    const keys: BucketKey[] = [];
+    for (let i = 0; i < wanted.length && this.failure === null; i++) {
+      if (i > 0 && i % PEEKS_AT_ONCE === 0) yield (resume) => this.#host.clock.soon(resume);
+      if (this.#peek(wanted[i]!.bucket, wanted[i]!.key, false) === undefined) keys.push(wanted[i]!);
+    }
     if (keys.length * this.#host.settings.valueBytesMax > UNMEASURED_BYTES_MAX) yield* this.#measure(keys);
-    const take = ({ bucket, key }: BucketKey, result: Result): void => this.#take(bucket, key, result);
+    const take = ({ bucket, key }: BucketKey, result: Result): void =>
+      void this.#take(bucket, key, ownedResult(result));
     for (let first = 0; first < keys.length && this.failure === null; first += READS_AT_ONCE) {
       if (first > 0) yield (resume) => this.#host.clock.soon(resume);
       yield (resume) => this.#read(keys.slice(first, first + READS_AT_ONCE), false, take, resume);
     }
+  }
+
+  #peek(bucket: string, key: Uint8Array, mayGuess: boolean): Fetched | undefined {
+    const found = this.#peeks?.peek(this.#host.coordinator.buckets.ref(bucket), key) ?? null;
+    if (found === null || (found === "unseen" && !mayGuess)) return undefined;
+    if (found === "unseen") this.#guessed.push({ bucket, key });
+    else this.#hasPeeked = true;
+    return this.#take(bucket, key, typeof found === "string" ? NIL : found);
+  }
+
+  /** Ends the guessing. If a guess was wrong, MISREAD replaces any other failure, which may be its consequence. */
+  *checkGuesses(): Waiting {
+    this.#mayGuess = false;
+    const take = (key: BucketKey, result: Result): void => {
+      if (result.kind !== "nil") this.coldKeys.push(key);
+    };
+    while (this.#guessed.length > 0)
+      yield (resume) => this.#read(this.#guessed.splice(-TRANSACTION_OPERATIONS_MAX), true, take, resume);
+    if (this.coldKeys.length > 0) this.failure = MISREAD;
+  }
+
+  /** For a view without a transaction. Returns null if its only read was current, or else CONFLICT or an error. */
+  *confirm(): Waiting<Result | null> {
+    const peeks = this.#hasPeeked && this.#conditions.length > 0 ? this.#peeks : null;
+    const result = peeks === null ? null : yield* awaited<Result>((done) => peeks.confirm(done));
+    return result?.kind === "error" ? result : result === NIL ? CONFLICT : null;
+  }
+
+  /** Whether a further job might make the commit too long for one command. */
+  get isFull(): boolean {
+    const keyCount = Math.max(this.#conditions.length, this.workspace.writtenCount);
+    return keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX;
   }
 
   /** Fails the view, before any value is copied, if the values of these keys do not fit. */
@@ -257,7 +323,7 @@ export class KeyView {
     return this.#fits(keys.length, byteCount) ? keys : null;
   }
 
-  /** The transaction to commit. Null if the batch read at most one key and wrote none, which needs no check. */
+  /** The transaction to commit. Null if the batch read at most one key and wrote none: then `confirm` it. */
   transaction(watched: readonly Condition[]): Transaction | null {
     const operations = this.workspace.plainWrites();
     if (operations.length + watched.length + this.#ranges.length === 0 && this.#conditions.length <= 1) return null;
@@ -278,22 +344,25 @@ export class KeyView {
     return new Set([...this.#ranges, ...this.usedKeys()].map(({ bucket }) => bucket));
   }
 
-  #take(bucket: string, key: Uint8Array, result: Result): void {
+  /** The result owns its bytes. Returns undefined if the view has failed. */
+  #take(bucket: string, key: Uint8Array, result: Result): Fetched | undefined {
     if (result.kind === "error") this.failure ??= result;
     const name = byteString(key);
     const ofBucket = this.#fetched.get(bucket) ?? new Map<string, Fetched>();
-    if (this.failure !== null || ofBucket.has(name)) return;
+    if (this.failure !== null || ofBucket.has(name)) return ofBucket.get(name);
     const valueBytes = result.kind === "stamped" ? result.valueBytes : 0;
     this.#count(name.length + valueBytes);
     if (valueBytes > SHORT_VALUE_BYTES) {
       this.#longBytes += valueBytes;
       this.#reserve(this.#longBytes);
     }
-    if (this.failure !== null) return;
-    const version = result.kind === "stamped" ? (ownedResult(result) as StampedResult) : null;
+    if (this.failure !== null) return undefined;
+    const version = result.kind === "stamped" ? result : null;
     if (version !== null && version.expiryMs !== 0)
       this.#firstExpiryMs = Math.min(this.#firstExpiryMs, version.expiryMs);
-    this.#fetched.set(bucket, ofBucket.set(name, { key, version }));
+    const fetched = { key, version };
+    this.#fetched.set(bucket, ofBucket.set(name, fetched));
+    return fetched;
   }
 
   #count(byteCount: number): void {

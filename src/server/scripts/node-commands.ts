@@ -7,6 +7,7 @@ import { byteString } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { Random } from "../../core/random.ts";
 import type { Waiting } from "../../core/waiting.ts";
+import { Halt } from "../../lua/errors.ts";
 import type { Program, Task } from "../../lua/functions.ts";
 import { allocate, spend } from "../../lua/meter.ts";
 import { LuaTable } from "../../lua/table.ts";
@@ -64,7 +65,13 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
   return statusTable("OK");
 }
 
+/** Subscribers and cursors are those of the client's node, and a listing would hold up the leader's lane. */
+function requireOwnNode({ caller }: ScriptProgram): void {
+  if (caller.guest !== undefined) throw new Halt("it must run on the node of its client");
+}
+
 function publish(program: ScriptProgram, request: RequestArguments, isSharded: boolean): Value {
+  requireOwnNode(program);
   const { host, bucketName: bucket } = program.client;
   const message = { bucket, channel: request.copy(1), payload: request.copy(2), isSharded };
   const problem = lengthProblem("channel", [message.channel]);
@@ -75,6 +82,7 @@ function publish(program: ScriptProgram, request: RequestArguments, isSharded: b
 
 /** The keys with the pattern's prefix. Null only if it `isOptional` and they are too many. */
 function* listed(program: ScriptProgram, pattern: Uint8Array, isOptional: boolean): Task<ReadonlySet<string> | null> {
+  requireOwnNode(program);
   const { view, bucketName } = program.client;
   const prefix = byteString(globPrefix(pattern));
   const known = view.listing(bucketName, prefix);
@@ -98,6 +106,7 @@ function* matchesAmong(candidates: ReadonlySet<string>, pattern: Uint8Array): Ta
 
 /** COUNT is only a hint, so the first page has all keys, unless they are more than a script may list. */
 function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
+  requireOwnNode(program);
   const cursor = scanCursor(request);
   if (cursor === null) return errorTable("ERR invalid cursor");
   const options = scanOptions(request);

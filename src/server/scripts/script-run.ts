@@ -110,6 +110,8 @@ export class ScriptRun extends Machine implements ScriptProgram {
 
   #end(reply: string): undefined {
     this.#countOutput(reply.length);
+    const { guest } = this.caller;
+    if (guest !== undefined && reply.length > guest.replyBytesMax) guest.dismiss();
     this.reply = reply;
   }
 

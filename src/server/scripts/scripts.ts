@@ -1,7 +1,6 @@
 /**
- * The scripts of a node. A script runs on the node of its client, and only its writes go to the log. Jobs with the same
- * first key share a lane (job-queue.ts), so a hot key costs one commit for many scripts. A caller stays in its lane
- * while it has jobs there, which keeps its order whatever keys they touch. Main thread only.
+ * The scripts of a node. Only their writes go to the log. Jobs share lanes (lane.ts), so that one commit serves many. A
+ * caller stays in its lane while it has jobs there, which keeps its order whatever keys they touch. Main thread only.
  */
 import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
@@ -9,14 +8,19 @@ import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
 import { ScriptCache, Topics } from "./cache.ts";
 import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
-import { JobQueue, type LaneOwner } from "./job-queue.ts";
+import { guestJobs } from "./guests.ts";
+import { JobQueue } from "./job-queue.ts";
+import { ABANDONED, type ScriptLane, type LaneOwner, type Way } from "./lane.ts";
+import { isPortable, RemoteLane } from "./remote-lane.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "../command/scripting.ts";
 
 /** With more bytes of arguments in unfinished jobs, a connection waits. */
 const CALLER_BYTES = 512 * 1024;
+/** After a lane of a whole bucket has scattered, its jobs run apart for so many times `scriptStallMs`. */
+const SCATTERED_STALLS = 20;
 
 interface CallerState {
-  lane: JobQueue | null;
+  lane: ScriptLane | null;
   /** The number of the caller's jobs in that lane. */
   jobCount: number;
   byteCount: number;
@@ -27,7 +31,8 @@ export class Scripts implements Scripting, LaneOwner {
   readonly #topics = new Topics();
   readonly cache = new ScriptCache(this.#topics);
   readonly #scheduler: ScriptScheduler;
-  readonly #lanes = new Map<string, JobQueue>();
+  readonly #lanes = new Map<string, ScriptLane>();
+  readonly #scattered = new Set<string>();
   readonly #callers = new WeakMap<Caller, CallerState>();
 
   constructor(host: ScriptHost) {
@@ -43,6 +48,15 @@ export class Scripts implements Scripting, LaneOwner {
   attach(questions: NodeQuestions, garbage: YoungGarbage | undefined): void {
     this.#topics.join(questions);
     this.#scheduler.garbage = garbage;
+    this.receiveGuests();
+  }
+
+  /** Takes the scripts that followers send to this node. */
+  receiveGuests(): void {
+    const { host } = this.#scheduler;
+    host.coordinator.scripts.onCall = (call) => {
+      for (const job of guestJobs(call, host, this.cache)) this.submit(job);
+    };
   }
 
   submit(job: Job): void {
@@ -64,12 +78,29 @@ export class Scripts implements Scripting, LaneOwner {
     this.#topics.ask<number>("script.kill", user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
   }
 
+  /** A job with conditions would be alone in its batch. */
+  wayOf(job: Job): Way {
+    if (job.conditions.length > 0 || this.#scattered.has(job.bucket)) return "apart";
+    const { scripts, buckets } = this.#scheduler.host.coordinator;
+    const leader = scripts.leaderOf(buckets.ref(job.bucket));
+    if (leader === "self") return "together";
+    return leader !== null && isPortable(job) ? "away" : "apart";
+  }
+
+  scatter(bucket: string): void {
+    if (this.#scattered.has(bucket)) return;
+    this.#scattered.add(bucket);
+    const { clock, settings, coordinator } = this.#scheduler.host;
+    coordinator.scripts.figures.script_lanes_scattered += 1;
+    clock.after(SCATTERED_STALLS * settings.scriptStallMs, () => this.#scattered.delete(bucket));
+  }
+
   finished(job: Job, result: Result): void {
     this.#leave(job).byteCount -= job.byteCount;
     job.finish(result);
   }
 
-  closed(lane: JobQueue, jobs: readonly Job[]): void {
+  closed(lane: ScriptLane, jobs: readonly Job[]): void {
     if (this.#lanes.get(lane.name) === lane) this.#lanes.delete(lane.name);
     for (const job of jobs) this.#leave(job);
     for (const job of jobs) this.#enqueue(job);
@@ -91,7 +122,12 @@ export class Scripts implements Scripting, LaneOwner {
   #enqueue(job: Job): void {
     const state = this.#stateOf(job.caller);
     state.jobCount += 1;
-    state.lane ??= this.#laneFor(job);
+    if (state.lane === null) {
+      const way = this.wayOf(job);
+      if (way !== "together") job.caller.guest?.dismiss();
+      if (job.caller.guest?.isGone === true) return this.finished(job, ABANDONED);
+      state.lane = this.#laneFor(job, way);
+    }
     state.lane.add(job);
   }
 
@@ -102,12 +138,12 @@ export class Scripts implements Scripting, LaneOwner {
   }
 
   /** Without declared keys, the script itself is the best hint at its keys. */
-  #laneFor({ steps, bucket }: Job): JobQueue {
+  #laneFor({ steps, bucket }: Job, way: Way): ScriptLane {
     const { keys, sha } = steps.find((step) => step.kind === "script")!;
-    const name = `${bucket}/${keys[0] ?? sha}`;
+    const name = way === "apart" ? `${bucket}/${keys[0] ?? sha}` : `/${way}/${bucket}`;
     let lane = this.#lanes.get(name);
     if (lane === undefined) {
-      lane = new JobQueue(name, this.#scheduler, this);
+      lane = new (way === "away" ? RemoteLane : JobQueue)(name, way, this.#scheduler, this);
       this.#lanes.set(name, lane);
       run(lane.run());
     }

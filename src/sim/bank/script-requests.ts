@@ -2,6 +2,7 @@
  * Scripts of tellers. They go to the real scripts of a node, without a connection. Their values have a random part,
  * because a run that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
  */
+import { ownedResult } from "../../cluster/commit/read-results.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -41,7 +42,6 @@ const SETTINGS = {
   outputBytesMax: MIB,
   scriptMemoryBytes: MIB,
   scriptTimeMs: 1000,
-  scriptStallMs: 50,
 };
 const NO_CHANNELS = { publish: () => 0, receiverCount: () => 0 };
 const CALLER = { isGone: false, login: { principal: ANYBODY, refused: () => false }, share: { worked() {} } };
@@ -56,7 +56,12 @@ export interface ScriptCall {
 }
 
 /** Gives a node its scripts, once in each life. */
-export function startScripts(coordinator: Coordinator, scheduler: Scheduler, process: SimProcess | null): void {
+export function startScripts(
+  coordinator: Coordinator,
+  scheduler: Scheduler,
+  process: SimProcess | null,
+  scriptStallMs = 50,
+): void {
   if (scriptsOf.has(coordinator)) return;
   const clock: Clock = {
     wallMs: () => coordinator.wallMs(),
@@ -65,8 +70,15 @@ export function startScripts(coordinator: Coordinator, scheduler: Scheduler, pro
     soon: (run) => scheduler.schedule(0, process, run),
   };
   const log = { debug() {}, info() {}, warn() {}, error() {} };
-  const fixed = { maxMemoryBytes: 0, commands: COMMANDS, channels: NO_CHANNELS, settings: SETTINGS };
-  scriptsOf.set(coordinator, new Scripts({ ...fixed, coordinator, clock, log, cursors: new ScanCursors() }));
+  const fixed = {
+    maxMemoryBytes: 0,
+    commands: COMMANDS,
+    channels: NO_CHANNELS,
+    settings: { ...SETTINGS, scriptStallMs },
+  };
+  const scripts = new Scripts({ ...fixed, coordinator, clock, log, cursors: new ScanCursors() });
+  scripts.receiveGuests();
+  scriptsOf.set(coordinator, scripts);
 }
 
 /** Sends the calls as one pipeline. Result: for each an error, or `bytes` with its encoded reply. */
@@ -80,7 +92,7 @@ export function pipeline(calls: readonly ScriptCall[]): Request {
       assert(typeof script !== "string", "the scripts of tellers compile");
       const finish = (result: Result): void => {
         assert(results.length === place, "the scripts of a caller end once each, in their order");
-        if (results.push(result.kind === "results" ? result.results[0]! : result) === calls.length)
+        if (results.push(ownedResult(result.kind === "results" ? result.results[0]! : result)) === calls.length)
           waiter.resolve(0, { kind: "results", results });
       };
       const step = { kind: "script", sha: script.sha, script, ...call, isReadOnly: false, version: 2 } as const;

@@ -334,7 +334,7 @@ export function newTransfer({ books, random }: Teller): {
   return { id, from, operations: [debit, credit] };
 }
 
-export function noteOutcome({ books }: Teller, id: number, result: Result): void {
+export function noteOutcome({ books }: Pick<Teller, "books">, id: number, result: Result): void {
   if (result.kind !== "error") books.acknowledged(id);
   // A damaged leader refuses a command that the other replicas execute.
   else if (retryOf(result.code) !== "unknown" && result.code !== "CORRUPTION") books.refused(id);

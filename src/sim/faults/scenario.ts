@@ -11,7 +11,7 @@ import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
-export type Scenario = "ordinary" | Exclude<Weather, "mixed" | "proofs" | "indexes">;
+export type Scenario = "ordinary" | Exclude<Weather, "mixed" | "proofs" | "indexes" | "scripts">;
 
 /** Shares of the runs in mixed weather. */
 const SHARES: readonly (readonly [number, Scenario])[] = [
@@ -38,6 +38,9 @@ const PROOF_SHARES: typeof SHARES = [
 
 /** The weather `indexes` has more runs with three shards, and with damage. */
 const INDEX_SHARES: typeof SHARES = [[0.5, "transfers"], [0.3, "rot"], [0.2, "members"], ...SHARES];
+
+/** The weather `scripts` has more runs with leaders that do not know that they are deposed. */
+const SCRIPT_SHARES: typeof SHARES = [[0.5, "leases"], [0.3, "transfers"], ...SHARES];
 
 const PADDING_BYTES = 6000;
 /** Chance that a client opens sessions. */
@@ -119,6 +122,7 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
 
 /** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
 export function scenarioOf(weather: Weather, random: Random): Scenario {
+  if (weather === "scripts") return random.weighted(SCRIPT_SHARES);
   const scenario = random.weighted(weather === "proofs" ? PROOF_SHARES : weather === "indexes" ? INDEX_SHARES : SHARES);
   return weather === "mixed" || weather === "proofs" || weather === "indexes" ? scenario : weather;
 }
@@ -229,7 +233,7 @@ export function hasProofs(seed: number, weather: Weather): boolean {
 
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
-  return ["proofs", "quorum", "moves", "indexes"].includes(weather) ? 1 : random.between(3, 6);
+  return ["proofs", "quorum", "moves", "indexes", "scripts"].includes(weather) ? 1 : random.between(3, 6);
 }
 
 export function syncDelayOf(random: Random, scenario: Scenario): Range {

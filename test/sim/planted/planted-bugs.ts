@@ -10,6 +10,7 @@ import { PLANTED_INDEX_BUGS } from "./planted-index-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 import { PLANTED_PROOF_BUGS } from "./planted-proof-bugs.ts";
 import { PLANTED_QUORUM_BUGS } from "./planted-quorum-bugs.ts";
+import { PLANTED_SCRIPT_BUGS } from "./planted-script-bugs.ts";
 
 export interface Change {
   readonly file: string;
@@ -30,6 +31,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_PROOF_BUGS,
   ...PLANTED_QUORUM_BUGS,
   ...PLANTED_INDEX_BUGS,
+  ...PLANTED_SCRIPT_BUGS,
   "a tool repeats a write without a session": {
     changes: [{ file: "src/sim/clients/loader.ts", text: "{ session, sequence: 1 }", replacement: "undefined" }],
     seedCount: 20,

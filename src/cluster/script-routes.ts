@@ -1,0 +1,172 @@
+/**
+ * Brings scripts and their keys together. The leader of a shard reads versions straight from its memtables, and a
+ * follower sends the scripts of a bucket in one shard to that leader. Main thread only.
+ */
+import { murmur3 } from "../core/bytes/murmur3.ts";
+import { slabBytes } from "../core/bytes/slab-bytes.ts";
+import { copyBytes } from "../core/bytes/bytes.ts";
+import type { NodeId } from "../core/ids.ts";
+import { rangeOf } from "../record/command-format.ts";
+import { type Done, NIL, OK, type Result, type StampedResult } from "../record/result.ts";
+import { VersionKind } from "../record/version.ts";
+import { Feature } from "./api/features.ts";
+import { CallType } from "./api/operation.ts";
+import type { BucketRef } from "./api/request.ts";
+import type { Admission } from "./group/admission.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
+import type { ShardLocks } from "./interactive/shard-locks.ts";
+import type { KeyUse } from "./key-use/key-use.ts";
+import type { NodeParts } from "./node-parts.ts";
+import type { Dispatcher } from "./routing/dispatcher.ts";
+import { expiryBy } from "./routing/own-times.ts";
+
+/** Longer values take the ordinary read, which measures them first. */
+const PEEKED_BYTES_MAX = 4096;
+
+/** Scripts that a follower has sent (server/scripts/script-call-format.ts). */
+export interface ScriptCall {
+  readonly body: Uint8Array;
+  /** Whether this node still leads in the term in which the call arrived. */
+  isCurrent(): boolean;
+  /** Nil: no script was executed. */
+  readonly answer: Done;
+}
+
+interface Routing {
+  readonly dispatcher: Dispatcher;
+  readonly keyUse: KeyUse;
+}
+
+interface KeyLocks {
+  locksIn(shard: number): ShardLocks | undefined;
+}
+
+export class ScriptRoutes {
+  /** Scripts of this node's clients that a leader has executed, and lanes of whole buckets that have scattered. */
+  readonly figures = { scripts_run_by_leader: 0, script_lanes_scattered: 0 };
+  onCall = (call: ScriptCall): void => call.answer(NIL);
+  readonly #node: NodeParts;
+  readonly #router: Routing;
+  readonly #interactive: KeyLocks;
+
+  constructor(node: NodeParts, router: Routing, interactive: KeyLocks) {
+    this.#node = node;
+    this.#router = router;
+    this.#interactive = interactive;
+    node.calls.serve(CallType.runScripts, ({ group, body, answer }) => {
+      const { term } = group;
+      this.onCall({ body, answer, isCurrent: () => group.term === term && group.accepting });
+    });
+  }
+
+  /** How far the cluster's time is ahead of the clock that this node's scripts see. */
+  get aheadMs(): number {
+    return this.#node.time.aheadMs;
+  }
+
+  /** The leader of the bucket's only shard. Null if the bucket has several shards, or if scripts cannot be sent. */
+  leaderOf(bucket: BucketRef): "self" | NodeId | null {
+    const { lanes, features } = this.#node;
+    const lane = bucket.id === 0 ? undefined : lanes[bucket.shard ?? (lanes.length === 1 ? 0 : -1)];
+    if (lane === undefined) return null;
+    if (lane.group.accepting) return "self";
+    return features.isAgreed(Feature.leaderScripts) ? lane.leader : null;
+  }
+
+  /** Sends scripts to the leader of the bucket's only shard. If the answer is lost, the outcome is unknown. */
+  send(bucket: BucketRef, body: Uint8Array, done: Done): void {
+    this.#router.dispatcher.call(bucket.shard ?? 0, CallType.runScripts, body, done);
+  }
+
+  /** Whether a lock in the bucket's only shard may delay a write of one of the keys for longer than `ms`. */
+  isDelayed(bucket: BucketRef, keys: () => Iterable<Uint8Array>, ms: number): boolean {
+    return this.#interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;
+  }
+
+  newPeeks(): Peeks {
+    return new Peeks(this.#node, this.#router);
+  }
+}
+
+/** A shard as it was at the first peek. */
+interface PeekedShard {
+  readonly group: ShardGroup;
+  readonly admission: Admission;
+  readonly term: number;
+  readonly commitIndex: number;
+  /** A key that expired later may still get a longer life from a write that is not applied yet. */
+  readonly settledMs: number;
+}
+
+/**
+ * Reads of one batch of scripts that need no round and no message to the shard. They show all that this node had
+ * committed at the first of them, but the node may have been deposed. So the batch must commit them as conditions, or
+ * call `confirm`.
+ */
+export class Peeks {
+  readonly #node: NodeParts;
+  readonly #router: Routing;
+  readonly #shards = new Map<number, PeekedShard>();
+
+  constructor(node: NodeParts, router: Routing) {
+    this.#node = node;
+    this.#router = router;
+  }
+
+  /** The newest stamp of the shards that were read, by this node's clock; 0 if there is none. */
+  get timeMs(): number {
+    let timeMs = 0;
+    for (const { group } of this.#shards.values())
+      timeMs = Math.max(timeMs, group.newestStampMs - this.#node.time.aheadMs);
+    return timeMs;
+  }
+
+  /** The version of a key, with a copy of its value. "unseen": only tables can have the key. Null: it must be read. */
+  peek(bucket: BucketRef, key: Uint8Array): StampedResult | "absent" | "unseen" | null {
+    const { id, name, settings } = bucket;
+    const shard = id === 0 || settings.consistency === "quorum" ? null : this.#shardOf(bucket, key);
+    if (shard === null) return null;
+    const { group, admission, term, commitIndex, settledMs } = shard;
+    const { state, memtables } = group.port;
+    if (group.term !== term || !state.readable(commitIndex) || group.isFenced(id)) return null;
+    if (group.locks.any && group.isLocked(id, rangeOf(key))) return null;
+    const found = memtables.find(id, key, 0, key.length, murmur3(key, 0, key.length, id));
+    if (found === null && !state.missIsFinal) return "unseen";
+    const { keyUse } = this.#router;
+    if (keyUse.isOn) keyUse.count(name, rangeOf(key), false);
+    if (found === null || found.kind === VersionKind.tombstone) return "absent";
+    const { stampHigh, stampLow, valueStart, valueEnd } = found;
+    if (found.expiryMs !== 0 && found.expiryMs <= admission.readingMs())
+      return found.expiryMs <= settledMs ? "absent" : null;
+    const valueBytes = valueEnd - valueStart;
+    if (valueBytes > PEEKED_BYTES_MAX) return null;
+    const value = slabBytes(valueBytes);
+    copyBytes(found.valueBytes, valueStart, valueEnd, value, 0);
+    const expiryMs = expiryBy(found.expiryMs, -this.#node.time.aheadMs);
+    return { kind: "stamped", stampHigh, stampLow, valueBytes, expiryMs, value };
+  }
+
+  /** Makes each peek a linearizable read: ok if this node has led their shards all the time, else nil or an error. */
+  confirm(done: Done): void {
+    const shards = this.#shards.values();
+    const next = (previous: Result): void => {
+      const shard = shards.next().value;
+      if (previous.kind === "error" || shard === undefined) done(previous.kind === "error" ? previous : OK);
+      else if (shard.group.term === shard.term && shard.group.accepting) shard.admission.confirm(next);
+      else done(NIL);
+    };
+    next(OK);
+  }
+
+  #shardOf(bucket: BucketRef, key: Uint8Array): PeekedShard | null {
+    const number = this.#node.tokens.shardOf(bucket, key, 0, key.length);
+    const known = this.#shards.get(number);
+    if (known !== undefined) return known;
+    const { group } = this.#node.lanes[number]!;
+    const { admission, term, commitIndex } = group;
+    if (admission === null) return null;
+    const shard = { group, admission, term, commitIndex, settledMs: admission.settledMs() };
+    this.#shards.set(number, shard);
+    return shard;
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * The leader's side of remote-lane.ts. The jobs that a follower has sent are *guests* in the lane of their bucket. When
+ * a guest needs its own node, or would hold up the lane, all unfinished jobs of its user in that call are returned
+ * without any effect. Main thread only.
+ */
+import type { ScriptCall } from "../../cluster/script-routes.ts";
+import { decodeWhole } from "../../core/bytes/message-fields.ts";
+import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
+import { ANYBODY, Principal } from "../access/principal.ts";
+import type { Caller, Invocation, Job, ScriptStore } from "../command/scripting.ts";
+import { ABANDONED } from "./lane.ts";
+import { termsOf } from "./remote-lane.ts";
+import type { ScriptHost } from "./scheduler.ts";
+import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
+
+/** The replies of one call together. */
+const REPLY_BYTES_MAX = 8 * 1024 * 1024;
+/** Jobs that have waited longer are returned, so that they do not begin after the follower has given up. */
+const WAIT_MS_MAX = 1000;
+const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
+
+/** The jobs of a call, which answer it when all have finished. If there are none, the call has been answered. */
+export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore): readonly Job[] {
+  const sent = decodeWhole(SCRIPT_CALL, call.body);
+  const isValid = sent?.jobs.every(({ script, user }) => script < sent.scripts.length && user < sent.users.length);
+  if (sent === null || !isValid || sent.jobs.length === 0) return refused(call, MALFORMED);
+  if (sent.terms !== termsOf(host)) return refused(call, NIL);
+  const guests = sent.users.map((user) => new Guest(call, principalOf(user), REPLY_BYTES_MAX / sent.jobs.length));
+  const scripts = sent.scripts.map(({ sha, source }, place) => {
+    const user = guests[sent.jobs.find(({ script }) => script === place)?.user ?? 0]!.login.principal.name;
+    const script = source === null ? cache.find(sha) : cache.add(source, user);
+    return typeof script === "string" ? null : script;
+  });
+  if (scripts.includes(null)) return refused(call, NIL);
+  const timer = host.clock.after(WAIT_MS_MAX, () => {
+    for (const guest of guests) guest.dismiss();
+  });
+  const { bucket } = sent;
+  const results = new Array<Result>(sent.jobs.length);
+  let openCount = results.length;
+  return sent.jobs.map(({ script: number, user, isReadOnly, isResp3, keys, args }, place) => {
+    const script = scripts[number]!;
+    const version = isResp3 ? 3 : 2;
+    const step: Invocation = { kind: "script", sha: script.sha, script, bucket, keys, args, isReadOnly, version };
+    const finish = (result: Result): void => {
+      results[place] = result === ABANDONED ? NIL : result.kind === "results" ? result.results[0]! : result;
+      if (--openCount > 0) return;
+      timer.cancel();
+      const charges = guests.map(({ micros }) => integerResult(Math.round(micros)));
+      call.answer({ kind: "results", results: results.concat(charges) });
+    };
+    const byteCount = call.body.length / results.length;
+    return { caller: guests[user]!, bucket, steps: [step], conditions: [], byteCount, finish };
+  });
+}
+
+function refused(call: ScriptCall, answer: Result): readonly Job[] {
+  call.answer(answer);
+  return [];
+}
+
+function principalOf(user: SentScripts["users"][number]): Principal {
+  if (user === null) return ANYBODY;
+  const { name, grants, limits } = user;
+  return new Principal(name, true, grants, limits === null ? null : new Principal(name, true, limits, null));
+}
+
+/** The caller of all jobs of one user in a call. */
+class Guest implements Caller {
+  readonly guest = this;
+  readonly share = this;
+  readonly login: Caller["login"];
+  readonly replyBytesMax: number;
+  micros = 0;
+  readonly #call: ScriptCall;
+  #isDismissed = false;
+
+  constructor(call: ScriptCall, principal: Principal, replyBytesMax: number) {
+    this.#call = call;
+    this.replyBytesMax = replyBytesMax;
+    // The client's node records a refusal, with the client's address.
+    this.login = { principal, refused: () => this.dismiss() };
+  }
+
+  get isGone(): boolean {
+    return this.#isDismissed || !this.#call.isCurrent();
+  }
+
+  dismiss(): void {
+    this.#isDismissed = true;
+  }
+
+  worked(micros: number): void {
+    this.micros += micros;
+  }
+}

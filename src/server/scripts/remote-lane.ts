@@ -1,0 +1,125 @@
+/**
+ * The lane of a bucket whose only shard another node leads. It sends its jobs to that leader, one call at a time
+ * (script-call-format.ts). The leader executes only jobs that are quick and need nothing of their client's node
+ * (guests.ts). It returns the others, and they run here. So SCRIPT KILL, messages, cursors and the audit log work as
+ * for any script. A job whose answer is lost is never sent again. Main thread only.
+ */
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
+import { errorResult, NIL, type Result } from "../../record/result.ts";
+import { ANYBODY, type Principal } from "../access/principal.ts";
+import type { Invocation, Job, Script } from "../command/scripting.ts";
+import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
+import type { ScriptHost } from "./scheduler.ts";
+import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
+
+/** The most bytes of arguments in a call, but for its last job, and in one job. */
+const CALL_BYTES = 256 * 1024;
+const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answered; it is safe to retry");
+
+/** The leaders that have got the source of a script. A leader that has lost it returns the job. */
+const informedOf = new WeakMap<Script, Set<unknown>>();
+
+/** Whether a job can run on another node. The commands of a MULTI stay with their connection. */
+export function isPortable({ steps, bucket, byteCount }: Job): boolean {
+  const step = steps[0]!;
+  if (steps.length > 1 || step.kind !== "script" || byteCount > CALL_BYTES) return false;
+  return step.script !== null && step.earlierEffects === undefined && step.bucket === bucket;
+}
+
+/** The settings that decide the outcome of a script, and the clock that it sees. */
+export function termsOf({ settings, maxMemoryBytes, coordinator }: ScriptHost): string {
+  const { keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes } = settings;
+  const limits = [keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes, maxMemoryBytes];
+  return [...limits, coordinator.scripts.aheadMs].join(" ");
+}
+
+export class RemoteLane extends ScriptLane {
+  protected *attempt(): Waiting {
+    const jobs: Job[] = [];
+    let byteCount = 0;
+    for (const job of this.way === "away" ? this.jobs : []) {
+      if (!isPortable(job) || job.conditions.length > 0) break;
+      byteCount += job.byteCount;
+      if (jobs.push(job) === BATCH_JOBS_MAX || byteCount > CALL_BYTES) break;
+    }
+    if (jobs.length > 0) yield* this.watched(jobs, this.#send(jobs));
+    if (jobs.length === 0 || this.way !== "away") this.release([]);
+  }
+
+  *#send(jobs: readonly Job[]): Waiting {
+    const { host } = this.scheduler;
+    const bucket = host.coordinator.buckets.ref(jobs[0]!.bucket);
+    const leader = host.coordinator.scripts.leaderOf(bucket);
+    const scripts = new Numbering<Script>();
+    const users = new Numbering<Principal>();
+    const sent = jobs.map(({ steps, caller }) => {
+      const { script, isReadOnly, version, keys, args } = steps[0] as Invocation;
+      const user = users.of(caller.login.principal);
+      return { script: scripts.of(script!), user, isReadOnly, isResp3: version === 3, keys, args };
+    });
+    const body = encodeWhole(SCRIPT_CALL, {
+      bucket: bucket.name,
+      terms: termsOf(host),
+      scripts: scripts.values.map((script) => introduced(script, leader)),
+      users: users.values.map(userOf),
+      jobs: sent,
+    });
+    // The bytes of an answer are only lent.
+    yield* awaited<void>((done) =>
+      host.coordinator.scripts.send(bucket, body, (answer) => {
+        this.#answered(jobs, sent, answer);
+        done();
+      }),
+    );
+  }
+
+  #answered(jobs: readonly Job[], sent: SentScripts["jobs"], answer: Result): void {
+    const results = answer.kind === "results" ? answer.results : [];
+    const resultAt = (place: number): Result => {
+      const result = results[place] ?? (answer.kind === "error" ? answer : NIL);
+      if (result.kind === "bytes") return { kind: "results", results: [result] };
+      return result.kind === "error" && result.code === "UNKNOWN_OUTCOME" && sent[place]!.isReadOnly
+        ? READ_LOST
+        : result;
+    };
+    for (const [user, micros] of results.slice(jobs.length).entries()) {
+      const job = jobs[sent.findIndex((one) => one.user === user)];
+      if (micros.kind === "integer") job?.caller.share.worked(Number(micros.value));
+    }
+    const outcomes = jobs.map((_, place) => resultAt(place));
+    const { figures } = this.scheduler.host.coordinator.scripts;
+    figures.scripts_run_by_leader += outcomes.filter(({ kind }) => kind === "results").length;
+    const returned = jobs.filter((_, place) => outcomes[place] === NIL);
+    if (returned.length === 0) return this.finish(outcomes);
+    for (const { steps } of returned) informedOf.delete((steps[0] as Invocation).script!);
+    const ended = jobs.filter((_, place) => outcomes[place] !== NIL);
+    this.jobs = [...ended, ...returned, ...this.jobs.slice(jobs.length)];
+    this.finish(outcomes.filter((outcome) => outcome !== NIL));
+    this.scatter(jobs[0]!.bucket);
+  }
+}
+
+function introduced(script: Script, leader: unknown): SentScripts["scripts"][number] {
+  const informed = informedOf.getOrInsertComputed(script, () => new Set());
+  const source = informed.has(leader) ? null : script.source;
+  informed.add(leader);
+  return { sha: script.sha, source };
+}
+
+function userOf(principal: Principal): SentScripts["users"][number] {
+  return principal === ANYBODY ? null : { name: principal.name, grants: principal.grants, limits: principal.limits };
+}
+
+/** Numbers values in the order of their first use. */
+class Numbering<Value> {
+  readonly #numbers = new Map<Value, number>();
+
+  get values(): Value[] {
+    return [...this.#numbers.keys()];
+  }
+
+  of(value: Value): number {
+    return this.#numbers.getOrInsert(value, this.#numbers.size);
+  }
+}

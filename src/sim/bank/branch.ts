@@ -1,0 +1,117 @@
+/**
+ * A branch of the bank whose accounts lie in one shard, so that its scripts run at the leader (server/scripts/lane.ts).
+ * Its tellers use scripts beside plain commands. Most keys are undeclared, and some accounts are used so rarely that
+ * they leave the memtables. Some scripts publish a message, so the leader returns them to the node of their client.
+ */
+import { ownedResult } from "../../cluster/commit/read-results.ts";
+import { text, utf8 } from "../../core/bytes/bytes.ts";
+import type { Random } from "../../core/random.ts";
+import { CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import { readAtOnce, write, writing } from "../requests.ts";
+import type { Task, Tasks } from "../tasks.ts";
+import type { Scheduler } from "../world/scheduler.ts";
+import { Books } from "./books.ts";
+import { pipeline, type ScriptCall, startScripts } from "./script-requests.ts";
+import { noteOutcome } from "./teller.ts";
+
+const BUCKET = "branch";
+const TELLER_COUNT = 8;
+const ACCOUNTS = Array.from({ length: 24 }, (_, i) => `branch/${i}`);
+const BUSY_COUNT = 3;
+/** Short, so that a lane that has scattered is soon shared again. */
+const BRANCH_STALL_MS = 5;
+
+/** Arguments: key and posting of each account, and perhaps a channel. */
+const TRANSFER = `
+  for i = 1, 3, 2 do
+    local posting = ARGV[i + 1]:gsub(';', ':' .. math.random(1e6) .. ';')
+    redis.call('set', ARGV[i], (redis.call('get', ARGV[i]) or '') .. posting)
+  end
+  if ARGV[5] then redis.call('publish', ARGV[5], '') end`;
+const READ = `
+  local journals = {}
+  for i, key in ipairs(ARGV) do journals[i] = redis.call('get', key) or '' end
+  return table.concat(journals, '|')`;
+
+export function openBranch(tasks: Tasks, scheduler: Scheduler): void {
+  const { random } = scheduler;
+  const books = new Books(tasks.violations);
+  function* work(): Task {
+    for (let isOpen = false; !isOpen; ) {
+      const result = yield (node, waiter) => node.buckets.create(BUCKET, { placement: "single" }, waiter, 0);
+      isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
+    }
+    while (!tasks.isClosing)
+      yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly])(books, random);
+    while (!(yield* transfer(books, random, true)));
+  }
+  tasks.start(Array.from({ length: TELLER_COUNT }, work), {
+    giveUpMs: 700,
+    delayMs: (node) => {
+      if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process, BRANCH_STALL_MS);
+      return random.fraction() * 20;
+    },
+    deliver: (result, resume) => {
+      const owned = ownedResult(result);
+      scheduler.schedule(0, null, () => resume(owned));
+    },
+  });
+}
+
+function someAccount(random: Random, busyChance = 0.97): number {
+  return random.below(random.chance(busyChance) ? BUSY_COUNT : ACCOUNTS.length);
+}
+
+function call(source: string, args: readonly string[]): ScriptCall {
+  return { source, bucket: BUCKET, keys: [], args };
+}
+
+/** Null if the script has failed. */
+function journalsIn(reply: Result | undefined): string[] | null {
+  return reply?.kind === "bytes" ? text(reply.bytes).split("\r\n")[1]!.split("|") : null;
+}
+
+/** Pipelines transfers, and perhaps an audit, which must show them. True if the audit has succeeded. */
+function* transfer(books: Books, random: Random, isAudited = random.chance(0.3)): Task<boolean> {
+  const ids: number[] = [];
+  const calls = Array.from({ length: random.between(1, 3) }, () => {
+    const from = someAccount(random);
+    const to = (from + 1) % BUSY_COUNT;
+    const id = books.begin([from, to]);
+    ids.push(id);
+    const args = [ACCOUNTS[from]!, `${id}:-1;`, ACCOUNTS[to]!, `${id}:1;`];
+    return call(TRANSFER, random.chance(0.02) ? [...args, "news"] : args);
+  });
+  const askedAt = books.now();
+  const answer = yield pipeline(isAudited ? [...calls, call(READ, ACCOUNTS)] : calls);
+  if (answer.kind !== "results") return false;
+  for (const [i, id] of ids.entries()) noteOutcome({ books }, id, answer.results[i]!);
+  const journals = journalsIn(answer.results[ids.length]);
+  if (journals === null) return false;
+  books.checkTotal(journals, askedAt, "a script of the branch");
+  if (ids.some((id, i) => answer.results[i]!.kind !== "error" && !`;${journals.join("")}`.includes(`;${id}:`)))
+    books.violations.push("a script of the branch does not see the one before it in its pipeline");
+  return true;
+}
+
+/** A script that reads one key commits nothing. */
+function* readByScript(books: Books, random: Random): Task {
+  const account = someAccount(random, 0.6);
+  const askedAt = books.now();
+  const answer = yield pipeline([call(READ, [ACCOUNTS[account]!])]);
+  const journals = journalsIn(answer.kind === "results" ? answer.results[0] : undefined);
+  if (journals !== null) books.checkAccount(account, journals[0]!, askedAt);
+}
+
+function* usePlainly(books: Books, random: Random): Task {
+  const account = someAccount(random);
+  const key = utf8(ACCOUNTS[account]!);
+  const askedAt = books.now();
+  if (random.chance(0.5)) {
+    const id = books.begin([account]);
+    return noteOutcome({ books }, id, yield write(BUCKET, writing(CommandType.append, key, utf8(`${id}:0;`))));
+  }
+  const found = yield readAtOnce(BUCKET, key, "linearizable", false);
+  if (found.kind !== "error") books.checkAccount(account, found.kind === "version" ? text(found.value) : "", askedAt);
+}

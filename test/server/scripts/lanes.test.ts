@@ -1,0 +1,126 @@
+/** The lane of a bucket in one shard, on one node whose older keys lie in tables. */
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { Random } from "../../../src/core/random.ts";
+import { open } from "../../../src/embedded.ts";
+import { ScriptCache, Topics } from "../../../src/server/scripts/cache.ts";
+import { guestJobs } from "../../../src/server/scripts/guests.ts";
+import { termsOf } from "../../../src/server/scripts/remote-lane.ts";
+import { SCRIPT_CALL } from "../../../src/server/scripts/script-call-format.ts";
+
+setDefaultTimeout(60_000);
+const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
+const path = mkdtempSync(join(tmpdir(), "edb-lanes-"));
+
+let db: Awaited<ReturnType<typeof open>>;
+let address: string;
+const clients: Redis[] = [];
+
+/** Each test has its own bucket, because a lane that has scattered stays so for a while. */
+async function connect(bucket: number): Promise<Redis> {
+  const client = new Redis(address, { db: bucket });
+  clients.push(client);
+  await client.ping();
+  return client;
+}
+
+async function figure(client: Redis, name: string): Promise<number> {
+  return Number(new RegExp(`${name}:(\\d+)`).exec(await client.info())[1]);
+}
+
+beforeAll(async () => {
+  for (const isFirst of [true, false]) {
+    db = await open({ path });
+    // No script of these tests becomes slow by chance, and no batch is taken for stuck.
+    address = (await db.serve({ client: "127.0.0.1:0", scriptTimeMs: 30_000, scriptStallMs: 1000 })).client;
+    if (!isFirst) break;
+    const client = await connect(1);
+    await client.mset(Array.from({ length: 8 }, (_, i) => [`link:${i}`, `link:${i + 1}`]).flat());
+    await client.mset("cold", "a", "ready", "yes");
+    await client.call("FLUSH");
+    client.disconnect();
+    await db.close();
+  }
+});
+
+afterAll(async () => {
+  for (const client of clients) client.disconnect();
+  await db.close();
+  rmSync(path, { recursive: true });
+});
+
+test("keys that are undeclared and absent cost no turn of their own", async () => {
+  const client = await connect(0);
+  const script = "for i = 1, 200 do redis.call('setnx', 'job:' .. i, i) end return redis.call('get', 'job:200')";
+  const before = await figure(client, "turns");
+  expect(await client.eval(script, 0)).toBe("200");
+  expect((await figure(client, "turns")) - before).toBeLessThan(100);
+});
+
+test("undeclared keys in tables are found, also if one names the next, and a wrong guess has no effect", async () => {
+  const client = await connect(1);
+  const follow =
+    "local key = 'link:0' while redis.call('exists', key) == 1 do key = redis.call('get', key) end return key";
+  const halts = "if not redis.call('get', 'ready') then string.rep('x', 1e10) end return 'passed'";
+  const adds = "if redis.call('append', 'cold', 'b') == 1 then redis.call('set', 'wrong', 1) end";
+  expect(await client.eval(follow, 0)).toBe("link:8");
+  expect(await client.eval(halts, 0)).toBe("passed");
+  await client.eval(adds, 0);
+  expect(await client.mget("cold", "wrong")).toEqual(["ab", null]);
+});
+
+test("a script that fails does not fail the scripts of others in its batch", async () => {
+  const [one, other] = [await connect(2), await connect(2)];
+  const fails = "redis.call('append', 'sum', 'x') string.rep('x', 1e10)";
+  const replies = await Promise.all([
+    one.eval(ADD, 1, "sum", "a"),
+    other.eval(fails, 0).catch(String),
+    one.eval(ADD, 1, "sum", "b"),
+  ]);
+  expect(replies).toEqual([1, expect.stringContaining("bytes of memory"), 2]);
+  expect(await figure(one, "script_lanes_scattered")).toBeGreaterThan(0);
+});
+
+test("others pass an endless script and a locked key", async () => {
+  const [one, other, holder] = [await connect(3), await connect(3), await connect(4)];
+  await one.config("SET", "scriptStallMs", 50);
+  const endless = other.eval("while true do end", 0).catch(String);
+  expect(await one.eval(ADD, 1, "free", "a")).toBe(1);
+  while ((await one.script("KILL").catch(String)) !== "OK");
+  expect(await endless).toContain("killed by user");
+
+  await Promise.all([one.select(4), other.select(4), holder.call("BEGIN"), holder.call("LOCK", "EXCLUSIVE", "held")]);
+  const before = await figure(one, "script_lanes_scattered");
+  const waiting = other.eval(ADD, 1, "held", "b");
+  while ((await figure(one, "script_lanes_scattered")) === before);
+  expect(await one.eval(ADD, 1, "free", "a")).toBe(1);
+  await holder.call("ROLLBACK");
+  expect(await waiting).toBe(1);
+});
+
+test("a damaged call of a follower is answered once, or gives jobs with known scripts and users", () => {
+  const seed = 31;
+  const random = new Random(seed);
+  const host = { settings: {}, coordinator: { scripts: {} }, clock: { after: () => ({ cancel() {} }) } };
+  const job = { script: 0, user: 1, isReadOnly: false, isResp3: true, keys: ["k\xff"], args: ["", "a"] };
+  const grants = [{ bucket: "*", prefix: Uint8Array.of(1), rights: 3 }];
+  const whole = encodeWhole(SCRIPT_CALL, {
+    ...{ bucket: "b", terms: termsOf(host), scripts: [{ sha: "", source: "return 1" }], jobs: [job, job] },
+    users: [null, { name: "ann", grants, limits: grants }],
+  });
+  const cache = new ScriptCache(new Topics());
+  for (let round = 0; round < 2000; round++) {
+    const body = whole.slice(0, round % 10 === 9 ? random.below(whole.length) : whole.length);
+    if (round > 0) body[random.below(whole.length)] = random.pick([0, 1, 2, 255]);
+    let answerCount = 0;
+    const jobs = guestJobs({ body, isCurrent: () => true, answer: () => answerCount++ }, host, cache);
+    if (round === 0) expect(jobs[1].steps[0]).toMatchObject({ keys: job.keys, args: job.args, version: 3 });
+    for (const { caller, steps, finish } of jobs)
+      finish({ kind: "results", results: [caller.login, steps[0].script.sha] });
+    if (answerCount !== 1) throw new Error(`seed ${seed}, round ${round}: ${answerCount} answers`);
+  }
+});

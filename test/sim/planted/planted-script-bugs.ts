@@ -1,0 +1,32 @@
+/** Mistakes in the scripts that run at the leader of their keys (see `planted-bugs.ts`). */
+
+function bug(seedCount: number, file: string, text: string, replacement: string) {
+  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount, weather: "scripts" } as const;
+}
+
+export const PLANTED_SCRIPT_BUGS = {
+  "a script whose answer is lost counts as not executed": bug(
+    50,
+    "cluster/routing/forwarder",
+    "work.type === CallType.runScripts",
+    "false",
+  ),
+  "a deposed leader answers a script from its memtables": bug(
+    50,
+    "server/scripts/key-view",
+    "this.#hasPeeked = true;",
+    "this.#hasPeeked = false;",
+  ),
+  "a script takes a key in the tables for absent": bug(
+    50,
+    "server/scripts/key-view",
+    "this.#guessed.push({ bucket, key });",
+    "this.#hasPeeked = true;",
+  ),
+  "a script overtakes one that the leader has returned": bug(
+    50,
+    "server/scripts/guests",
+    "caller: guests[user]!,",
+    "caller: new Guest(call, ANYBODY, REPLY_BYTES_MAX),",
+  ),
+};
