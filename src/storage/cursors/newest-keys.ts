@@ -1,6 +1,6 @@
 /**
  * Visits the newest version of each key with a prefix, over many sources. It serves walks over millions of keys, such
- * as counts, and takes a quarter of the time of a MergeCursor:
+ * as counts, and is several times as fast as a MergeCursor:
  *
  *   - Each source skips its own older versions, so the merge handles a key once for each source that has it.
  *   - The sources are compared by a number: their six key bytes after the prefix that all of them share.
@@ -9,56 +9,62 @@
  * One thread.
  */
 import { compareVersions, type TwoWayCursor, VersionKind } from "../../record/version.ts";
-import { sharedBytes } from "../table/block-format.ts";
+import { BUCKET_BYTES, sharedBytes, tableKeyBucket, writeTableKey } from "../table/block-format.ts";
 import { headOf } from "../table/key-head.ts";
 import { RunCursor } from "./run-cursor.ts";
 
 /** Versions of one key that are passed one by one before the source seeks past them. */
 const NEIGHBOURS_MAX = 8;
-/** What `KeySource.advance` returns behind the bucket. */
+/** What `KeySource.advance` returns at the end. */
 const ENDED = -1;
 
 class KeySource {
   readonly cursor: TwoWayCursor;
-  /** The same cursor if it reads a run. The compiler inlines its getters only where it sees no other class. */
+  /** The same cursor if it reads a run. Its block has the table key already, and its fields need no getters. */
   readonly run: RunCursor | null;
-  /** A copy of the current key. */
-  key = new Uint8Array(32);
-  keyBytes = -1;
+  /** Begins with the current table key. */
+  key = new Uint8Array(0);
+  keyBytes = 0;
   head = 0;
 
   constructor(cursor: TwoWayCursor) {
     this.cursor = cursor;
     this.run = cursor instanceof RunCursor ? cursor : null;
+    this.#copyKey();
   }
 
   /** Moves to the next key, and returns the bytes that it shares with the previous one. */
-  advance(bucket: number): number {
-    const { cursor, run } = this;
+  advance(): number {
+    const { run } = this;
+    if (run === null) return this.#advanceOther();
+    const { block } = run;
+    // All versions of a key are in one block, so they are passed quickly.
+    do run.next();
+    while (block.valid && block.sharedBytes === block.keyBytes);
+    this.key = block.tableKey;
+    this.keyBytes = block.keyBytes;
+    return block.valid ? block.sharedBytes : ENDED;
+  }
+
+  #advanceOther(): number {
+    const { cursor } = this;
     for (let count = 1; ; count++) {
-      let key: Uint8Array;
-      if (run !== null && count < NEIGHBOURS_MAX) {
-        run.next();
-        if (!run.valid || run.bucket !== bucket) return ENDED;
-        key = run.key;
-      } else {
-        if (count < NEIGHBOURS_MAX) cursor.next();
-        else cursor.seek(bucket, Uint8Array.from([...cursor.key, 0]));
-        if (!cursor.valid || cursor.bucket !== bucket) return ENDED;
-        key = cursor.key;
-      }
-      const shared = sharedBytes(key, key.length, this.key, this.keyBytes);
-      if (shared === key.length) continue;
-      this.keep(key, shared);
+      if (count < NEIGHBOURS_MAX) cursor.next();
+      else cursor.seek(cursor.bucket, Uint8Array.from([...cursor.key, 0]));
+      if (!cursor.valid || cursor.bucket !== tableKeyBucket(this.key, 0)) return ENDED;
+      const { key } = cursor;
+      let shared = BUCKET_BYTES;
+      while (shared < this.keyBytes && this.key[shared] === key[shared - BUCKET_BYTES]) shared++;
+      if (shared === BUCKET_BYTES + key.length) continue;
+      this.#copyKey();
       return shared;
     }
   }
 
-  keep(key: Uint8Array, from: number): void {
-    const isLonger = key.length > this.key.length;
-    if (isLonger) this.key = new Uint8Array(2 * key.length);
-    for (let i = isLonger ? 0 : from; i < key.length; i++) this.key[i] = key[i]!;
-    this.keyBytes = key.length;
+  #copyKey(): void {
+    const { bucket, key } = this.cursor;
+    if (this.key.length < BUCKET_BYTES + key.length) this.key = new Uint8Array(2 * (BUCKET_BYTES + key.length));
+    this.keyBytes = writeTableKey(this.key, bucket, key);
   }
 }
 
@@ -71,7 +77,6 @@ export class NewestKeys {
   valueBytes = 0;
   /** The sources that have keys left. The last is at the current version. */
   readonly #sources: KeySource[];
-  readonly #bucket: number;
   readonly #prefixBytes: number;
   readonly #separateBytes: (pointer: Uint8Array) => number;
   /** The current keys of all sources share so many bytes. */
@@ -87,16 +92,14 @@ export class NewestKeys {
     prefix: Uint8Array,
     separateBytes: (pointer: Uint8Array) => number,
   ) {
-    this.#bucket = bucket;
-    this.#prefixBytes = prefix.length;
+    this.#prefixBytes = BUCKET_BYTES + prefix.length;
     this.#separateBytes = separateBytes;
     const sharedWith = (a: Uint8Array, b: Uint8Array): number => sharedBytes(a, a.length, b, b.length);
     const inside = cursors.filter(
       (cursor) => cursor.valid && cursor.bucket === bucket && sharedWith(cursor.key, prefix) === prefix.length,
     );
     this.#sources = inside.map((cursor) => new KeySource(cursor));
-    for (const source of this.#sources) source.keep(source.cursor.key, 0);
-    this.#useCommon(Math.min(...inside.map(({ key }) => sharedWith(key, inside[0]!.key))));
+    this.#useCommon(BUCKET_BYTES + Math.min(...inside.map(({ key }) => sharedWith(key, inside[0]!.key))));
     this.#sources.sort((a, b) => compareSources(b, a));
     this.#take();
   }
@@ -122,7 +125,7 @@ export class NewestKeys {
   #advance(from: number): void {
     const sources = this.#sources;
     const source = sources[from]!;
-    const shared = source.advance(this.#bucket);
+    const shared = source.advance();
     if (shared < this.#prefixBytes) return void sources.splice(from, 1);
     if (shared < this.#commonBytes) this.#useCommon(shared);
     const head = headOf(source.key, this.#commonBytes, source.keyBytes);
@@ -145,10 +148,11 @@ export class NewestKeys {
     this.valid = this.#sources.length > 0;
     if (!this.valid) return;
     const { run, cursor, keyBytes } = this.#sources[this.#sources.length - 1]!;
-    this.keyBytes = keyBytes;
-    this.kind = run === null ? cursor.kind : run.kind;
-    this.expiryMs = run === null ? cursor.expiryMs : run.expiryMs;
-    this.valueBytes = run === null ? cursor.value.length : run.valueBytes;
+    const entry = run === null ? null : run.block.entry;
+    this.keyBytes = keyBytes - BUCKET_BYTES;
+    this.kind = entry === null ? cursor.kind : entry.kind;
+    this.expiryMs = entry === null ? cursor.expiryMs : entry.expiryMs;
+    this.valueBytes = entry === null ? cursor.value.length : entry.valueEnd - entry.suffixEnd;
     if (this.kind !== VersionKind.pointer) return;
     this.kind = VersionKind.value;
     this.valueBytes = this.#separateBytes(cursor.value);

@@ -15,8 +15,9 @@ const LEAP_RESTARTS_MIN = 16;
 const CUTS = new WeakMap<Table, Map<number, readonly CutPlace[]>>();
 
 export class RunCursor implements TwoWayCursor {
+  /** At the current version. Only this cursor moves it. */
+  readonly block = new BlockCursor();
   readonly #run: readonly Table[];
-  readonly #block = new BlockCursor();
   readonly #place = new BlockPlace();
   readonly #ahead = new ReadAhead();
   #table = 0;
@@ -27,38 +28,35 @@ export class RunCursor implements TwoWayCursor {
   }
 
   get valid(): boolean {
-    return this.#block.valid;
+    return this.block.valid;
   }
   get bucket(): number {
-    return this.#block.bucket;
+    return this.block.bucket;
   }
   get key(): Uint8Array {
-    return this.#block.key;
+    return this.block.key;
   }
   get stampHigh(): number {
-    return this.#block.entry.stampHigh;
+    return this.block.entry.stampHigh;
   }
   get stampLow(): number {
-    return this.#block.entry.stampLow;
+    return this.block.entry.stampLow;
   }
   get origin(): number {
-    return this.#block.entry.origin;
+    return this.block.entry.origin;
   }
   get kind(): VersionKind {
-    return this.#block.entry.kind;
+    return this.block.entry.kind;
   }
   get expiryMs(): number {
-    return this.#block.entry.expiryMs;
+    return this.block.entry.expiryMs;
   }
   get value(): Uint8Array {
-    return this.#block.value;
-  }
-  get valueBytes(): number {
-    return this.#block.entry.valueEnd - this.#block.entry.suffixEnd;
+    return this.block.value;
   }
 
   copyValue(): Uint8Array {
-    return this.#place.bytes.slice(this.#block.entry.suffixEnd, this.#block.entry.valueEnd);
+    return this.#place.bytes.slice(this.block.entry.suffixEnd, this.block.entry.valueEnd);
   }
 
   seek(bucket: number, key: Uint8Array): void {
@@ -67,7 +65,7 @@ export class RunCursor implements TwoWayCursor {
     this.#table = firstTableEndingAt(this.#run, target, target.length);
     const table = this.#run[this.#table];
     if (table === undefined) {
-      this.#block.leave();
+      this.block.leave();
       return;
     }
     // findBlock requires a key within the table, but a seek may be to one before its first.
@@ -75,8 +73,8 @@ export class RunCursor implements TwoWayCursor {
     const isBefore = compareToTarget(smallest, 0, smallest.length, target, target.length) >= 0;
     this.#blockIndex = isBefore ? 0 : table.findBlock(target, target.length);
     table.loadBlock(this.#blockIndex, this.#place, this.#ahead);
-    this.#block.seek(this.#place, target, target.length);
-    if (!this.#block.valid) this.#enterNext();
+    this.block.seek(this.#place, target, target.length);
+    if (!this.block.valid) this.#enterNext();
   }
 
   seekBefore(bucket: number, key: Uint8Array): void {
@@ -91,20 +89,20 @@ export class RunCursor implements TwoWayCursor {
     ) {
       this.#blockIndex = table.findBlock(target, target.length);
       table.loadBlock(this.#blockIndex, this.#place, this.#ahead);
-      this.#block.seekBefore(this.#place, target, target.length);
-      if (this.#block.valid) return;
+      this.block.seekBefore(this.#place, target, target.length);
+      if (this.block.valid) return;
     }
     this.#enterPrevious();
   }
 
   previous(): void {
-    this.#block.previous();
-    if (!this.#block.valid) this.#enterPrevious();
+    this.block.previous();
+    if (!this.block.valid) this.#enterPrevious();
   }
 
   next(): void {
-    this.#block.next();
-    if (!this.#block.valid) this.#enterNext();
+    this.block.next();
+    if (!this.block.valid) this.#enterNext();
   }
 
   leap(stamp: Stamp): void {
@@ -114,7 +112,7 @@ export class RunCursor implements TwoWayCursor {
     const ofTable = CUTS.get(table) ?? new Map<number, readonly CutPlace[]>();
     const cuts = ofTable.get(this.#blockIndex) ?? cutPlaces(place);
     CUTS.set(table, ofTable.set(this.#blockIndex, cuts));
-    this.#block.leap(place, stamp, cuts);
+    this.block.leap(place, stamp, cuts);
   }
 
   #enterPrevious(): void {
@@ -126,11 +124,11 @@ export class RunCursor implements TwoWayCursor {
       this.#blockIndex = (table?.blockCount ?? 0) - 1;
     }
     if (table === undefined) {
-      this.#block.leave();
+      this.block.leave();
       return;
     }
     table.loadBlock(this.#blockIndex, this.#place, this.#ahead);
-    this.#block.last(this.#place);
+    this.block.last(this.#place);
   }
 
   #enterNext(): void {
@@ -142,10 +140,10 @@ export class RunCursor implements TwoWayCursor {
       table = this.#run[this.#table];
     }
     if (table === undefined) {
-      this.#block.leave();
+      this.block.leave();
       return;
     }
     table.loadBlock(this.#blockIndex, this.#place, this.#ahead);
-    this.#block.first(this.#place);
+    this.block.first(this.#place);
   }
 }

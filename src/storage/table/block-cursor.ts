@@ -175,6 +175,11 @@ export class BlockCursor {
   bucket = 0;
   /** Offset of the current entry. */
   entryOffset = 0;
+  /** Begins with the current table key, which has `keyBytes`. */
+  tableKey = new Uint8Array(256);
+  keyBytes = 0;
+  /** The bytes that this key shares with that of the previous position, even in another block. */
+  sharedBytes = 0;
   #bytes: Uint8Array = EMPTY_BYTES;
   #start = 0;
   #restarts = 0;
@@ -183,13 +188,13 @@ export class BlockCursor {
   #entryStart = 0;
   /** Offset after the current entry. */
   #offset = 0;
-  #keyBuffer = new Uint8Array(256);
-  #keyBytes = 0;
   #key: Uint8Array = EMPTY_BYTES;
 
   /** Moves to the first entry of the block. */
   first(place: BlockPlace): void {
     this.#over(place);
+    // A walk learns the place of each entry only from the one before, so it would wait for memory at every one.
+    WARMTH[0] = warmRange(place.bytes, place.start, Math.min(place.end, place.start + WHOLE_BYTES_MAX));
     this.next();
   }
 
@@ -201,12 +206,12 @@ export class BlockCursor {
     this.#offset = start + readU32(bytes, this.#restarts + 4 * restart);
     do {
       this.next();
-    } while (this.valid && compareToTarget(this.#keyBuffer, 0, this.#keyBytes, target, targetBytes) < 0);
+    } while (this.valid && compareToTarget(this.tableKey, 0, this.keyBytes, target, targetBytes) < 0);
   }
 
   /** As `VersionCursor.leap`, within the block that the cursor is in. */
   leap({ bytes, start, end }: BlockPlace, stamp: Stamp, cuts: readonly CutPlace[]): void {
-    const restart = lastRestartBefore(PROBE, bytes, start, end, this.#keyBuffer, this.#keyBytes, stamp);
+    const restart = lastRestartBefore(PROBE, bytes, start, end, this.tableKey, this.keyBytes, stamp);
     const cut = cuts.find(({ entry }) => start + entry >= this.entryOffset);
     const offset = Math.min(restartOffset(bytes, start, end, restart), cut === undefined ? end : start + cut.restart);
     if (offset <= this.entryOffset) return;
@@ -257,12 +262,17 @@ export class BlockCursor {
     this.entryOffset = this.#offset;
     this.#offset = entry.read(this.#bytes, this.#offset);
     const keyBytes = entry.sharedKeyBytes + entry.suffixEnd - entry.suffixStart;
-    if (keyBytes > this.#keyBuffer.length) this.#growKey(keyBytes);
-    const buffer = this.#keyBuffer;
+    if (keyBytes > this.tableKey.length) this.#growKey(keyBytes);
+    const buffer = this.tableKey;
     const bytes = this.#bytes;
-    for (let from = entry.suffixStart, to = entry.sharedKeyBytes; to < keyBytes; ) buffer[to++] = bytes[from++]!;
-    if (entry.sharedKeyBytes < BUCKET_BYTES) this.bucket = tableKeyBucket(buffer, 0);
-    this.#keyBytes = keyBytes;
+    let from = entry.suffixStart;
+    let to = entry.sharedKeyBytes;
+    if (to === 0)
+      for (const end = Math.min(keyBytes, this.keyBytes); to < end && buffer[to] === bytes[from]; to++) from++;
+    this.sharedBytes = to;
+    while (to < keyBytes) buffer[to++] = bytes[from++]!;
+    if (this.sharedBytes < BUCKET_BYTES) this.bucket = tableKeyBucket(buffer, 0);
+    this.keyBytes = keyBytes;
     this.valid = true;
   }
 
@@ -275,8 +285,8 @@ export class BlockCursor {
   /** The user key: a view that changes with the next move. */
   get key(): Uint8Array {
     // Keys of one length, the common case, share one view.
-    if (this.#key.length !== this.#keyBytes - BUCKET_BYTES) {
-      this.#key = this.#keyBuffer.subarray(BUCKET_BYTES, this.#keyBytes);
+    if (this.#key.length !== this.keyBytes - BUCKET_BYTES) {
+      this.#key = this.tableKey.subarray(BUCKET_BYTES, this.keyBytes);
     }
     return this.#key;
   }
@@ -291,13 +301,12 @@ export class BlockCursor {
     this.#restarts = restartArray(place.bytes, place.end);
     this.#restartCount = restartCount(place.bytes, place.end);
     this.#offset = place.start;
-    this.#keyBytes = 0;
   }
 
   #growKey(keyBytes: number): void {
     const larger = new Uint8Array(keyBytes * 2);
-    larger.set(this.#keyBuffer);
-    this.#keyBuffer = larger;
+    larger.set(this.tableKey);
+    this.tableKey = larger;
     this.#key = EMPTY_BYTES;
   }
 }
