@@ -126,7 +126,7 @@ func (e *Error) isPassing() bool {
 // isOfCommand says whether the error is the result of the command, which is the same for all attempts in a session.
 func (e *Error) isOfCommand() bool {
 	return e.isOneOf(ErrConflict, ErrDuplicate, ErrNotAnInteger, ErrNotAFloat, ErrNotJSON, ErrNoKey, ErrOverflow,
-		ErrTooLarge, ErrInvalidArgument, ErrCrossShard, ErrAppendOnly)
+		ErrInvalidArgument, ErrCrossShard, ErrAppendOnly)
 }
 
 // verdict turns the error of the last attempt into that of the whole call.

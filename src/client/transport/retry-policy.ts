@@ -22,11 +22,11 @@ export type Verdict =
 const FINAL: ReadonlySet<ErrorCode> = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
 /**
  * Results of the command itself, which are the same for every attempt in a session. All other errors belong to one
- * attempt.
+ * attempt. So does TOO_LARGE, because each node has its own limit of frames.
  */
 const OF_COMMAND: ReadonlySet<ErrorCode> = new Set([
   ...(["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"] as const),
-  ...(["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"] as const),
+  ...(["INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"] as const),
 ]);
 /** With these errors the caller's own timeout has passed too. */
 const TOO_LATE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);

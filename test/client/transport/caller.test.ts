@@ -85,7 +85,7 @@ test("a write whose connection is lost after it was carried out is carried out o
 });
 
 test("what the last attempt came to does not settle what became of one before it", async () => {
-  const codes = ["DISKFULL", "QUOTA_EXCEEDED", "FORBIDDEN", "DEADLINE_EXCEEDED"] as const;
+  const codes = ["DISKFULL", "QUOTA_EXCEEDED", "FORBIDDEN", "DEADLINE_EXCEEDED", "TOO_LARGE"] as const;
   for (const code of codes) {
     const node = await startNode();
     const db = await open([node]);

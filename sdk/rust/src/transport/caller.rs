@@ -175,7 +175,7 @@ impl Caller {
 /// Whether the error is the result of the command, and so the same for every attempt in a session.
 fn is_of_command(error: &Error) -> bool {
     use Code::*;
-    matches!(error.code(), Conflict | Duplicate | NoKey | AppendOnly | CrossShard | InvalidArgument | TooLarge)
+    matches!(error.code(), Conflict | Duplicate | NoKey | AppendOnly | CrossShard | InvalidArgument)
         || matches!(error.code(), NotAnInteger | NotAFloat | NotJson | Overflow)
 }
 

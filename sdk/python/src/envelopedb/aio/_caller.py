@@ -21,7 +21,7 @@ from ._nodes import Nodes, pause_of
 # Nothing was executed after the first two, but waiting does not help. After the others, the caller's time is over too.
 _FINAL = {"DISKFULL", "QUOTA_EXCEEDED", "DEADLINE_EXCEEDED", "CANCELLED", "SESSION_GONE"}
 # Results of the command itself, which are the same for every attempt in a session. Other errors are of one attempt.
-_OF_COMMAND = {"CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW", "TOO_LARGE"}
+_OF_COMMAND = {"CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"}
 _OF_COMMAND |= {"INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"}
 # A bucket that was dropped and created again has another place.
 _PLACE_AGE_MAX, _PLACES_MAX, _ASK_TIMEOUT = 60.0, 4096, 1.0
