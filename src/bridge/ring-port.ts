@@ -9,7 +9,7 @@
  */
 import { assert } from "../core/assert.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { createRing, type Receive, RingConsumer, RingProducer } from "./ring.ts";
+import { createRing, type IsLent, type Receive, RingConsumer, RingProducer } from "./ring.ts";
 
 export interface RingPair {
   readonly requests: SharedArrayBuffer;
@@ -34,6 +34,9 @@ class RingPort {
   get writer(): ByteWriter {
     return this.outgoing.writer;
   }
+
+  /** See RingProducer. */
+  readonly attach = (bytes: Uint8Array): void => this.outgoing.attach(bytes);
 
   /** Ends a message. The next `flush` sends it. */
   close(): void {
@@ -61,8 +64,8 @@ class RingPort {
   }
 
   /** Passes every received message to `receive`, which may keep the bytes. Returns their number. */
-  drain(receive: Receive): number {
-    const messageCount = this.incoming.drain(receive);
+  drain(receive: Receive, isLent?: IsLent): number {
+    const messageCount = this.incoming.drain(receive, isLent);
     if (this.incoming.takeStarved()) this.outgoing.wake();
     return messageCount;
   }

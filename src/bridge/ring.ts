@@ -16,6 +16,8 @@
  * The producer encodes into its own queue and copies it to the ring at `flush`; bytes without room stay in the queue.
  * The consumer copies all available bytes at once and frees the room immediately. The messages it passes on are views
  * of that copy, which the receiver may keep. A copy of which it keeps nothing serves the next batch too.
+ * Long messages avoid both copies: attached bytes go straight to the ring if it has room, and a message that the
+ * receiver only borrows is read in the ring.
  *
  * No wake-up is lost, because the four words are accessed only by Atomics, which have one total order. The consumer
  * sets `asleep`, checks `published` again, then sleeps; the producer stores `published`, then checks `asleep`. One of
@@ -38,6 +40,7 @@ const HEADER_BYTES = 256;
 const RING_BYTES_MIN = 1024;
 const RING_BYTES_MAX = 2 ** 30;
 const LENGTH_BYTES = 4;
+const LONG_MESSAGE_BYTES = 16 * 1024;
 const SPARE_FACTOR_MAX = 32;
 const QUEUE_BYTES_AT_FIRST = 64 * 1024;
 /** A queue that has grown beyond this for one large message is freed. */
@@ -67,6 +70,8 @@ export class RingProducer {
   /** Bytes at the start of the writer that are already in the ring. */
   #sent = 0;
   #opened = -1;
+  readonly #attached: Uint8Array[] = [];
+  #attachedBytes = 0;
 
   /** `queueBytesMax` limits the bytes outside the ring. No message may be opened while there are more. */
   constructor(ring: SharedArrayBuffer, queueBytesMax: number) {
@@ -99,10 +104,28 @@ export class RingProducer {
     this.#opened = this.writer.reserve(LENGTH_BYTES);
   }
 
+  /** Adds bytes, which must not change until `close`, to the end of the message. Only `attach` may follow. */
+  attach(bytes: Uint8Array): void {
+    if (this.#attachedBytes === 0 && bytes.length < LONG_MESSAGE_BYTES) return this.writer.raw(bytes);
+    this.#attached.push(bytes);
+    this.#attachedBytes += bytes.length;
+  }
+
   close(): void {
     assert(this.#opened >= 0, "a message was opened");
-    this.writer.patchU32(this.#opened, this.writer.length - this.#opened - LENGTH_BYTES);
+    const { writer } = this;
+    writer.patchU32(this.#opened, writer.length + this.#attachedBytes - this.#opened - LENGTH_BYTES);
     this.#opened = -1;
+    if (this.#attachedBytes === 0) return;
+    if (this.queuedBytes + this.#attachedBytes <= this.#roomBytes()) {
+      this.#put(writer.bytes, this.#sent, this.queuedBytes);
+      for (const bytes of this.#attached) this.#put(bytes, 0, bytes.length);
+      writer.reset(QUEUE_BYTES_KEPT);
+      this.#sent = 0;
+      this.#publish();
+    } else for (const bytes of this.#attached) writer.raw(bytes);
+    this.#attached.length = 0;
+    this.#attachedBytes = 0;
   }
 
   /**
@@ -144,16 +167,23 @@ export class RingProducer {
   #fill(): boolean {
     const byteCount = Math.min(this.#roomBytes(), this.queuedBytes);
     if (byteCount === 0) return false;
+    this.#put(this.writer.bytes, this.#sent, byteCount);
+    this.#sent += byteCount;
+    this.#publish();
+    return true;
+  }
+
+  #put(bytes: Uint8Array, offset: number, byteCount: number): void {
     const start = this.#published & (this.#data.length - 1);
     const beforeEnd = Math.min(byteCount, this.#data.length - start);
-    const middle = this.#sent + beforeEnd;
-    copyBytes(this.writer.bytes, this.#sent, middle, this.#data, start);
-    if (beforeEnd < byteCount) copyBytes(this.writer.bytes, middle, this.#sent + byteCount, this.#data, 0);
-    this.#sent += byteCount;
+    copyBytes(bytes, offset, offset + beforeEnd, this.#data, start);
+    if (beforeEnd < byteCount) copyBytes(bytes, offset + beforeEnd, offset + byteCount, this.#data, 0);
     this.#published = (this.#published + byteCount) | 0;
+  }
+
+  #publish(): void {
     Atomics.store(this.#words, PUBLISHED, this.#published);
     this.wake();
-    return true;
   }
 
   /** Moves the rest to the front of the queue when it is the smaller part, so that the queue stays limited. */
@@ -169,6 +199,8 @@ export class RingProducer {
 /** Receives a message, `bytes[start, end)`, and may keep it unless it returns NOT_KEPT. */
 export type Receive = (bytes: Uint8Array, start: number, end: number) => unknown;
 export const NOT_KEPT = Symbol("not kept");
+/** Whether the message that begins at `start` will not be kept. */
+export type IsLent = (bytes: Uint8Array, start: number) => boolean;
 
 export class RingConsumer {
   readonly #words: Int32Array;
@@ -198,14 +230,15 @@ export class RingConsumer {
    * Reads all published bytes and passes each complete message to `receive`. Returns their number. `receive` may send
    * and flush, but not drain, because later messages would overtake the rest of the batch.
    */
-  drain(receive: Receive): number {
+  drain(receive: Receive, isLent?: IsLent): number {
     assert(!this.#draining, "a drain is not entered twice");
     const byteCount = (Atomics.load(this.#words, PUBLISHED) - this.#consumed) | 0;
     if (byteCount === 0) return 0;
     assert(byteCount > 0 && byteCount <= this.#data.length, "a ring holds no more than its size");
     this.#draining = true;
     try {
-      return this.#take(byteCount, receive);
+      const mayLend = isLent !== undefined && byteCount >= LONG_MESSAGE_BYTES;
+      return mayLend ? this.#takeAndLend(byteCount, receive, isLent) : this.#take(byteCount, receive);
     } finally {
       this.#draining = false;
     }
@@ -242,6 +275,37 @@ export class RingConsumer {
     if (Atomics.exchange(this.#words, ASLEEP, 0) === 1) Atomics.notify(this.#words, ASLEEP);
   }
 
+  #takeAndLend(byteCount: number, receive: Receive, isLent: IsLent): number {
+    let messageCount = 0;
+    for (let left = byteCount; left > 0; ) {
+      let taken = this.#bytesToCopy(left, isLent);
+      if (taken > 0) messageCount += this.#take(taken, receive);
+      else {
+        const start = this.#consumed & (this.#data.length - 1);
+        taken = LENGTH_BYTES + readLength(this.#data, start);
+        receive(this.#data, start + LENGTH_BYTES, start + taken);
+        this.#consume(taken);
+        messageCount += 1;
+      }
+      left -= taken;
+    }
+    return messageCount;
+  }
+
+  /** How many of the next bytes lie before a long, lent message that is whole and does not wrap around. */
+  #bytesToCopy(byteCount: number, isLent: IsLent): number {
+    if (this.#assembly !== null) return Math.min(byteCount, this.#assembly.length - this.#assembledBytes);
+    const first = this.#consumed & (this.#data.length - 1);
+    const limit = Math.min(first + byteCount, this.#data.length);
+    for (let start = first; this.#lengthBytes === 0 && start + LENGTH_BYTES <= limit; ) {
+      const end = start + LENGTH_BYTES + readLength(this.#data, start);
+      if (end > limit) return Math.min(byteCount, end - first);
+      if (end - start >= LONG_MESSAGE_BYTES && isLent(this.#data, start + LENGTH_BYTES)) return start - first;
+      start = end;
+    }
+    return byteCount;
+  }
+
   #take(byteCount: number, receive: Receive): number {
     if (this.#assembly !== null && this.#assembly.length - this.#assembledBytes >= byteCount) {
       // Copies a piece of a large message directly to its place.
@@ -262,6 +326,10 @@ export class RingConsumer {
     const beforeEnd = Math.min(byteCount, this.#data.length - start);
     copyBytes(this.#data, start, start + beforeEnd, target, offset);
     if (beforeEnd < byteCount) copyBytes(this.#data, 0, byteCount - beforeEnd, target, offset + beforeEnd);
+    this.#consume(byteCount);
+  }
+
+  #consume(byteCount: number): void {
     this.#consumed = (this.#consumed + byteCount) | 0;
     Atomics.store(this.#words, CONSUMED, this.#consumed);
   }

@@ -8,7 +8,8 @@
  * be decoded is a defect: the reader throws.
  *
  * Here are the frequent messages; the others follow from the tables in shard-messages.ts. Byte fields of a decoded
- * message are views of the reader's bytes.
+ * message are views of the reader's bytes. The long fields of `append` and `values` come last, after all their lengths,
+ * so that they can be *attached* to the message (ring.ts) instead of being copied into its writer.
  */
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -20,24 +21,39 @@ import type { CommandResult, ShardReply, ShardRequest } from "./shard-protocol.t
 
 /** Below the codes of the tables. */
 const REQUEST = { append: 1, commit: 2, saveHardState: 3, read: 4 } as const;
-const REPLY = { persisted: 1, hardStateSaved: 2, applied: 3, readResult: 4, entriesRead: 5 } as const;
+const REPLY = { persisted: 1, hardStateSaved: 2, applied: 3, readResult: 4, entriesRead: 5, values: 6 } as const;
 
 const COMMAND_RESULT_BYTES_MIN = 13;
+
+/** Adds bytes to the end of the message. Without it they are copied into the writer. */
+type Attach = (bytes: Uint8Array) => void;
+
+/** Whether the reply at `start` is one whose receiver keeps none of its bytes. */
+export function isLentReply(bytes: Uint8Array, start: number): boolean {
+  return bytes[start + 2] === REPLY.values;
+}
 
 /** The shard of a message; `decodeRequest` or `decodeReply` reads the rest. */
 export function decodeShard(from: ByteReader): ShardId {
   return shardId(from.u16());
 }
 
-export function encodeRequest(shard: ShardId, request: ShardRequest, into: ByteWriter): void {
+export function encodeRequest(
+  shard: ShardId,
+  request: ShardRequest,
+  into: ByteWriter,
+  attach: Attach = (bytes) => into.raw(bytes),
+): void {
   into.u16(shard);
   switch (request.type) {
     case "append":
       into.u8(REQUEST.append);
-      into.blobs(request.entries);
       into.u64(request.commitIndex);
       into.u64(request.applyThrough);
       into.u8(request.wantResults ? 1 : 0);
+      into.u32(request.entries.length);
+      for (const entry of request.entries) into.u32(entry.length);
+      for (const entry of request.entries) attach(entry);
       break;
     case "commit":
       into.u8(REQUEST.commit);
@@ -66,10 +82,10 @@ export function decodeRequest(from: ByteReader): ShardRequest {
     case REQUEST.append:
       return {
         type: "append",
-        entries: from.blobs(),
         commitIndex: logIndex(from.u64()),
         applyThrough: logIndex(from.u64()),
         wantResults: from.flag(),
+        entries: decodeEntries(from),
       };
     case REQUEST.commit:
       return { type: "commit", commitIndex: logIndex(from.u64()) };
@@ -87,7 +103,12 @@ export function decodeRequest(from: ByteReader): ShardRequest {
   }
 }
 
-export function encodeReply(shard: ShardId, reply: ShardReply, into: ByteWriter): void {
+export function encodeReply(
+  shard: ShardId,
+  reply: ShardReply,
+  into: ByteWriter,
+  attach: Attach = (bytes) => into.raw(bytes),
+): void {
   into.u16(shard);
   switch (reply.type) {
     case "persisted":
@@ -118,6 +139,15 @@ export function encodeReply(shard: ShardId, reply: ShardReply, into: ByteWriter)
       into.u64(reply.from);
       into.blobs(reply.entries);
       break;
+    case "values":
+      into.u8(REPLY.values);
+      into.u64(reply.requestId);
+      into.u8(reply.isLast ? 1 : 0);
+      into.u32(reply.bytes.length);
+      into.u32(reply.tail.length);
+      attach(reply.bytes);
+      attach(reply.tail);
+      break;
     default:
       RARE_REPLIES.write(reply, into);
   }
@@ -143,12 +173,22 @@ export function decodeReply(from: ByteReader): ShardReply {
       return { type: "readResult", requestId: from.u64(), result: decodeResult(from) };
     case REPLY.entriesRead:
       return { type: "entriesRead", from: logIndex(from.u64()), entries: from.blobs() };
+    case REPLY.values: {
+      const [requestId, isLast, byteCount, tailBytes] = [from.u64(), from.flag(), from.u32(), from.u32()];
+      return { type: "values", requestId, isLast, bytes: from.raw(byteCount), tail: from.raw(tailBytes) };
+    }
     default: {
       const reply = RARE_REPLIES.readVariant(code, from);
       if (reply === null) throw from.invalid(`a reply of unknown type ${code}`);
       return reply;
     }
   }
+}
+
+function decodeEntries(from: ByteReader): Uint8Array[] {
+  const lengths: number[] = [];
+  for (let left = from.count(4); left > 0; left--) lengths.push(from.u32());
+  return lengths.map((length) => from.raw(length));
 }
 
 function encodeResults(results: readonly CommandResult[], into: ByteWriter): void {

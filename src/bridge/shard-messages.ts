@@ -257,8 +257,6 @@ export const RARE_REPLIES = variants(
     /** The shard has failed and does not continue. */
     failed: [17, { code: ERROR_CODE, message: words }],
     stopped: [18, {}],
-    /** The next answers to `gets`. The bytes are valid only during the call that delivers them. */
-    values: [19, { requestId: u64, isLast: flag, bytes: blob, tail: blob }],
 
     /** See record/notice-format.ts. */
     notices: [90, { batch: blob }],

@@ -163,6 +163,14 @@ export type ShardReply =
       readonly system: readonly SystemChange[];
     }
   | { readonly type: "readResult"; readonly requestId: number; readonly result: Result }
+  /** The next answers to `gets` (gets-format.ts). The bytes are valid only during the call that delivers them. */
+  | {
+      readonly type: "values";
+      readonly requestId: number;
+      readonly isLast: boolean;
+      readonly bytes: Uint8Array;
+      readonly tail: Uint8Array;
+    }
   /** Empty if the entries have been released. */
   | { readonly type: "entriesRead"; readonly from: LogIndex; readonly entries: readonly Uint8Array[] }
   | ValueOf<typeof RARE_REPLIES>;

@@ -10,6 +10,11 @@
 const WORK_BYTES = 2 * 1024 * 1024;
 /** Bytes that are stored, flushed or compacted leave much less. */
 const STORED_SHARE = 1 / 4;
+/** A long write to a socket is mostly values that were copied to a reused buffer, so only this part of it counts. */
+export const LONG_WRITE_SHARE = 1 / 4;
+/** A value of this length leaves only its own copies as garbage: two on its way in, and none on its way out. */
+export const LONG_VALUE_BYTES_MIN = 2048;
+const LONG_VALUE_SHARE = 1 / 16;
 
 export class YoungGarbage {
   readonly #collect: () => void;
@@ -24,6 +29,11 @@ export class YoungGarbage {
   note(byteCount: number): boolean {
     this.#workBytes += byteCount;
     return this.#workBytes >= WORK_BYTES;
+  }
+
+  /** These bytes, which have been counted in full, were those of long values. */
+  discount(byteCount: number): void {
+    this.#workBytes = Math.max(0, this.#workBytes - byteCount * (1 - LONG_VALUE_SHARE));
   }
 
   /** Counts bytes that a shard or compactor has processed. */

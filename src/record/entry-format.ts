@@ -159,6 +159,11 @@ export function entryDurability(entry: Uint8Array): number {
   return entry[DURABILITY_OFFSET]! | (entry[DURABILITY_OFFSET + 1]! << 8);
 }
 
+/** The bytes of a verified entry that lie in long values, roughly: those beyond 512 for each command. */
+export function longValueBytes(entry: Uint8Array): number {
+  return Math.max(0, entry.length - 512 * readU32(entry, COUNT_OFFSET));
+}
+
 /** Term of a verified entry. */
 export function entryTerm(entry: Uint8Array): Term {
   return u64At(entry, 16) as Term;

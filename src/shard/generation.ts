@@ -7,7 +7,7 @@ import { at } from "../core/assert.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
-import { entryIndex } from "../record/entry-format.ts";
+import { entryIndex, longValueBytes } from "../record/entry-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import { dataDirectory } from "../storage/shard-directories.ts";
 import type { KeyRange } from "../storage/table/key-ranges.ts";
@@ -112,7 +112,7 @@ export class Generation {
 
   append({ entries, commitIndex, applyThrough, wantResults }: Extract<ShardRequest, { type: "append" }>): void {
     if (entries.length > 0) {
-      for (const { length } of entries) this.#host.env.garbage?.noteStored(length);
+      for (const entry of entries) this.#host.env.garbage?.noteStored(entry.length - longValueBytes(entry) * (7 / 8));
       this.commit.stage(entries);
       this.parts.pending.append(entryIndex(at(entries, 0)), entries, wantResults);
     }

@@ -9,6 +9,7 @@ import type { WorkerData } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
+import { longValueBytes } from "../record/entry-format.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
@@ -17,10 +18,10 @@ import { Shard } from "./shard.ts";
 import { type GraphThread, graphThread } from "./vectors/graph-thread.ts";
 
 /**
- * Values are copied without an object for each, so a reply `values` counts as at most this much work that leaves
+ * Values are copied without an object for each, so a reply `values` counts as this much work that leaves
  * garbage.
  */
-const VALUES_WORK_BYTES = 1024;
+const VALUES_WORK_BYTES = 512;
 
 export function runWorker(given: ShardEnvironment, data: WorkerData<ShardOptions>): void {
   const graphs = graphThread(data.shards[0]?.options.graphs, data.rings.requests);
@@ -31,9 +32,9 @@ export function runWorker(given: ShardEnvironment, data: WorkerData<ShardOptions
     const opened = openShard(env, options, memory, (reply) => {
       port.open();
       const start = port.writer.length;
-      encodeReply(shard, reply, port.writer);
+      encodeReply(shard, reply, port.writer, port.attach);
       const byteCount = port.writer.length - start;
-      env.garbage?.note(reply.type === "values" ? Math.min(byteCount, VALUES_WORK_BYTES) : byteCount);
+      env.garbage?.note(reply.type === "values" ? VALUES_WORK_BYTES : byteCount);
       port.close();
       // Main sends these answers while this thread searches the next keys or waits for a sync.
       if (reply.type === "values" || reply.type === "readResult") port.flush();
@@ -49,7 +50,9 @@ export function runWorker(given: ShardEnvironment, data: WorkerData<ShardOptions
       env.garbage?.note(end - start);
       const shard = shards.get(decodeShard(reader));
       assert(shard !== undefined, "main speaks to the shards of this worker only");
-      shard.handle(decodeRequest(reader));
+      const request = decodeRequest(reader);
+      if (request.type === "append") for (const entry of request.entries) env.garbage?.discount(longValueBytes(entry));
+      shard.handle(request);
     });
     graphs?.drain();
     for (const shard of all) shard.takeAndWrite();

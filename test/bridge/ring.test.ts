@@ -245,3 +245,34 @@ test("the memory of a batch is used again only if none of its messages was kept"
   }
   expect([kept, lent].map((list) => list.every((isIntact) => isIntact()))).toEqual([true, false]);
 });
+
+test.each([1, 2, 3])("long messages are attached and lent without a change of content or order (seed %p)", (seed) => {
+  const random = new Random(seed);
+  const ring = createRing(128 * 1024);
+  const producer = new RingProducer(ring, 64 << 20);
+  const consumer = new RingConsumer(ring);
+  const source = patterned(200_000, seed);
+  const sent: Uint8Array[] = [];
+  const received: Uint8Array[] = [];
+  const isLent = (bytes: Uint8Array, start: number): boolean => bytes[start] === 1;
+  let inPlaceCount = 0;
+  const receive = (bytes: Uint8Array, start: number, end: number) => {
+    if (bytes.buffer === ring) inPlaceCount += 1;
+    received.push(isLent(bytes, start) ? bytes.slice(start, end) : bytes.subarray(start, end));
+    return isLent(bytes, start) ? NOT_KEPT : undefined;
+  };
+  for (let i = 0; i < 400; i++) {
+    const piece = () => source.subarray(i, i + random.below(random.pick([8, 40_000, 40_000, 90_000])));
+    const pieces = [Uint8Array.of(random.below(2)), piece(), piece()];
+    producer.open();
+    for (const bytes of pieces) producer.attach(bytes);
+    producer.close();
+    sent.push(Buffer.concat(pieces));
+    if (random.chance(0.7)) producer.flush();
+    if (random.chance(0.8)) consumer.drain(receive, isLent);
+  }
+  while (!producer.flush()) consumer.drain(receive, isLent);
+  consumer.drain(receive, isLent);
+  expect(received.map((message) => Bun.hash(message))).toEqual(sent.map((message) => Bun.hash(message)));
+  expect(inPlaceCount).toBeGreaterThan(20);
+});

@@ -7,7 +7,7 @@
  */
 import type { Worker } from "node:worker_threads";
 import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
-import { decodeReply, decodeShard, encodeRequest } from "../../bridge/shard-codec.ts";
+import { decodeReply, decodeShard, encodeRequest, isLentReply } from "../../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import type { CompactorEnd, WorkerData, WorkerShard } from "../../bridge/worker-data.ts";
 import { NOT_KEPT, ringFill } from "../../bridge/ring.ts";
@@ -108,7 +108,7 @@ export class ShardWorker {
       const reply = decodeReply(reader);
       listener(reply);
       return reply.type === "values" || reply.type === "persisted" ? NOT_KEPT : undefined;
-    });
+    }, isLentReply);
   }
 
   #ended(reason: string | null): void {
@@ -136,7 +136,7 @@ export class RingLink implements ShardLink {
 
   send(request: ShardRequest): void {
     this.#port.open();
-    encodeRequest(this.#shard, request, this.#port.writer);
+    encodeRequest(this.#shard, request, this.#port.writer, this.#port.attach);
     this.#port.close();
   }
 

@@ -119,7 +119,11 @@ export class RowCache {
     const way = this.#wayOf(hash);
     const byteCount = key.length + value.length;
     if (way === 0 || words[way + WAYS] !== 0) return;
-    if (byteCount > this.#rowBytesMax) return;
+    if (byteCount > this.#rowBytesMax) {
+      // The next miss then counts as the first, which costs less.
+      words[way] = 0;
+      return;
+    }
 
     const row = this.#endWord;
     this.#endWord += ROW_KEY + ((byteCount + 3) >>> 2);

@@ -12,6 +12,7 @@
  */
 import type { Socket } from "bun";
 import { EnvelopeError } from "../../core/errors.ts";
+import { LONG_WRITE_SHARE } from "../../core/young-garbage.ts";
 import type { Clock, Timer } from "../clock.ts";
 import type { Connection, ConnectionHandler } from "../network.ts";
 import { reasonOf } from "../system-error.ts";
@@ -19,11 +20,6 @@ import { THREAD_GARBAGE } from "../threads/thread-garbage.ts";
 import { realQueueMicrotask, realSetImmediate } from "../unfaked-timer.ts";
 
 const LINGER_MS = 5000;
-/**
- * A long write is mostly values that were copied to a reused buffer, so only a part of it counts as work that leaves
- * garbage.
- */
-const LONG_WRITE_SHARE = 1 / 4;
 const SHORT_WRITE_BYTES = 512;
 /** After so much silence the system probes the other side, and closes the connection if there is no answer. */
 const KEEPALIVE_MS = 300_000;

@@ -12,6 +12,7 @@
  * A client that has closed its sending side may still read. Its requests are executed and answered, then the connection
  * closes. Main thread only.
  */
+import { LONG_WRITE_SHARE } from "../../core/young-garbage.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
@@ -245,7 +246,8 @@ export abstract class PortConnection
    */
   protected touchAfter(valueBytes: number): void {
     this.touch();
-    if (valueBytes >= SENT_AT_ONCE_BYTES && !this.#isSocketFull) this.#send();
+    if (valueBytes < SENT_AT_ONCE_BYTES || this.#isSocketFull) return;
+    if (this.#send() === 0) this.port.memory.garbage?.discount(valueBytes * LONG_WRITE_SHARE);
   }
 
   /**

@@ -6,6 +6,7 @@
  * A command waits while an act is recorded, and before and after an exclusive command. port-connection.ts lists the
  * other reasons for a stall. Received bytes stay in the parser meanwhile. Main thread only.
  */
+import { LONG_VALUE_BYTES_MIN } from "../../core/young-garbage.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
@@ -37,6 +38,8 @@ import {
 } from "../command/texts.ts";
 import { hasArity } from "../../keys/command.ts";
 
+/** The bytes of an argument that count as work that leaves garbage, however long it is. */
+const ARGUMENT_WORK_BYTES = 128;
 const SCRIPT_ARGUMENTS_MAX = 65_536;
 
 /** The connection whose commands these are. */
@@ -127,6 +130,8 @@ export class CommandIntake {
     this.commandCount += 1;
     const { count } = request;
     const byteCount = request.ends[count - 1]! - request.starts[0]!;
+    if (byteCount >= LONG_VALUE_BYTES_MIN + count * ARGUMENT_WORK_BYTES)
+      this.#client.port.memory.garbage?.discount(byteCount - count * ARGUMENT_WORK_BYTES);
     const isWithinRate = this.#client.share.command(Math.min(count, ARGUMENTS_AT_ONCE), byteCount);
     const entry = this.#client.port.commands.at(request);
     if (entry === null) return this.#refuse(isWithinRate ? unknownCommand(request) : RATE_LIMITED);
