@@ -216,9 +216,6 @@ export class Generation {
   tidy(untilMs: number): void {
     const hasTime = (): boolean => this.#host.env.clock.wallMs() < untilMs;
     if (hasTime()) this.maintenance.flushAll(hasTime);
-    // Main permits releases at its ticks, and a short run may have had none.
-    const isAlone = !this.#host.options.hasPeers && this.parts.applier.configuration.index === 0;
-    if (isAlone && hasTime()) this.#releaseIndex = this.machine.appliedIndex;
     this.#releaseLog();
     if (hasTime()) this.parts.log.endInShortSegment();
     while (hasTime() && this.stepLog(false));

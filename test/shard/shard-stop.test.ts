@@ -84,13 +84,15 @@ describe("a stop with time to spare", () => {
   test("does not add a segment for each short run", () => {
     const disk = newDisk();
     using harness = filled(disk);
+    const segmentCount = (): number => disk.files().filter((path) => path.endsWith(".evp")).length;
+    const countAtFirst = segmentCount();
     for (let run = 0; run < 24; run++) {
       harness.stop(Number.MAX_SAFE_INTEGER);
       harness.reopen();
       harness.run(put("short", "run"));
       while (harness.shard.backgroundStep());
     }
-    expect(disk.files().filter((path) => path.endsWith(".evp")).length).toBeLessThanOrEqual(2);
+    expect(segmentCount()).toBeLessThanOrEqual(countAtFirst + 1);
   });
 
   test("ends at its time, in the middle of a flush", () => {

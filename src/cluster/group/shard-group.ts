@@ -156,9 +156,10 @@ export class ShardGroup extends GroupState {
 
   stop(tidyUntilMs: number): void {
     if (this.hasFailed) return;
+    this.core?.disk.release(this.core.raft.releaseIndex);
     this.port.link.send({ type: "stop", tidyUntilMs });
-    this.port.link.flush();
-    this.port.link.applyCommitted();
+    this.flush();
+    this.endTurn();
   }
 
   // ---- the turn --------------------------------------------------------------------------------------------------
@@ -321,14 +322,13 @@ export class ShardGroup extends GroupState {
     const context = this.#context;
     const core = openGroupCore(context, boot, this.port, this.#seed);
     const { raft } = core;
-    const questions = this.#questions;
     const succession = new Succession(this, core, context);
     this.core = core;
     this.appliedIndex = boot.appliedIndex;
     this.#learn(boot.system, true);
     this.#admission = new Admission(this, core, context);
     this.succession = succession;
-    this.catchUp = new GroupCatchUp(raft, context, questions, {
+    this.catchUp = new GroupCatchUp(raft, context, this.#questions, {
       installed: (next) => this.#onInstalled(next),
       handTo: (node) => succession.handToWhole(node),
     });
@@ -336,7 +336,7 @@ export class ShardGroup extends GroupState {
       this.propose();
       return this.openIndex === raft.lastIndex;
     };
-    this.members = new GroupMembers(raft, context, questions, closesEntry, (next) => this.#onEmptied(next));
+    this.members = new GroupMembers(raft, context, this.#questions, closesEntry, (next) => this.#onEmptied(next));
     succession.lostEnd = boot.lostEnd;
     succession.restrain();
     if (raft.isAlone) raft.campaign();
