@@ -1,9 +1,13 @@
-/** A thread that hosts shards: builds their environment and runs them until they have stopped. */
-import { parentPort, workerData } from "node:worker_threads";
-import type { WorkerData } from "../src/bridge/worker-data.ts";
+/**
+ * A thread that hosts shards: builds their environment and runs them until they have stopped. After the shards of a
+ * warm-up it waits for the real ones, which need its compiled code.
+ */
+import { parentPort } from "node:worker_threads";
+import { IS_SPARE, type WorkerData } from "../src/bridge/worker-data.ts";
 import { pinoLog } from "../src/env/pino-log.ts";
 import { RealClock } from "../src/env/real-clock.ts";
 import { diskUnder } from "../src/env/disk/held-disk.ts";
+import { MemoryDisk } from "../src/env/disk/memory-disk.ts";
 import { THREAD_GARBAGE } from "../src/env/threads/thread-garbage.ts";
 import { moduleLogs } from "../src/env/module-log.ts";
 import { Compactors } from "../src/shard/maintenance/compactors.ts";
@@ -11,19 +15,17 @@ import type { ShardOptions } from "../src/shard/shard-options.ts";
 import { BlockCache } from "../src/storage/table/block-cache.ts";
 import { runWorker } from "../src/shard/worker-loop.ts";
 
-const data = workerData as WorkerData<ShardOptions>;
-const output = pinoLog(data.logLevel, { ...data.logFields });
-const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("storage");
-const compactors = new Compactors(data.compactors);
-const blockCache = new BlockCache(data.blockCacheBytes);
-runWorker(
-  {
-    disk: diskUnder(data.hold, data.dataKey),
-    clock: new RealClock(),
-    log,
-    compactors,
-    blockCache,
-    garbage: THREAD_GARBAGE,
-  },
-  data,
-);
+parentPort?.once("message", host);
+
+function host(data: WorkerData<ShardOptions>): void {
+  const output = pinoLog(data.logLevel, { ...data.logFields });
+  const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("storage");
+  const compactors = new Compactors(data.compactors);
+  const blockCache = new BlockCache(data.blockCacheBytes);
+  const disk = data.isScratch === true ? new MemoryDisk() : diskUnder(data.hold, data.dataKey);
+  runWorker({ disk, clock: new RealClock(), log, compactors, blockCache, garbage: THREAD_GARBAGE }, data);
+  if (data.isScratch !== true) return;
+  Bun.gc(true);
+  parentPort?.once("message", host);
+  parentPort?.postMessage(IS_SPARE);
+}

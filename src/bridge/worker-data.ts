@@ -1,5 +1,5 @@
 /**
- * The start data of a shard worker. It is passed by structured clone, so it contains only plain values and shared
+ * The start data of a shard worker. It is passed as a message, so it contains only plain values and shared
  * memory. The options of a shard are known only to the composition and the shard.
  */
 import type { MessagePort } from "node:worker_threads";
@@ -7,6 +7,9 @@ import type { ShardId } from "../core/ids.ts";
 import type { RingPair } from "./ring-port.ts";
 import type { LogLevel } from "../core/text/log-line.ts";
 import type { ShardMemory } from "./shard-memory.ts";
+
+/** The message of a worker whose scratch shards have stopped, and which waits for the next start data. */
+export const IS_SPARE = "spare";
 
 export interface WorkerShard<Options> {
   readonly shard: ShardId;
@@ -32,6 +35,8 @@ export interface HeldDirectory {
 }
 
 export interface WorkerData<Options> {
+  /** True for a node of the warm-up: its files are in memory, and the thread then waits for other shards. */
+  readonly isScratch?: boolean | undefined;
   readonly hold?: HeldDirectory | undefined;
   /** Present if the directory is encrypted (env/disk.ts). */
   readonly dataKey?: { readonly id: Uint8Array; readonly secret: Uint8Array } | undefined;

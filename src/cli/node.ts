@@ -10,7 +10,8 @@ import { holdProcess } from "../env/disk/hold-process.ts";
 import { pinoLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import type { NodeSettings } from "../node/config.ts";
-import { type RunningNode, startNode } from "../node/start-node.ts";
+import type { RunningNode } from "../node/start-node.ts";
+import { endSpareThreads, startSpareThreads } from "../node/thread-code.ts";
 import {
   establishedOthers,
   type LocalMember,
@@ -18,7 +19,8 @@ import {
   prepareDirectory,
   refuseBesideMembers,
 } from "./cluster/cluster-layout.ts";
-import { type GivenSettings, settingsOf } from "./node-settings.ts";
+import { type GivenSettings, hasDatabase, settingsOf } from "./node-settings.ts";
+import { STARTS_COLD } from "./compiler-options.ts";
 import { stopSignals, whenAborted } from "./stop-signals.ts";
 import { printWarning, warnOfVariables } from "./surroundings.ts";
 import { masterKeyOf } from "../node/directory-keys.ts";
@@ -68,7 +70,7 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const stop = command.exitWithParent ? AbortSignal.any([signals, parentGone()]) : signals;
   // Timers of the environment and workers do not keep a process alive, and the ports are not open yet.
   const letGo = holdProcess();
-  const node = await startNode(settings, realEnvironment(log));
+  const node = await startWarm(settings, log);
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
   tell(`${settings.id} ready on ${node.clientAddress}\n`, log);
   const ended = endOf(node, stop);
@@ -96,6 +98,22 @@ export async function runNode(command: NodeCommand): Promise<number> {
   letGo();
   log.info("stopped");
   return 0;
+}
+
+async function startWarm(settings: NodeSettings, log: Logger): Promise<RunningNode> {
+  // The threads load their code while this one loads the rest of its own.
+  await startSpareThreads(settings);
+  const [{ startNode }, { warmUp }] = await Promise.all([
+    import("../node/start-node.ts"),
+    import("../node/warm-up.ts"),
+  ]);
+  const environment = realEnvironment(log);
+  const mayHaveTables = hasDatabase(settings.data);
+  const prepare = async (fixed: NodeSettings): Promise<void> => {
+    await warmUp(fixed, environment, mayHaveTables);
+    Bun.gc(true);
+  };
+  return await startNode(settings, environment, STARTS_COLD ? undefined : prepare).finally(endSpareThreads);
 }
 
 /** Resolves with the node's failure, or with the reason to stop it. */

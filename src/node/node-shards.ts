@@ -29,8 +29,9 @@ import type { ValueOptions } from "../storage/tree-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
 import type { GraphOptions } from "../shard/vectors/graph-protocol.ts";
 import { graphThread } from "../shard/vectors/graph-thread.ts";
-import { threadFile } from "../env/threads/thread-file.ts";
-import { type LocalPlan, planLocalShard, type ThreadPlan } from "./resource-plan.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
+import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";
+import { type LocalPlan, planLocalShard } from "./resource-plan.ts";
 
 /** Limit of entries that a shard keeps in memory until they are applied. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
@@ -124,6 +125,8 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
   );
   const options = {
     entry: code.shard,
+    spares: SPARE_THREADS,
+    isScratch: environment.disk instanceof MemoryDisk,
     ringBytes: settings.ringBytes,
     queueBytesMax: queueBytesMax(settings, Math.ceil(settings.shards / workerCount)),
     logLevel: logs.levels.memory,
@@ -238,25 +241,5 @@ function valueOptions(settings: NodeSettings): ValueOptions {
     collectBelow: settings.collectBelowPercent / 100,
     segmentBytes: settings.segmentBytes,
     hotKeyBytes: settings.hotKeyBytes,
-  };
-}
-
-/** The code of the threads that a node starts; null if it has no such threads. */
-export interface ThreadCode {
-  readonly shard: URL | null;
-  readonly compactor: URL | null;
-  readonly graphs: URL | null;
-}
-
-export async function threadCode({ workers, compactors }: ThreadPlan): Promise<ThreadCode> {
-  const here = import.meta.url;
-  const shard = () => import("../../dist/threads/shard.thread.js", { with: { type: "file" } });
-  const compactor = () => import("../../dist/threads/compactor.thread.js", { with: { type: "file" } });
-  const graphs = () => import("../../dist/threads/graphs.thread.js", { with: { type: "file" } });
-  return {
-    // A bundle without code for threads must still open a database that needs none.
-    graphs: await threadFile(here, "../../workers/graphs.worker.ts", graphs).catch(() => null),
-    shard: workers === 0 ? null : await threadFile(here, "../../workers/shard.worker.ts", shard),
-    compactor: compactors === 0 ? null : await threadFile(here, "../../workers/compactor.worker.ts", compactor),
   };
 }

@@ -29,9 +29,14 @@ export interface RunningNode {
 /**
  * Resolves once clients are served. Throws the EnvelopeError that prevents the start: DIRECTORY_IN_USE,
  * FOREIGN_DIRECTORY, NEWER_FORMAT, MISSING_FILE, CORRUPTION, IO, DISKFULL, CONFIG for an address in use, the reason why
- * it cannot join, or NO_MEMBER if it was removed during its absence.
+ * it cannot join, or NO_MEMBER if it was removed during its absence. `prepare` runs before the shards open, with the
+ * settings that follow from the directory.
  */
-export async function startNode(given: NodeSettings, outside: Environment): Promise<RunningNode> {
+export async function startNode(
+  given: NodeSettings,
+  outside: Environment,
+  prepare?: (settings: NodeSettings) => Promise<void>,
+): Promise<RunningNode> {
   const logs = new NodeLogs(outside.log, given);
   const environment = { ...outside, log: logs.of("node") };
   const networks = openNetworks(given, { ...outside, log: logs.of("access") }, descriptorsMax());
@@ -48,6 +53,7 @@ export async function startNode(given: NodeSettings, outside: Environment): Prom
     networks.handshakesMax,
     environment.log,
   );
+  await prepare?.(settings);
   const core = await openCore(claim, peerEnvironment, logs);
   const peer = withPort(settings.peer, core.node.start());
   const { client, http } = settings;

@@ -9,7 +9,7 @@ import type { Worker } from "node:worker_threads";
 import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest, isLentReply } from "../../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
-import type { CompactorEnd, WorkerData, WorkerShard } from "../../bridge/worker-data.ts";
+import { type CompactorEnd, IS_SPARE, type WorkerData, type WorkerShard } from "../../bridge/worker-data.ts";
 import { NOT_KEPT, ringFill } from "../../bridge/ring.ts";
 import type { NodeEvent, RingFigures } from "../../core/reports/node-figures.ts";
 import { assert } from "../../core/assert.ts";
@@ -19,6 +19,9 @@ import type { ShardId } from "../../core/ids.ts";
 export interface ShardWorkerOptions {
   /** The worker's entry file. */
   readonly entry: string | URL;
+  /** Threads that already run this file, and wait for shards. The thread of a scratch node returns here. */
+  readonly spares?: Worker[];
+  readonly isScratch?: boolean;
   readonly ringBytes: number;
   /** Bytes that may wait for room in a ring, on each side. */
   readonly queueBytesMax: number;
@@ -68,7 +71,9 @@ export class ShardWorker {
   start(): void {
     assert(this.#worker === null, "a worker is started once");
     const { entry, queueBytesMax, blockCacheBytes, logLevel, logFields, compactors, hold, dataKey } = this.#options;
+    const { spares, isScratch } = this.#options;
     const workerData: WorkerData<unknown> = {
+      isScratch,
       rings: this.#rings,
       queueBytesMax,
       blockCacheBytes,
@@ -79,11 +84,19 @@ export class ShardWorker {
       hold,
       dataKey,
     };
-    const { Worker } = process.getBuiltinModule("node:worker_threads");
-    const worker = new Worker(entry, { workerData, transferList: compactors.map((end) => end.port) });
-    worker.on("message", (event) => this.#options.onEvent?.(event));
-    worker.on("error", (error: unknown) => this.#ended(`a shard worker died: ${describe(error)}`));
-    worker.on("exit", (code) => this.#ended(code === 0 ? null : `a shard worker ended with code ${code}`));
+    const worker = spares?.shift() ?? new (process.getBuiltinModule("node:worker_threads").Worker)(entry);
+    worker.postMessage(
+      workerData,
+      compactors.map((end) => end.port),
+    );
+    const onError = (error: unknown): void => this.#ended(`a shard worker died: ${describe(error)}`);
+    const onExit = (code: number): void => this.#ended(code === 0 ? null : `a shard worker ended with code ${code}`);
+    const onMessage = (event: Omit<NodeEvent, "id"> | typeof IS_SPARE): void => {
+      if (event !== IS_SPARE) return this.#options.onEvent?.(event);
+      spares?.push(worker.off("message", onMessage).off("error", onError).off("exit", onExit));
+      this.#ended(null);
+    };
+    worker.on("message", onMessage).on("error", onError).on("exit", onExit);
     // The thread does not keep the process alive; open ports and calls do.
     worker.unref();
     this.#worker = worker;

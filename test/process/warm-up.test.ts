@@ -1,0 +1,64 @@
+/** A node warms its code up before it serves, and nobody can tell afterwards. Other tests start their nodes cold. */
+import { expect, test } from "bun:test";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
+import { parseTargets } from "../../src/client/target.ts";
+import { realEnvironment } from "../../src/env/real-environment.ts";
+import { settingsFrom } from "../../src/node/config.ts";
+import { endSpareThreads, SPARE_THREADS, startSpareThreads } from "../../src/node/thread-code.ts";
+import { warmUp } from "../../src/node/warm-up.ts";
+import { follow } from "../cli/cluster/followed-cluster.ts";
+import { spawnMain, temporaryDirectory } from "../cli/run-main.ts";
+
+const ANY_PORTS = ["--client", "--peer", "--http"].flatMap((flag) => [flag, "127.0.0.1:0"]);
+
+test.each([0, 2])("with %d workers all commands are answered, without disk, network or log", async (workers) => {
+  const refuse = () => expect.unreachable();
+  const untouched = new Proxy({} as never, { get: refuse });
+  const environment = { ...realEnvironment(untouched), disk: untouched, network: untouched };
+  const settings = settingsFrom({ workers, shards: 3 }, "a test", 4);
+  await startSpareThreads(settings);
+  const threads = SPARE_THREADS.map(({ threadId }) => threadId);
+  try {
+    // Each of two nodes gets 499 keys and a FLUSH, and from each of 4 clients 16 batches, one of 8 commands.
+    const replyCount = await warmUp(settings, environment, true, { rounds: [16, 16], loadMsMax: 50_000 });
+    expect(replyCount).toBe(2 * (500 + 4 * 23));
+    expect(threads).toHaveLength(workers);
+    expect(SPARE_THREADS.map(({ threadId }) => threadId).sort()).toEqual(threads.sort());
+  } finally {
+    endSpareThreads();
+  }
+});
+
+test("a warm node has the options of the compiler, and the files, keys, counters and log of a cold one", async () => {
+  const [cold, warm] = await Promise.all([traces("test"), traces("production")]);
+  expect([cold.hasOptions, warm.hasOptions]).toEqual([false, true]);
+  expect(warm.seen).toEqual(cold.seen);
+  expect(warm.seen).toMatchObject({ keys: "0", code: 0, filled: [], starts: ["shard recovered", "serving"] });
+});
+
+async function traces(NODE_ENV: string) {
+  using folder = temporaryDirectory();
+  await using node = spawnMain(
+    ["node", "--data", join(folder.path, "data"), "--workers", "1", "--shards", "1", ...ANY_PORTS],
+    { NODE_ENV },
+  );
+  const log = new Response(node.stderr).text();
+  const [, address] = await follow(node.stdout).until(/ready on (\S+)\n/);
+  const client = await RespClient.connect({ targets: parseTargets(address!), replyTimeoutMs: 30_000 });
+  const counters = replyText(await client.command("INFO", "all"))!.match(/^(total_co\w+:\d+|cmdstat_[gs]et)/gm);
+  const keys = replyText(await client.command("DBSIZE"));
+  client.close();
+  const hasOptions = readFileSync(`/proc/${node.pid}/environ`, "latin1").includes("BUN_JSC_");
+  node.kill();
+  const code = await node.exited;
+  const starts = (await log)
+    .match(/shard recovered|serving/g)
+    ?.sort()
+    .reverse();
+  const files = readdirSync(folder.path, { recursive: true, withFileTypes: true }).filter((file) => file.isFile());
+  const filled = files.filter(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes("v".repeat(100)));
+  return { hasOptions, seen: { counters, keys, code, filled, starts } };
+}
