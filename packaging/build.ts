@@ -182,7 +182,9 @@ async function buildProgram(): Promise<void> {
   const outfile = join(ROOT, "dist/envelopedb");
   // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
   const compile = { outfile, autoloadBunfig: false };
-  await Bun.build({ entrypoints: [join(ROOT, "src/main.ts")], target: "bun", compile, minify: true });
+  // With chunks of bytecode, a subcommand loads only its own code and parses none.
+  const quick = { format: "esm", splitting: true, bytecode: true } as const;
+  await Bun.build({ entrypoints: [join(ROOT, "src/main.ts")], target: "bun", compile, minify: true, ...quick });
   process.stdout.write(`${outfile}\n`);
 }
 
