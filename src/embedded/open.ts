@@ -37,6 +37,8 @@ import type { NodeGate } from "../env/disk/node-gate.ts";
 import { pinoLog, unfailingLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import { adoptDirectory, type Claim, type NodeCore, openCore } from "../node/node-core.ts";
+// Most databases have no workers. This code then loads together with the rest, and not after it.
+import "../node/shard-code.ts";
 import type { OpenPorts } from "../node/node-ports.ts";
 import { binaryServices } from "../server/binary/binary-session.ts";
 import { resolve } from "node:path";

@@ -22,6 +22,7 @@ import { stampMilliseconds } from "../core/stamp.ts";
 import type { Environment } from "../env/environment.ts";
 import { type Claim, type KeyedLock, lockWithKey, openCore, underLock } from "./node-core.ts";
 import { shardsOnThisThread } from "./node-shards.ts";
+import * as local from "./shard-code.ts";
 import { encodeConfiguration } from "../record/configuration-format.ts";
 import { configurationEntry } from "../record/entry-format.ts";
 import { CATALOG_COPY_FILE } from "../record/system/ring-format.ts";
@@ -160,7 +161,7 @@ async function withShards<T>(
     settings,
     identity,
     hasPeers: true,
-    code: NO_THREADS,
+    code: { ...NO_THREADS, local },
     hold: undefined,
   });
   const shards: OpenedShard[] = [];

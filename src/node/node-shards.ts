@@ -22,13 +22,10 @@ import { shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
-import { Compactors } from "../shard/maintenance/compactors.ts";
-import { Shard } from "../shard/shard.ts";
-import { BlockCache } from "../storage/table/block-cache.ts";
+import type { Shard } from "../shard/shard.ts";
 import type { ValueOptions } from "../storage/tree-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
 import type { GraphOptions } from "../shard/vectors/graph-protocol.ts";
-import { graphThread } from "../shard/vectors/graph-thread.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";
 import { type LocalPlan, planLocalShard } from "./resource-plan.ts";
@@ -86,6 +83,8 @@ export interface WorkerEvents {
 /** `stir` asks for a turn of a shard that has got work from another thread. */
 export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => void): RunningShards {
   const { environment, settings, code } = housing;
+  assert(code.local !== null, "shards on this thread have their code");
+  const { BlockCache, Compactors, graphThread, Shard } = code.local;
   const threads = compactorThreads(code.compactor, settings.compactors, 1, environment.log, accessOf(housing));
   const blockCache = new BlockCache(settings.blockCacheBytes);
   const local: Shard[] = [];

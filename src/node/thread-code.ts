@@ -8,6 +8,8 @@ import type { ThreadPlan } from "./resource-plan.ts";
 
 /** The code of the threads that a node starts; null if it has no such threads. */
 export interface ThreadCode {
+  /** For shards on the main thread. */
+  readonly local: typeof import("./shard-code.ts") | null;
   readonly shard: URL | null;
   readonly compactor: URL | null;
   readonly graphs: URL | null;
@@ -24,12 +26,14 @@ export async function threadCode({ workers, compactors }: ThreadPlan): Promise<T
   return {
     // A bundle without code for threads must still open a database that needs none.
     graphs: await threadFile(here, "../../workers/graphs.worker.ts", graphs).catch(() => null),
+    local: workers === 0 ? await import("./shard-code.ts") : null,
     shard: workers === 0 ? null : await threadFile(here, "../../workers/shard.worker.ts", shard),
     compactor: compactors === 0 ? null : await threadFile(here, "../../workers/compactor.worker.ts", compactor),
   };
 }
 
 export async function startSpareThreads(plan: ThreadPlan): Promise<void> {
+  if (plan.workers === 0) return;
   const { shard } = await threadCode(plan);
   while (shard !== null && SPARE_THREADS.length < Math.min(plan.workers, plan.shards)) {
     const worker = new (process.getBuiltinModule("node:worker_threads").Worker)(shard);

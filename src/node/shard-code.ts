@@ -1,0 +1,6 @@
+/** The code with which the main thread hosts shards: a quarter of a server, and unused if there are workers. */
+// biome-ignore-all lint/performance/noBarrelFile: one import loads all of them
+export { Compactors } from "../shard/maintenance/compactors.ts";
+export { Shard } from "../shard/shard.ts";
+export { graphThread } from "../shard/vectors/graph-thread.ts";
+export { BlockCache } from "../storage/table/block-cache.ts";
