@@ -11,7 +11,7 @@ import type { ByteRange } from "../record/command-format.ts";
 import type { Interest } from "../record/notice-format.ts";
 import type { Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
-import type { Transaction } from "../record/transaction-format.ts";
+import type { Transaction, Words } from "../record/transaction-format.ts";
 import type { Features } from "./api/features.ts";
 import type { BucketRef, Ordering, QuorumTerms, ReadMode, ShardPage, ShardScan, Waiter } from "./api/request.ts";
 import type { Write, WriteOptions } from "./api/write.ts";
@@ -78,6 +78,13 @@ export interface Keys {
     tag: number,
     options?: WriteOptions,
   ): void;
+  /**
+   * The short ways of MSET and MGET, which take up to 1,024 words and need no object for a key. They return false, and
+   * do nothing, if the command needs `transact`. The first has its result; the second has the results of `read`, whose
+   * tags are the positions of the keys.
+   */
+  putAtOnce?(ordering: Ordering, bucket: BucketRef, pairs: Words, waiter: Waiter): boolean;
+  readAtOnce?(ordering: Ordering, bucket: BucketRef, keys: Words, metadataOnly: boolean, waiter: Waiter): boolean;
   /** As `transact`, for a command on any number of keys. The connection must have no other operation under way. */
   transactBulk(ordering: Ordering, bucket: BucketRef, bulk: Bulk, waiter: Waiter, tag: number): void;
   /**

@@ -9,10 +9,11 @@ import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { transactionKeys } from "../keys/command-keys.ts";
 import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
+import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
 import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
-import { encodeTransaction, type Transaction } from "../record/transaction-format.ts";
+import { encodePuts, encodeTransaction, type Transaction, type Words } from "../record/transaction-format.ts";
 import { Commits } from "./commit/commits.ts";
 import {
   type BucketWork,
@@ -35,21 +36,31 @@ import type { Keys } from "./coordinator.ts";
 import { ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering, termsOf, withTerms } from "./api/operation.ts";
 import { expiryBy, transactionBy, waiterBy } from "./routing/own-times.ts";
 import type { KeyRead, ReadTerms } from "./reads/read-batch.ts";
-import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./routing/transaction-command.ts";
+import {
+  areTogether,
+  bulkBytes,
+  checkedKeys,
+  describe,
+  hasLateChecks,
+  isCheckedLate,
+  isEncodable,
+  tooLong,
+} from "./routing/transaction-command.ts";
 import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
-import { valueOrigin } from "./writes/schema-gate.ts";
+import { LONG_BYTES_MIN } from "./writes/copy-weight.ts";
 
 type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
 const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
 
-/** Whether a schema has to judge a value that exists only once the command has run (writes/schema-gate.ts). */
-function isCheckedLate({ schema }: BucketRef, type: number): boolean {
-  return schema !== null && schema.text !== null && valueOrigin(type) === "computed";
-}
+const WORD = { ...NO_BYTES };
 
-function hasLateChecks(bucket: BucketRef, { operations }: Transaction): boolean {
-  return bucket.schema !== null && operations.some((one) => one.kind === "write" && isCheckedLate(bucket, one.type));
+/** Valid until the next call. */
+function wordAt({ bytes, starts, ends }: Words, index: number): ByteRange {
+  WORD.bytes = bytes;
+  WORD.start = starts[index]!;
+  WORD.end = ends[index]!;
+  return WORD;
 }
 
 export class Router implements Keys {
@@ -60,6 +71,7 @@ export class Router implements Keys {
   /** Reused for every read on the fast path. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false, query: undefined };
   readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round", source: 0 };
+  readonly #puts = new Write();
 
   constructor(node: RoutingParts, keyUse: KeyUse) {
     this.keyUse = keyUse;
@@ -220,34 +232,66 @@ export class Router implements Keys {
       waiter.resolve(tag, tooLong(value.length, this.#node.settings.valueBytesMax));
     else {
       this.keyUse.countTransaction(bucket.name, transaction);
-      const write = new Write().set(CommandType.transaction, rangeOf(keys[0]!), rangeOf(value));
+      const write = describe(new Write().set(CommandType.transaction, rangeOf(keys[0]!), rangeOf(value)), transaction);
       this.write(ordering, bucket, options === undefined ? write : write.with(options), waiter, tag);
     }
     return true;
   }
 
-  /** Plain reads are atomic if this node leads their shards and no transaction on their keys is under way. */
+  /** Executes the reads of a long command as plain reads, if those are atomic. */
   #readAtOnce({ ordering, bucket, waiter, tag }: KeyOrigin, transaction: Transaction): boolean {
     const { conditions, operations, isBulk } = transaction;
-    if (isBulk !== true || conditions.length > 0 || this.#needsDispatcher(bucket)) return false;
-    const keys = operations.map(({ key }) => rangeOf(key));
-    const lanes: Lane[] = [];
-    for (const key of keys) {
-      const lane = this.#laneOf(bucket, key);
-      const { locks } = lane.group;
-      if (locks.any && locks.blocksRead(bucket.id, key, ordering.id)) return false;
-      if (lanes.includes(lane)) continue;
-      if (lane.admissionFor(ordering)?.isTransactionPending !== false || lane.group.isFenced(bucket.id)) return false;
-      lanes.push(lane);
-    }
+    if (isBulk !== true || conditions.length > 0) return false;
+    const keyAt = (place: number): ByteRange => rangeOf(operations[place]!.key);
+    const lanes = this.#calmLanes(ordering, bucket, operations.length, keyAt);
+    if (lanes === null) return false;
     const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, (results) =>
       waiter.resolve(tag, { kind: "results", results }),
     );
-    for (let place = 0; place < keys.length; place++) {
-      const operation = operations[place]!;
-      this.read(ordering, bucket, keys[place]!, operation.kind === "read" && operation.metadataOnly, reads, place);
-    }
+    for (const [place, operation] of operations.entries())
+      this.read(ordering, bucket, keyAt(place), operation.kind === "read" && operation.metadataOnly, reads, place);
     for (const { group } of lanes) group.executeReads();
+    return true;
+  }
+
+  readAtOnce(ordering: ConnectionOrdering, bucket: BucketRef, keys: Words, metadataOnly: boolean, waiter: Waiter) {
+    const count = keys.count - 1;
+    const keyAt = (place: number): ByteRange => wordAt(keys, place + 1);
+    const lanes = ordering.keyOrder === null ? this.#calmLanes(ordering, bucket, count, keyAt) : null;
+    if (lanes === null) return false;
+    for (let place = 0; place < count; place++) this.read(ordering, bucket, keyAt(place), metadataOnly, waiter, place);
+    for (const { group } of lanes) group.executeReads();
+    return true;
+  }
+
+  /** Plain reads are atomic if this node leads their shards and no transaction on their keys is under way. */
+  #calmLanes(ordering: ConnectionOrdering, bucket: BucketRef, count: number, keyAt: (place: number) => ByteRange) {
+    if (this.#needsDispatcher(bucket)) return null;
+    const lanes: Lane[] = [];
+    for (let place = 0; place < count; place++) {
+      const key = keyAt(place);
+      const lane = this.#laneOf(bucket, key);
+      const { locks } = lane.group;
+      if (locks.any && locks.blocksRead(bucket.id, key, ordering.id)) return null;
+      if (lanes.includes(lane)) continue;
+      if (lane.admissionFor(ordering)?.isTransactionPending !== false || lane.group.isFenced(bucket.id)) return null;
+      lanes.push(lane);
+    }
+    return lanes;
+  }
+
+  putAtOnce(ordering: ConnectionOrdering, bucket: BucketRef, pairs: Words, waiter: Waiter): boolean {
+    const { count, starts, ends } = pairs;
+    const putCount = count >>> 1;
+    const byteCount = ends[count - 1]! - starts[1]!;
+    if (bucket.id === 0 || ordering.keyOrder !== null || this.keyUse.isOn || byteCount >= LONG_BYTES_MIN) return false;
+    if (byteCount + putCount * KEY_OVERHEAD_BYTES > this.#node.commonValueBytesMax) return false;
+    const lane = this.#laneOf(bucket, wordAt(pairs, 1));
+    for (let i = 3; i < count; i += 2) if (this.#laneOf(bucket, wordAt(pairs, i)) !== lane) return false;
+    const write = this.#puts.set(CommandType.transaction, wordAt(pairs, 1), encodePuts(pairs));
+    write.isLight = true;
+    write.putCount = putCount;
+    this.write(ordering, bucket, write, waiter, 0);
     return true;
   }
 

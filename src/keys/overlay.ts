@@ -56,9 +56,13 @@ export function nameOf({ bucket, key }: BucketKey): string {
   return `${bucket}/${byteString(key)}`;
 }
 
+export function hasOneKey(operation: TransactionOperation): boolean {
+  return operation.kind === "read" || writeRow(operation.type)?.keys === "own";
+}
+
 export function keysOf(ownBucket: string, operation: TransactionOperation): readonly BucketKey[] {
   const { bucket = ownBucket, key } = operation;
-  if (operation.kind === "read" || writeRow(operation.type)?.keys === "own") return [{ bucket, key }];
+  if (operation.kind === "read" || hasOneKey(operation)) return [{ bucket, key }];
   const { toBucket = bucket } = operation;
   const keys = transactionKeys({ conditions: [], operations: [operation] });
   return keys.map((one, i) => ({ bucket: i === 0 ? bucket : toBucket, key: one }));

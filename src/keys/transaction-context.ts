@@ -24,6 +24,8 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
     changingValue(): ChangingValue;
   };
   isPresentAt(key: Uint8Array): boolean;
+  /** The same by the bytes of the key as a string, which saves a view. */
+  isPresentAs?(name: string): boolean;
   isLedger(): boolean;
 }
 
@@ -89,7 +91,8 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   }
 
   isPresent(): boolean {
-    return this.#findPending(this.#commandName()) ?? this.#outer.isPresentAt(this.command.key());
+    const name = this.#commandName();
+    return this.#findPending(name) ?? this.#outer.isPresentAs?.(name) ?? this.#outer.isPresentAt(this.command.key());
   }
 
   /** The same for any key. */

@@ -27,11 +27,21 @@ interface PlainWrite {
 
 type Writing = Extract<TransactionOperation, { kind: "write" }>;
 
+/** The keys of one bucket. */
+interface Space {
+  readonly bucket: string;
+  readonly loaded: LoadedKeys;
+  readonly evaluation: Evaluation;
+}
+
 export class Workspace {
   readonly nowMs: number;
   readonly #valueBytesMax: number;
   readonly #isLedger: (bucket: string) => boolean;
-  readonly #buckets = new Map<string, { readonly loaded: LoadedKeys; readonly evaluation: Evaluation }>();
+  readonly #buckets = new Map<string, Space>();
+  /** The same as a list, and the one that was used last. Every call of a script needs both. */
+  readonly #spaces: Space[] = [];
+  #last: Space | null = null;
 
   /** Keys expire by `nowMs`. `isLedger` is asked only about a bucket from which a key was loaded. */
   constructor(nowMs: number, valueBytesMax: number, isLedger: (bucket: string) => boolean) {
@@ -69,7 +79,7 @@ export class Workspace {
   /** The error that fails the whole transaction, such as TOO_LARGE, or null. */
   get excess(): Result | null {
     let byteCount = 0;
-    for (const { evaluation } of this.#buckets.values()) {
+    for (const { evaluation } of this.#spaces) {
       byteCount += evaluation.changes.byteCount;
       if (evaluation.failure !== null || byteCount > this.#valueBytesMax) return evaluation.failure ?? TOO_LARGE;
     }
@@ -78,26 +88,26 @@ export class Workspace {
 
   /** The error of a record that could not be added to a ledger, or null. */
   get refusal(): Result | null {
-    for (const { evaluation } of this.#buckets.values()) if (evaluation.refusal !== null) return evaluation.refusal;
+    for (const { evaluation } of this.#spaces) if (evaluation.refusal !== null) return evaluation.refusal;
     return null;
   }
 
   /** The bytes that count towards the limit of a transaction. */
   get writtenBytes(): number {
     let byteCount = 0;
-    for (const { evaluation } of this.#buckets.values()) byteCount += evaluation.changes.byteCount;
+    for (const { evaluation } of this.#spaces) byteCount += evaluation.changes.byteCount;
     return byteCount;
   }
 
   /** The number of keys that were written or removed. */
   get writtenCount(): number {
     let count = 0;
-    for (const { evaluation } of this.#buckets.values()) count += evaluation.changes.versions.size;
+    for (const { evaluation } of this.#spaces) count += evaluation.changes.versions.size;
     return count;
   }
 
   *writes(): Generator<PlainWrite> {
-    for (const [bucket, { evaluation }] of this.#buckets) {
+    for (const { bucket, evaluation } of this.#spaces) {
       for (const { key, value, expiryMs, cause } of evaluation.changes.versions.values())
         yield { bucket, key, value: value?.toBytes() ?? null, expiryMs, cause };
     }
@@ -130,13 +140,16 @@ export class Workspace {
     return integerResult(1);
   }
 
-  #of(bucket: string): { readonly loaded: LoadedKeys; readonly evaluation: Evaluation } {
+  #of(bucket: string): Space {
+    if (this.#last?.bucket === bucket) return this.#last;
     let found = this.#buckets.get(bucket);
     if (found === undefined) {
       const loaded = new LoadedKeys(this.nowMs, this.#valueBytesMax, () => this.#isLedger(bucket));
-      found = { loaded, evaluation: new Evaluation(loaded) };
+      found = { bucket, loaded, evaluation: new Evaluation(loaded) };
       this.#buckets.set(bucket, found);
+      this.#spaces.push(found);
     }
+    this.#last = found;
     return found;
   }
 }
@@ -179,7 +192,11 @@ class LoadedKeys implements KeyState {
   }
 
   isPresentAt(key: Uint8Array): boolean {
-    const version = this.versions.get(byteString(key));
+    return this.isPresentAs(byteString(key));
+  }
+
+  isPresentAs(name: string): boolean {
+    const version = this.versions.get(name);
     assert(version !== undefined, "a key is loaded before it is read");
     if (version === null) return false;
     this.valueBytes = version.value;

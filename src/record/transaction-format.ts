@@ -122,6 +122,43 @@ export function encodeTransaction({ conditions, operations }: Transaction): Uint
   }
 }
 
+/** Arguments of a request that lie in one array. The first is the name of the command. */
+export interface Words {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+  readonly starts: Int32Array;
+  readonly ends: Int32Array;
+}
+
+const PUT = {
+  type: CommandType.put,
+  modifiers: 0,
+  bucket: 0,
+  key: { bytes: WRITER.bytes, start: 0, end: 0 },
+  value: { bytes: WRITER.bytes, start: 0, end: 0 },
+  expiryMs: 0,
+};
+const PUTS_WRITER = new ByteWriter();
+
+/** Encodes the puts of MSET's keys and values without an object for each. The result is valid until the next call. */
+export function encodePuts({ bytes, count, starts, ends }: Words): ByteRange {
+  const { key, value } = PUT;
+  key.bytes = value.bytes = bytes;
+  PUTS_WRITER.reset();
+  PUTS_WRITER.u32(0);
+  PUTS_WRITER.u32(count >>> 1);
+  for (let i = 1; i < count; i += 2) {
+    key.start = starts[i]!;
+    key.end = ends[i]!;
+    value.start = starts[i + 1]!;
+    value.end = ends[i + 1]!;
+    PUTS_WRITER.u8(OPERATION_WRITE);
+    writeCommandBlob(PUT, PUTS_WRITER);
+  }
+  key.bytes = value.bytes = PUTS_WRITER.bytes;
+  return { bytes: PUTS_WRITER.bytes, start: 0, end: PUTS_WRITER.length };
+}
+
 /** The result holds views of `bytes`. Throws INVALID_ARGUMENT if they are invalid or have too many operations. */
 export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
   const reader = READER.over(bytes);

@@ -2,7 +2,7 @@
  * The arguments of one request: offsets into one array, so that a command on its way from socket to shard needs no
  * slices and strings. The parser owns and reuses the object; its content is valid until the parser continues.
  */
-import { EMPTY_BYTES, text } from "../core/bytes/bytes.ts";
+import { copyBytes, EMPTY_BYTES, text } from "../core/bytes/bytes.ts";
 import { freeBytes } from "../core/bytes/slab-bytes.ts";
 import { parseI64 } from "../core/text/integer.ts";
 
@@ -40,7 +40,7 @@ export class RequestArguments {
     own.bytes = new Uint8Array(byteCount);
     let end = 0;
     for (let i = 0; i < this.count; i++) {
-      own.bytes.set(this.view(i), end);
+      copyBytes(this.bytes, this.starts[i]!, this.ends[i]!, own.bytes, end);
       own.push(end, end + this.byteCount(i));
       end += this.byteCount(i);
     }

@@ -96,6 +96,13 @@ export class RespWriter {
     this.length += bytes.length;
   }
 
+  /** Adds all that another writer has. */
+  append({ bytes, length }: RespWriter): void {
+    this.reserve(length);
+    copyBytes(bytes, 0, length, this.bytes, this.length);
+    this.length += length;
+  }
+
   ok(): void {
     this.reserve(OK_LINE.length);
     // For so few bytes a loop is faster than `set`.

@@ -30,6 +30,13 @@ export class Write implements Command, WriteOptions {
   expiryMs = 0;
   once: Once | undefined = undefined;
   isVersioned = false;
+  /** A transaction that only puts and deletes short values, and has no condition `untouched`. A copy forgets this. */
+  isLight = false;
+  /**
+   * The number of puts in a light transaction that has nothing else, or 0. Like a plain put it is answered when it
+   * commits, so whatever could refuse it later resets this number.
+   */
+  putCount = 0;
   /** The router sets these two: the bucket's id and its durability (core/durability.ts). */
   bucket: number = SYSTEM_BUCKET;
   durability = SYNC;
@@ -49,6 +56,8 @@ export class Write implements Command, WriteOptions {
     this.expiryMs = expiryMs;
     this.once = undefined;
     this.isVersioned = false;
+    this.isLight = false;
+    this.putCount = 0;
     return this;
   }
 

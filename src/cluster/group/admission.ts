@@ -12,6 +12,7 @@
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
 import { endsCommit, isCommitStep } from "../../record/system/commit-format.ts";
 import { RECOUNT } from "../../record/system/prove-format.ts";
@@ -26,6 +27,7 @@ import type { GroupCore } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import type { GroupState } from "./group-state.ts";
 import { bucketOf, type Work } from "../api/operation.ts";
+import type { ShardLimits } from "../members/log-limits.ts";
 import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
 import { WATCHED_CHANGED, WatchedKeys } from "../writes/watched-keys.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
@@ -51,12 +53,16 @@ export class Admission implements UsageGroup {
   readonly #commitSteps: StepAdmission;
   /** The entry with the last transaction of one command. */
   #transactionIndex = 0;
+  /** The limits as far as they are applied, and the entry that changes them last. */
+  readonly #limits: ShardLimits;
+  #limitsIndex = 0;
 
   constructor(group: GroupState, core: GroupCore, { clock, events, options }: GroupContext) {
     this.#group = group;
     this.#core = core;
     this.#clock = clock;
     this.#events = events;
+    this.#limits = options.usage.limits;
     this.#watched = new WatchedKeys(options.catalog);
     this.#usage = new BucketUsage(this, clock, options.usage);
     this.#commitSteps = new StepAdmission(group, core.proposer.clock, this.#usage, this.#watched);
@@ -91,7 +97,7 @@ export class Admission implements UsageGroup {
     if (work.kind !== "write") return false;
     if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
     if (this.#stateRoom.mustWait(work)) return true;
-    this.#isWeighed = mayBeHeavy(work);
+    this.#isWeighed = !work.isLight && mayBeHeavy(work);
     const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work) : 0;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
   }
@@ -102,7 +108,7 @@ export class Admission implements UsageGroup {
     if (refusal !== null) return refusal;
     const { proposer } = this.#core;
     this.#events.gathered();
-    const concernsWatches = write.type === CommandType.transaction || this.#watched.any;
+    const concernsWatches = (write.type === CommandType.transaction && !write.isLight) || this.#watched.any;
     if (concernsWatches && !this.#watched.admits(this.term, write)) {
       waiter.resolve(tag, WATCHED_CHANGED);
       return proposer.openIndex;
@@ -115,7 +121,9 @@ export class Admission implements UsageGroup {
     if (fenced !== null) this.#group.fences.expect(fenced);
     if (fenced !== null) this.#watched.emptied(fenced);
     this.#group.indexes.admit(write);
+    if (write.putCount > 0 && !this.#isWithinLimit(write)) write.putCount = 0;
     const index = proposer.write(write, waiter, tag);
+    if (write.type === CommandType.setLimits) this.#limitsIndex = index;
     if (write.type === CommandType.transaction) this.#transactionIndex = index;
     if (this.#isWeighed) this.#load.added(index);
     if (proposer.entryIsFull) {
@@ -225,6 +233,12 @@ export class Admission implements UsageGroup {
     this.#stateRoom.forget();
     this.#group.locks.forgetProposed();
     this.#transactionIndex = 0;
+  }
+
+  /** Whether the shard will certainly find that a transaction of puts is not too large. */
+  #isWithinLimit({ value, putCount }: Write): boolean {
+    const byteCount = value.end - value.start + putCount * KEY_OVERHEAD_BYTES;
+    return this.#limitsIndex <= this.#group.appliedIndex && byteCount <= this.#limits.valueBytesMax;
   }
 
   #proposeRecount(): number {

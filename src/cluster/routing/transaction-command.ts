@@ -9,6 +9,10 @@ import { type Command, CommandType } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { BucketPlace, TokenTable } from "../../core/token-table.ts";
+import type { BucketRef } from "../api/request.ts";
+import { valueOrigin } from "../writes/schema-gate.ts";
+import type { Write } from "../api/write.ts";
+import { LONG_BYTES_MIN } from "../writes/copy-weight.ts";
 
 const RANGES_MAX = 1024;
 
@@ -35,6 +39,28 @@ export function isEncodable(bucket: string, { conditions, operations, ranges = [
     conditions.every((one) => (one.bucket ?? bucket) === bucket) &&
     operations.every((one) => (one.bucket ?? bucket) === bucket && (one.kind === "read" || one.toBucket === undefined))
   );
+}
+
+/** Whether a schema has to judge a value that exists only once the command has run (writes/schema-gate.ts). */
+export function isCheckedLate({ schema }: BucketRef, type: number): boolean {
+  return schema !== null && schema.text !== null && valueOrigin(type) === "computed";
+}
+
+export function hasLateChecks(bucket: BucketRef, { operations }: Transaction): boolean {
+  return bucket.schema !== null && operations.some((one) => one.kind === "write" && isCheckedLate(bucket, one.type));
+}
+
+/** Tells the admission what it would otherwise have to decode the transaction for. */
+export function describe(write: Write, { conditions, operations }: Transaction): Write {
+  let putCount = 0;
+  for (const one of operations) {
+    if (one.kind === "read" || one.modifiers !== 0 || one.value.length >= LONG_BYTES_MIN) return write;
+    if (one.type === CommandType.put) putCount += 1;
+    else if (one.type !== CommandType.delete) return write;
+  }
+  write.isLight = !conditions.some(({ kind }) => kind === "untouched");
+  write.putCount = conditions.length === 0 && putCount === operations.length ? putCount : 0;
+  return write;
 }
 
 /** The bytes that a shard counts for plain puts and deletes. */

@@ -12,7 +12,7 @@ import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
-const LONG_BYTES_MIN = 64 * 1024;
+export const LONG_BYTES_MIN = 64 * 1024;
 /** The most long values whose length is remembered. */
 const KNOWN_MAX = 4096;
 

@@ -32,6 +32,8 @@ export class IndexGate {
   admit(write: Write): void {
     if (write.type === CommandType.put) {
       if (this.unique.size > 0 && this.unique.has(write.bucket)) write.type = CommandType.conditionalPut;
+    } else if (write.type === CommandType.transaction) {
+      if (this.unique.has(write.bucket)) write.putCount = 0;
     } else if (write.type === CommandType.setBucket) {
       const settings = decodeWhole(SET_BUCKET, bytesIn(write.value));
       if (settings?.more.indexes?.some(({ isUnique }) => isUnique) === true) this.unique.add(settings.bucket);

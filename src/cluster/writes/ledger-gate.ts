@@ -39,6 +39,7 @@ export class LedgerGate {
     const { type, bucket } = write;
     const isOwn = type === CommandType.addRecord || type === CommandType.restoreRecord;
     if (this.#ledgers.size === 0 || !this.#ledgers.has(bucket)) return isOwn ? NO_LEDGER : null;
+    write.putCount = 0;
     if (type === CommandType.transaction || type === CommandType.restoreRecord) return null;
     const isPlain = type === CommandType.put || type === CommandType.addRecord;
     if ((!isPlain && type !== CommandType.conditionalPut) || write.expiryMs !== 0) return APPEND_ONLY;

@@ -175,6 +175,22 @@ export function answerAll(entry: PendingEntry, result: Result): void {
   }
 }
 
+/** Turns the answer of an entry into the results of a transaction of puts. */
+export class PutsWaiter implements Waiter {
+  readonly #waiter: Waiter;
+  readonly #count: number;
+
+  constructor(waiter: Waiter, count: number) {
+    this.#waiter = waiter;
+    this.#count = count;
+  }
+
+  resolve(tag: number, result: Result): void {
+    if (result.kind === "error") this.#waiter.resolve(tag, result);
+    else this.#waiter.resolve(tag, { kind: "results", results: new Array<Result>(this.#count).fill(OK) });
+  }
+}
+
 // Adds to the result of a write the version that it has created. A version is the stamp of the command, which the
 // leader sets when it accepts the command.
 

@@ -17,6 +17,7 @@ import {
   newPendingEntry,
   type PendingEntry,
   PendingWrites,
+  PutsWaiter,
   UNKNOWN,
   VersionWaiter,
 } from "./pending-writes.ts";
@@ -124,7 +125,7 @@ export class Proposer {
     const durability = write.durability !== SYNC && this.#raft.isAlone ? write.durability : SYNC;
     const turnMs = this.#turnWallMs();
     const ordinal = this.#batch.add(write, durability, turnMs === this.#readTurnMs ? this.#readMs : turnMs);
-    if (write.type !== CommandType.put && mayExtend(write.type)) {
+    if (write.type !== CommandType.put && write.putCount === 0 && mayExtend(write.type)) {
       const value = this.#batch.tail(write.value.end - write.value.start);
       this.extensions.add(write, value, this.#raft.lastIndex + 1, stampMilliseconds(this.clock.high, this.clock.low));
     }
@@ -132,9 +133,9 @@ export class Proposer {
     if (write.type === CommandType.put || !UNCHANGING.has(write.type)) this.changeCount += 1;
     const told = write.isVersioned ? new VersionWaiter(waiter, this.clock) : waiter;
     const entry = this.#entry;
-    // Only the result of a plain put is known before it is applied.
-    if (write.type === CommandType.put && write.once === undefined) {
-      entry.commitWaiters.push(told);
+    // Only the result of plain puts is known before they are applied.
+    if ((write.type === CommandType.put || write.putCount > 0) && write.once === undefined) {
+      entry.commitWaiters.push(write.putCount > 0 ? new PutsWaiter(told, write.putCount) : told);
       entry.commitTags.push(tag);
     } else {
       entry.applyWaiters.push(told);

@@ -95,6 +95,9 @@ export interface Portions {
    * them one by one. Absent where they are part of a transaction anyway.
    */
   together?(bulk: Bulk, done: (result: Result) => void): boolean;
+  /** The short ways of `Keys`. If they return false, the caller tries `together`. */
+  putAtOnce?(request: RequestArguments, waiter: Waiter): boolean;
+  readAtOnce?(request: RequestArguments, count: number, metadataOnly: boolean, waiter: Waiter): boolean;
   /** Other clients are active. */
   readonly areShared: boolean;
   /** The command takes so many microseconds by itself. */

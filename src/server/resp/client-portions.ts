@@ -4,7 +4,8 @@ import { Feature } from "../../cluster/api/features.ts";
 import type { Result } from "../../record/result.ts";
 import type { ConnectedClient, Portions } from "../command/command-client.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
-import { waiterOf } from "../../cluster/api/request.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { type Waiter, waiterOf } from "../../cluster/api/request.ts";
 
 /** Microseconds for a key of a later portion; those of the first one are charged with the command. */
 const KEY_COST = 1;
@@ -22,14 +23,33 @@ export class ClientPortions implements Portions {
     return this.#client.share.shares.isContended;
   }
 
-  together(bulk: Bulk, done: (result: Result) => void): boolean {
-    const { coordinator, session, transactions } = this.#client;
-    const { count } = bulk;
+  putAtOnce(request: RequestArguments, waiter: Waiter): boolean {
+    if (request.count > ARGUMENTS_AT_ONCE || !this.#isTransaction(request.count >>> 1, false)) return false;
+    const { bucket, ordering } = this.#client.session;
+    return this.#client.coordinator.keysOf(bucket).putAtOnce?.(ordering, bucket, request, waiter) === true;
+  }
+
+  readAtOnce(request: RequestArguments, count: number, metadataOnly: boolean, waiter: Waiter): boolean {
+    if (request.count > ARGUMENTS_AT_ONCE || !this.#isTransaction(count, true)) return false;
+    const { bucket, ordering } = this.#client.session;
+    const { bytes, starts, ends } = request;
+    const keys = this.#client.coordinator.keysOf(bucket);
+    return keys.readAtOnce?.(ordering, bucket, { bytes, starts, ends, count: 1 + count }, metadataOnly, waiter) === true;
+  }
+
+  /** Whether a command on so many keys is a transaction of its own. */
+  #isTransaction(count: number, isRead: boolean): boolean {
+    const { session, transactions } = this.#client;
     if (transactions.isGathering || transactions.open !== null || count === 1) return false;
-    if (!this.#client.isAgreed(Feature.twoPhaseCommit)) return false;
     // A transaction reads at the leaders, which these modes ask to avoid.
     const avoidsLeaders = session.read.mode === "follower" || session.read.mode === "stale";
-    if (avoidsLeaders && bulk.operationAt(0).kind === "read") return false;
+    return !(isRead && avoidsLeaders) && this.#client.isAgreed(Feature.twoPhaseCommit);
+  }
+
+  together(bulk: Bulk, done: (result: Result) => void): boolean {
+    const { coordinator, session } = this.#client;
+    const { count } = bulk;
+    if (!this.#isTransaction(count, bulk.operationAt(0).kind === "read")) return false;
     const waiter = waiterOf(done);
     const { bucket, ordering } = session;
     const keys = coordinator.keysOf(bucket);

@@ -26,6 +26,8 @@ import type { Invocation } from "../command/scripting.ts";
 
 /** This bit marks the tags of replies within a transaction. It lies above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;
+const MULTI_REPLY_BYTES = "+OK\r\n".length;
+const QUEUED_REPLY_BYTES = "+QUEUED\r\n".length;
 
 export class ClientTransactions implements TransactionState {
   open: InteractiveTransaction | null = null;
@@ -34,7 +36,10 @@ export class ClientTransactions implements TransactionState {
   watches: WatchList | null = null;
   /** While the handlers of queued commands run, this collects their reads, writes and replies. */
   gathering: TransactionRun | null = null;
+  /** The unsent replies only acknowledge a transaction that is under way. They leave with its reply, in one write. */
+  holdsReplies = false;
   readonly #client: ConnectedClient;
+  readonly #replies: ReplyStream;
   readonly #newReplies: (firstTag: number) => ReplyStream;
   #queue: CommandQueue | null = null;
   /** The transactions without a reply, oldest first. */
@@ -45,8 +50,9 @@ export class ClientTransactions implements TransactionState {
   /** The tags of replies keep counting through all runs, so a tag names its run, and a late reply finds none. */
   #nextTag = 0;
 
-  constructor(client: ConnectedClient, newReplies: (firstTag: number) => ReplyStream) {
+  constructor(client: ConnectedClient, replies: ReplyStream, newReplies: (firstTag: number) => ReplyStream) {
     this.#client = client;
+    this.#replies = replies;
     this.#newReplies = newReplies;
   }
 
@@ -141,10 +147,14 @@ export class ClientTransactions implements TransactionState {
   run({ requests, heldBytes }: QueuedCommands, conditions: readonly Condition[]): void {
     const client = this.#client;
     const { coordinator, session } = client;
+    const acknowledgedBytes = MULTI_REPLY_BYTES + requests.length * QUEUED_REPLY_BYTES;
+    const holdsReplies = this.#replies.openCount === 0 && this.#replies.unsentBytes <= acknowledgedBytes;
+    this.holdsReplies ||= holdsReplies;
     const slot = client.defer();
     const replies = this.#newReplies(this.#nextTag);
     const run = new TransactionRun(replies, (write) => {
       if (client.isGone) return;
+      if (holdsReplies) this.holdsReplies = false;
       this.#runs.splice(this.#runs.indexOf(run), 1);
       this.#runBytes -= runBytes;
       if (readCount > 0) this.#reads.answered(Math.ceil(replies.unsentBytes / readCount), readCount);
@@ -221,8 +231,7 @@ export class ClientTransactions implements TransactionState {
   }
 
   add(operation: TransactionOperation, waiter: Waiter, tag: number): void {
-    if (this.gathering !== null)
-      return this.gathering.add({ ...operation, bucket: this.#client.bucketName }, waiter, tag);
+    if (this.gathering !== null) return this.gathering.add(inBucket(operation, this.#client.bucketName), waiter, tag);
     const resolve = (_: number, result: Result): void => waiter.resolve(tag, onlyResult(result));
     this.addAll({ conditions: [], operations: [operation] }, { resolve }, 0);
   }
@@ -268,6 +277,14 @@ export class ClientTransactions implements TransactionState {
   #runOf(tag: number): TransactionRun | null {
     return this.#runs.find(({ replies }) => replies.isOpen(tag - WITHIN_TRANSACTION)) ?? null;
   }
+}
+
+/** A spread would take several times as long. */
+function inBucket(operation: TransactionOperation, bucket: string): TransactionOperation {
+  if (operation.kind === "read")
+    return { kind: "read", key: operation.key, metadataOnly: operation.metadataOnly, bucket };
+  const { type, modifiers, key, value, expiryMs, toBucket } = operation;
+  return { kind: "write", type, modifiers, key, value, expiryMs, toBucket, bucket };
 }
 
 function onlyResult(result: Result): Result {

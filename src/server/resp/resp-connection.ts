@@ -65,7 +65,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     super(id, port, connection);
     this.coordinator = port.coordinator;
     this.replies = this.#newReplies(0);
-    this.transactions = new ClientTransactions(this, (firstTag) => this.#newReplies(firstTag));
+    this.transactions = new ClientTransactions(this, this.replies, (firstTag) => this.#newReplies(firstTag));
     this.#intake = new CommandIntake(this, this.replies);
     this.session = {
       bucket: port.coordinator.buckets.ref(FIRST_BUCKET),
@@ -99,7 +99,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   protected sendReplies(bytesMax: number): SendOutcome {
-    return this.replies.send(this.connection, bytesMax);
+    return this.transactions.holdsReplies ? "sent" : this.replies.send(this.connection, bytesMax);
   }
 
   protected repliesLeft(): void {

@@ -59,6 +59,8 @@ export class JobQueue extends ScriptLane {
   #conflictCount = 0;
   #chanceCount = 0;
   #waryCount = 0;
+  /** The heavy batches in a row. A single one may be a pause of the process. */
+  #heavyCount = 0;
   #usedKeys: readonly WantedLock[] = [];
   /** The runs of the first job that took a key for absent which exists, and these keys. */
   #misreadCount = 0;
@@ -94,7 +96,8 @@ export class JobQueue extends ScriptLane {
     if (refusal === null) this.#committed(batch);
     else if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
     else this.#fail(refusal, results.length);
-    if (this.way === "together" && batch.isHeavy) this.scatter(bucket);
+    this.#heavyCount = batch.isHeavy ? this.#heavyCount + 1 : 0;
+    if (this.way === "together" && this.#heavyCount > 1) this.scatter(bucket);
   }
 
   #meetsLock(bucket: string, view: KeyView): boolean {

@@ -15,7 +15,7 @@ import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { type Waiting, awaited } from "../../core/waiting.ts";
 import { CONFLICT, RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
-import { type BucketKey, conditionOn, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
+import { type BucketKey, conditionOn, hasOneKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -131,7 +131,8 @@ export class KeyView {
 
   /** Null: keys are missing, and nothing was done. */
   execute(bucket: string, operation: TransactionOperation): Result | null {
-    if (!isBlind(operation)) for (const needed of keysOf(bucket, operation)) this.has(needed.bucket, needed.key);
+    if (!hasOneKey(operation)) for (const needed of keysOf(bucket, operation)) this.has(needed.bucket, needed.key);
+    else if (!isBlind(operation)) this.has(operation.bucket ?? bucket, operation.key);
     return this.missing.length > 0 ? null : this.workspace.execute(bucket, operation);
   }
 

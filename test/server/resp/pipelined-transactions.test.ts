@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
+import { open } from "../../../src/embedded.ts";
 import { RespPeer, until } from "../../cluster/changes/resp-peer.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { type Served, serve } from "../http/served.ts";
@@ -85,4 +86,24 @@ test("transactions that may bring much are not all under way at once", async () 
   expect(count).toBeWithin(1, 4);
   client.close();
   port.stop();
+});
+
+test("the replies to a pipelined MULTI leave in one write", async () => {
+  await using served = await started(1);
+  const first = new Promise((resolve) => served.peer.socket.once("data", resolve));
+  served.peer.send("MULTI", "SET a 1", "INCR b", "EXEC");
+  expect(String(await first)).toBe("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n");
+});
+
+test("puts that exceed the limit in the log are not acknowledged before it has been raised", async () => {
+  const path = mkdtempSync(join(tmpdir(), "edb-pipelined-"));
+  await (await open({ path, valueBytesMax: 1024 })).close();
+  const database = await open({ path });
+  const bucket = database.bucket("0");
+  const batch = bucket.batch();
+  for (let i = 0; i < 10; i++) batch.put(`k${i}`, "v");
+  const isAcknowledged = await batch.commit({ atomic: true }).then(Boolean, (error) => error.code !== "TOO_LARGE");
+  expect((await bucket.get("k9")) != null).toBe(isAcknowledged);
+  await database.close();
+  rmSync(path, { recursive: true });
 });

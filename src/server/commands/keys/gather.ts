@@ -14,7 +14,7 @@ import type { Waiter } from "../../../cluster/api/request.ts";
 import { Write } from "../../../cluster/api/write.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
-import type { Result } from "../../../record/result.ts";
+import { type Result, ValueInPlace, type VersionResult } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
@@ -42,7 +42,7 @@ abstract class Gather implements Waiter {
   /** Submitted keys, and those without a result. */
   #begun = 0;
   #missing = 0;
-  #submit: (place: number) => void = () => undefined;
+  #submit: ((place: number) => void) | null = null;
   #error: string | null = null;
 
   constructor(client: CommandClient, count: number, isValue = false) {
@@ -62,12 +62,18 @@ abstract class Gather implements Waiter {
 
   /** Reads the keys that are the arguments from the first on, at one moment. */
   read(request: RequestArguments, metadataOnly: boolean): void {
+    this.#expect(this.#count);
+    if (this.portions.readAtOnce?.(request, this.#count, metadataOnly, this) === true) return;
+    this.#begun = 0;
     if (this.#together((place) => ({ kind: "read", key: request.view(place + 1), metadataOnly }))) return;
     this.#run((place) => this.client.readFor(request, place + 1, metadataOnly, this, place));
   }
 
   /** Executes a command of this type on each key, atomically. The key of a put is followed by its value. */
   change(request: RequestArguments, type: typeof CommandType.put | typeof CommandType.delete): void {
+    this.#expect(1);
+    if (type === CommandType.put && this.portions.putAtOnce?.(request, this) === true) return;
+    this.#begun = 0;
     const stride = type === CommandType.put ? 2 : 1;
     const keyAt = (place: number): Uint8Array => request.view(1 + stride * place);
     const valueAt = (place: number): Uint8Array => (stride === 1 ? EMPTY_BYTES : request.view(2 + stride * place));
@@ -78,6 +84,12 @@ abstract class Gather implements Waiter {
     this.#run((place) =>
       this.client.writeFor(WRITE.set(type, rangeOf(keyAt(place)), rangeOf(valueAt(place))), this, place),
     );
+  }
+
+  /** All keys are submitted at once, and have so many results. */
+  #expect(resultCount: number): void {
+    this.#begun = this.#count;
+    this.#missing = resultCount;
   }
 
   #together(operationAt: (place: number) => TransactionOperation): boolean {
@@ -124,7 +136,7 @@ abstract class Gather implements Waiter {
     // Results may come during the call.
     this.#begun = end;
     this.#missing = count;
-    for (let place = first; place < end; place++) this.#submit(place);
+    for (let place = first; place < end; place++) this.#submit!(place);
   }
 
   #portionKeys(): number {
@@ -185,15 +197,16 @@ export class GatherValues extends Gather {
   }
 
   protected override take(place: number, result: Result): void {
-    if (result.kind !== "version") {
-      this.values[place - this.first] = null;
-      return;
-    }
+    if (result.kind !== "version") return this.keep(place, null);
     if (this.#readBytes > Math.max(BULK_READ_BYTES_MAX, this.client.limits.outputBytesMax))
       return this.fail(tooMuchRead(this.client.limits.outputBytesMax));
-    this.values[place - this.first] = result.value.slice();
-    this.#readBytes += result.value.length;
-    this.portions.noteValue(result.value.length);
+    this.keep(place, result);
+    this.#readBytes += result.valueBytes;
+    this.portions.noteValue(result.valueBytes);
+  }
+
+  protected keep(place: number, found: VersionResult | null): void {
+    this.values[place - this.first] = found?.value.slice() ?? null;
   }
 
   protected override get readBytes(): number {
@@ -207,15 +220,39 @@ export class GatherValues extends Gather {
 
 /**
  * The values as an array. Those of a finished portion are stored in encoded form, because a million small arrays would
- * take far more memory.
+ * take far more memory. So are the first values of a short command, if memory has them at once.
  */
 export class GatherArray extends GatherValues {
   readonly #count: number;
   #written: RespWriter | null = null;
+  /** Whether `read` is running, and the values that were encoded in it if the reply comes later. */
+  #isReading = false;
+  #head: Uint8Array | null = null;
 
   constructor(client: CommandClient, count: number) {
     super(client, count, writeElements);
     this.#count = count;
+  }
+
+  override read(request: RequestArguments, metadataOnly: boolean): void {
+    this.#isReading = this.#count <= PORTION_KEYS;
+    super.read(request, metadataOnly);
+    if (!this.#isReading) return;
+    this.#isReading = false;
+    // A writer takes 16 KiB, which is too much for each of many waiting commands.
+    if (this.#written === null) return;
+    this.#head = this.#written.bytes.slice(0, this.#written.length);
+    this.#written.release();
+    this.#written = null;
+  }
+
+  protected override keep(place: number, found: VersionResult | null): void {
+    if (!this.#isReading || place !== this.first || this.values.length > 0) return super.keep(place, found);
+    this.first += 1;
+    this.#written ??= this.client.newWriter();
+    if (found === null) this.#written.nil();
+    else if (found instanceof ValueInPlace) this.#written.bulkRange(found.source, found.start, found.end);
+    else this.#written.bulk(found.value);
   }
 
   protected override portionEnded(end: number): void {
@@ -229,9 +266,11 @@ export class GatherArray extends GatherValues {
 
   protected override write(reply: RespWriter): void {
     reply.array(this.#count);
+    if (this.#head !== null) reply.encoded(this.#head);
     if (this.#written !== null) {
-      reply.encoded(this.#written.bytes.subarray(0, this.#written.length));
+      reply.append(this.#written);
       this.#written.release();
+      this.#written = null;
     }
     super.write(reply);
   }
