@@ -1,6 +1,6 @@
 /**
  * A batch of writes. An atomic one is one request and one command. Otherwise each step is a request: steps on the same
- * key are sent in order, the others in parallel.
+ * key are sent in order, the others in parallel. Inside the process, plain puts of different keys are one request too.
  */
 
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
@@ -14,7 +14,7 @@ import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { integer, keyBytes, pieceBytes, sumLike, wireCondition, wireExpiry } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
-import { errorFrom } from "./transport/retry-policy.ts";
+import { errorFrom, judge } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
 
 type Put = Extract<KeyOperation, { readonly type: "put" }>;
@@ -97,8 +97,11 @@ export class WriteBatch<T> implements Batch<T> {
     if (operations.some(({ type }) => type === "check")) {
       throw new InvalidArgumentError("a batch with a check is committed with `atomic: true`");
     }
+    const keys = byKey(operations);
+    if (keys.size === operations.length && this.#calls.mayGoTogether(operations))
+      return this.#together(operations, options);
     const results: StepResult[] = [];
-    await inParallel(byKey(operations), async (steps) => {
+    await inParallel(keys.values(), async (steps) => {
       for (const { operation, place } of steps) results[place] = await this.#alone(operation, place, options);
     });
     return results;
@@ -124,6 +127,26 @@ export class WriteBatch<T> implements Batch<T> {
     } catch (cause) {
       throw await locatedBatchConflict(cause, this.#calls, operations, options);
     }
+  }
+
+  /** Steps that the node could not take just now are repeated alone. */
+  async #together(operations: readonly KeyOperation[], options: CommitOptions): Promise<StepResult[]> {
+    let replies: readonly OperationReply[];
+    try {
+      replies = await this.#calls.batch(operations, false, options, true);
+    } catch (error) {
+      if (error instanceof EnvelopeError) return operations.map(() => ({ kind: "failed", error }));
+      throw error;
+    }
+    const results = replies.map((reply, place) => this.#resultOf(reply, place));
+    const refused = [...replies.keys()].filter((place) => {
+      const reply = replies[place]!;
+      return reply.type === "error" && judge({ kind: "reply", reply }, false).kind !== "failed";
+    });
+    await inParallel(refused, async (place) => {
+      results[place] = await this.#alone(operations[place]!, place, options);
+    });
+    return results;
   }
 
   async #alone(operation: KeyOperation, place: number, options: CommitOptions): Promise<StepResult> {
@@ -168,7 +191,7 @@ interface PlacedOperation {
 }
 
 /** The operations on each key, in order. Keys with the same hash count as one, which only makes them wait. */
-function byKey(operations: readonly KeyOperation[]): Iterable<readonly PlacedOperation[]> {
+function byKey(operations: readonly KeyOperation[]): ReadonlyMap<number, readonly PlacedOperation[]> {
   const keys = new Map<number, PlacedOperation[]>();
   for (const [place, operation] of operations.entries()) {
     const name = murmur3(operation.key, 0, operation.key.length, 0);
@@ -176,5 +199,5 @@ function byKey(operations: readonly KeyOperation[]): Iterable<readonly PlacedOpe
     if (known === undefined) keys.set(name, [{ operation, place }]);
     else known.push({ operation, place });
   }
-  return keys.values();
+  return keys;
 }

@@ -112,6 +112,7 @@ export class KeyCalls {
     operations: readonly KeyOperation[],
     isAtomic: boolean,
     options: ReadOptions,
+    tellsVersion = isAtomic,
   ): Promise<readonly OperationReply[]> {
     const { mode, staleMs } = wireMode(options.read ?? this.readMode);
     const [first] = operations;
@@ -127,10 +128,15 @@ export class KeyCalls {
       leader: () => this.leaderOf(first.key),
       request: (deadlineMs, once) => {
         const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations, level } as const;
-        return isAtomic ? { ...batch, tellsVersion: true } : batch;
+        return tellsVersion ? { ...batch, tellsVersion } : batch;
       },
     };
     return (await this.caller.perform(call, options, ["results"])).results;
+  }
+
+  /** Whether these independent operations may be one request. Over a network only single writes can be repeated. */
+  mayGoTogether(_operations: readonly KeyOperation[]): boolean {
+    return false;
   }
 
   /** The request of a scan of the present. */

@@ -24,6 +24,7 @@ import type { BinaryReply } from "../wire/binary-reply-format.ts";
 import type { EmbeddedChannel } from "./embedded-channel.ts";
 import { GATE_CLOSED, reportDefect } from "./failures.ts";
 import type { OpenWrites } from "./open-writes.ts";
+import { PART_BYTES, PART_ENTRIES_MAX } from "./put-many.ts";
 
 /** Writes that begin within this time share one timer. */
 const GROUP_MS = 1;
@@ -77,6 +78,15 @@ export class DirectCalls extends KeyCalls {
     const isPlain = signal === undefined && timeoutMs === undefined && level === undefined && !isConditional(operation);
     const reply = isPlain && isWrite(operation) ? this.#writer.write(this, operation, tellsVersion) : null;
     return (reply as Promise<ReplyOf<Type>> | null) ?? super.send(operation, tellsVersion, options, types);
+  }
+
+  override mayGoTogether(operations: readonly KeyOperation[]): boolean {
+    let byteCount = 0;
+    for (const operation of operations) {
+      if (operation.type !== "put" || operation.condition.kind !== "always") return false;
+      byteCount += bytesOf(operation);
+    }
+    return !this.isQuorum && operations.length <= PART_ENTRIES_MAX && byteCount <= PART_BYTES;
   }
 
   /** The session lets such a read follow the writes that came as requests, but it does not see the direct ones. */

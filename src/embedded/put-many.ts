@@ -12,8 +12,8 @@ import type { Values } from "../client/values.ts";
 import { equalBytes } from "../core/bytes/bytes.ts";
 import type { KeyOperation } from "../wire/binary-messages.ts";
 
-const PART_ENTRIES_MAX = 2048;
-const PART_BYTES = 2 * 1024 * 1024;
+export const PART_ENTRIES_MAX = 2048;
+export const PART_BYTES = 2 * 1024 * 1024;
 
 export async function putMany<T>(
   calls: KeyCalls,

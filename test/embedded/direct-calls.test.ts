@@ -193,6 +193,21 @@ test("putMany repeats entries that the node refused for now, and the last value 
   expect(await db.bucket("0").getMany(["k0", "k1"])).toEqual(["last", "first"]);
 });
 
+test("a batch of plain puts repeats the steps that were refused for now, and reports each of the others", async () => {
+  await using db = await open(MEMORY);
+  using refusals = spyOn(BucketUsage.prototype, "refusal");
+  refusals.mockReturnValueOnce(errorResult("OVERLOADED", "not now"));
+  refusals.mockReturnValueOnce(errorResult("QUOTA_EXCEEDED", "never"));
+  const bucket = db.bucket("0");
+  const results = await bucket.batch().put("a", 1).put("b", 2).put("c", 3).put("d", "x".repeat(3000)).commit();
+  const outcomes = results.map((result) => (result.kind === "failed" ? result.error.code : result.version));
+  const [a, b, c] = await bucket.getManyVersioned(["a", "b", "c"]);
+  expect(outcomes).toEqual([a!.version, "QUOTA_EXCEEDED", c!.version, "TOO_LARGE"]);
+  expect(b).toBeUndefined();
+  const aborted = await bucket.batch().put("a", 1).commit({ signal: AbortSignal.abort() });
+  expect(aborted).toMatchObject([{ kind: "failed", error: { code: "CANCELLED" } }]);
+});
+
 test("a write is repeated after a temporary refusal, but not after a final or unknown one", async () => {
   await using db = await open(MEMORY);
   const bucket = db.bucket("0");
