@@ -28,8 +28,8 @@ import { SpareSegments } from "./segments/spare-segments.ts";
  */
 const PREPARE_AT_FRACTION = 1 / 16;
 
-/** For groups of this length, writing zeros in advance takes longer than it saves their syncs. */
-const LONG_GROUP_BYTES = 64 * 1024;
+/** With this many bytes for each sync, writing zeros in advance takes longer than it saves the syncs. */
+const BYTES_PER_SYNC_MANY = 64 * 1024;
 
 /** Limit of sealed segments without a hint while the shard is busy. The next start would have to read them whole. */
 const UNHINTED_SEGMENTS_MAX = 12;
@@ -333,8 +333,7 @@ export class LogUpkeep {
     const spare = segmentBytes === this.#options.segmentBytes ? this.spares.take(active.id + 1) : null;
     if (spare !== null) return spare;
     const preparation = SegmentPreparation.begin(this.#disk, this.#directory, active.id + 1, segmentBytes);
-    const { endOffset, groupCount } = active.groups;
-    if (groupCount > 0 && endOffset / groupCount >= LONG_GROUP_BYTES) preparation.allocate();
+    if (active.groups.endOffset >= Math.max(1, active.syncCount) * BYTES_PER_SYNC_MANY) preparation.allocate();
     return preparation;
   }
 

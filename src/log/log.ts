@@ -485,6 +485,7 @@ export class Log {
     this.#groupCount += 1;
     this.#writtenBytes += groupBytes;
     if (isSync) this.#syncCount += 1;
+    if (isSync) segment.syncCount += 1;
     this.#buffer.reset();
   }
 

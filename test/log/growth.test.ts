@@ -1,6 +1,6 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
-import { grownSegmentBytes } from "../../src/log/segments/segment-preparation.ts";
+import { grownSegmentBytes, SegmentPreparation } from "../../src/log/segments/segment-preparation.ts";
 import { open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 
@@ -27,3 +27,20 @@ test("a new directory takes less than a MB, and grows with its data", async () =
   expect(await db.bucket("b").get("k0")).toHaveLength(100_000);
   await db.close();
 });
+
+test.each([
+  [100, false],
+  [100_000, true],
+])(
+  "with %p bytes for each sync, segments are reserved instead of filled with zeros: %p",
+  async (length, isReserved) => {
+    using directory = temporaryDirectory();
+    using allocations = spyOn(SegmentPreparation.prototype, "allocate");
+    const db = await open({ path: directory.path });
+    for (let i = 0; i < 30; i++) await db.bucket("0").put(`k${i}`, "x".repeat(length));
+    await db.close();
+    expect(allocations.mock.calls.length > 0).toBe(isReserved);
+    await using again = await open({ path: directory.path });
+    expect(await again.bucket("0").count()).toBe(30);
+  },
+);

@@ -29,6 +29,8 @@ export class Segment {
   isDamaged = false;
   /** Whether this run made it: no recovery has read it or copied into it. */
   isRecyclable = false;
+  /** Synced groups that this run has written into it. */
+  syncCount = 0;
 
   constructor(
     directory: string,
