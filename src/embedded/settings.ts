@@ -38,8 +38,8 @@ const CLIENT_SETTINGS = [
  * are logged.
  */
 const DEFAULTS: SettingValues = { shards: 1, workers: 0, compactors: 0, logLevel: "warn" };
-/** With files in memory, blocks need no cache, and no check for damage by a disk. */
-const MEMORY_DEFAULTS: SettingValues = { blockCacheBytes: 0, scrubBytesPerSecond: 0 };
+/** With files in memory, blocks need no cache, no check for damage by a disk, and values no separation. */
+const MEMORY_DEFAULTS: SettingValues = { blockCacheBytes: 0, scrubBytesPerSecond: 0, separateValueBytes: 2 ** 30 };
 /** Memtables of a database in memory are small, but hold the largest entry. */
 const MEMORY_MEMTABLE_BYTES_MIN = 4 * 1024 * 1024;
 /** No reply can be lost within a process, so no write has to be identified for a retry. */

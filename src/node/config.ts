@@ -169,6 +169,8 @@ function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, str
     written.shards ??
     (isAlone ? defaultShards(requested, leastArenaBytes(written.keyBytesMax, written.valueBytesMax)) : 1);
   const parsed = { ...written, ...planResources(requested, shards) };
+  // Only the values in tables are compressed.
+  if (parsed.compression !== "none" && !origins.has("separateValueBytes")) parsed.separateValueBytes = 2 ** 30;
   const origin = (key: SettingName): string => origins.get(key) ?? "default";
   const own = parsed.peers.find((peer) => peer.name === parsed.id);
   const names = new Set(parsed.peers.map((peer) => peer.name));

@@ -181,7 +181,7 @@ export const SETTINGS = {
   hintBytes: { type: bytes(0, 1024 * GIB).default(QUORUM_LIMITS.hintBytes), topic: "tuning",
     live: "cluster", option: null,
     help: "disk space for the writes of quorum buckets that other nodes have missed; 0: none are kept" },
-  separateValueBytes: { type: bytes(0, GIB).default(GIB), topic: "tuning", live: null, option: "open",
+  separateValueBytes: { type: bytes(0, GIB).default(16 * KIB), topic: "tuning", live: null, option: "open",
     help: "values of at least this length stay in the log, and tables point to them; above valueBytesMax: none" },
   collectBelowPercent: { type: count(0, 100).default(50), topic: "tuning", live: null, option: "open",
     help: "a file of separated values is collected if a smaller part of it is live; 0: never" },

@@ -22,6 +22,8 @@ import type { TreeIdentity } from "../tree-options.ts";
 import { isLogSegment, stemOf, type ValuePointer } from "./value-pointer-format.ts";
 import { checkValueSegmentHeader, VALUE_SEGMENT_HEADER_BYTES, valueSegmentChecksum } from "./value-segment-format.ts";
 
+const ANNOUNCED_BYTES_MIN = 8 * 1024;
+
 export class ValueFile {
   readonly record: ValueFileRecord;
   /** No live table points to it: the last release deletes it. */
@@ -125,6 +127,8 @@ export class ValueFile {
     if (this.#isMapped) {
       const map = this.#map ?? this.#mapFile();
       if (offset + byteCount > map.length) throw corruption(this.#path, offset, "a value cut short");
+      // Otherwise a value that is not in memory would be read from the disk one page at a time.
+      if (byteCount >= ANNOUNCED_BYTES_MIN) this.#disk.willNeed(map, offset, offset + byteCount);
       return map.subarray(offset, offset + byteCount);
     }
     this.#file ??= this.#disk.open(this.#path, "read");
@@ -137,7 +141,7 @@ export class ValueFile {
     }
   }
 
-  #mapFile(): Uint8Array {
+  #mapFile(): Uint8Array<ArrayBuffer> {
     const map = this.#disk.map(this.#path);
     if (map.length !== this.record.fileBytes) {
       const mapped = map.length;

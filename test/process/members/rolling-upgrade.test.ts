@@ -3,6 +3,8 @@
  * while, with followers of the other. No node leads when it is ended: the earlier build drops what it still owes to others.
  */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { cli } from "../../cli/import/served-database.ts";
 import { isInHistory, type OldBuild, unpackBuild } from "../old-build.ts";
@@ -56,6 +58,35 @@ test.skipIf(!hasRelease)(
     await agreed(running);
     await load.pass(CALLS);
     await load.finish();
+  },
+  TEST_MS_MAX,
+);
+
+test.skipIf(!hasRelease)(
+  `an old node installs and reads a snapshot whose large values lie outside the tables${reason}`,
+  async () => {
+    const flags = ["--segment-bytes", "256KiB", "--log-retain-bytes", "0"];
+    const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, program: build?.main ?? "", flags });
+    cluster = running;
+    await running.replace(0, MAIN);
+    await running.handOver(0);
+    await running.kill(2);
+    const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
+    const values = keys.map((key) => key.padEnd(20_000, key));
+    const writer = await running.client([0]);
+    for (const [i, key] of keys.entries()) await writer.command("SET", key, values[i]!);
+    await writer.command("FLUSH");
+    writer.close();
+    const shardOf = (node: number): string => join(running.dataOf(node), "shard-0000");
+    const hasKept = (path: string) => readdirSync(path, { recursive: true }).some((name) => name.includes(".kept."));
+    while (!hasKept(shardOf(0))) await Bun.sleep(20);
+    await running.restart(2);
+    await running.caughtUp(0);
+    expect(hasKept(shardOf(2))).toBe(true);
+    await running.handOver(2);
+    const reader = await running.client([2]);
+    expect((await Promise.all(keys.map((key) => reader.command("GET", key)))).map(replyText)).toEqual(values);
+    reader.close();
   },
   TEST_MS_MAX,
 );

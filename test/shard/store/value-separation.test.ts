@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { CommandType, MODIFIER_NX } from "../../../src/record/command-format.ts";
+import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import type { ValueOptions } from "../../../src/storage/tree-options.ts";
 import { COLLECTED, EVERY_VALUE, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { BUCKET, command, KIB, put, ShardHarness } from "../shard-harness.ts";
@@ -288,4 +289,20 @@ test("what no table points into is removed by a start", () => {
   expect(namesOf(harness, "999.kept.evp")).toEqual([]);
   expect(namesOf(harness, ".values.evp")).toEqual([]);
   expectValues(harness, 0, 10);
+});
+
+test("collections keep up with a writer that leaves no idle time", () => {
+  const disk = new SimDisk(1, { capacityBytes: 1 << 30, sync: null });
+  const options = { ...separated({ ...LARGE_VALUES, collectBelow: 0.5 }), stepBytes: KIB, replayBytesMax: 128 * KIB };
+  using harness = new ShardHarness({ directory: "/data", disk, options });
+  const rounds = 300;
+  for (let i = 0; i < rounds; i++) {
+    // One key of each segment is never overwritten.
+    harness.run(put(`k${i}`, value(`${i}`)), ...Array.from({ length: 4 }, () => put("hot", value("hot"))));
+    harness.release(harness.lastIndex);
+    for (let step = 0; step < 4; step++) harness.shard.backgroundStep();
+  }
+  const { valueFileBytes } = harness.shard.currentParts!.tree.stats();
+  expect(valueFileBytes).toBeLessThan(3 * rounds * VALUE_BYTES);
+  expectValues(harness, 0, rounds);
 });
