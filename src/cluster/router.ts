@@ -14,7 +14,7 @@ import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record
 import type { Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
 import { encodePuts, encodeTransaction, type Transaction, type Words } from "../record/transaction-format.ts";
-import { Commits } from "./commit/commits.ts";
+import { Commits, type KeyOrigin } from "./commit/commits.ts";
 import {
   type BucketWork,
   type Bulk,
@@ -48,8 +48,6 @@ import {
 } from "./routing/transaction-command.ts";
 import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
 import { LONG_BYTES_MIN } from "./writes/copy-weight.ts";
-
-type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
 const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
 
@@ -169,11 +167,13 @@ export class Router implements Keys {
     tag: number,
     options?: WriteOptions,
   ): void {
+    const origin = { ordering, bucket, waiter, tag };
+    if (this.commits.runPuts(origin, transaction, options))
+      return this.keyUse.countTransaction(bucket.name, transaction);
     const keys = checkedKeys(transaction);
     if ("kind" in keys) return waiter.resolve(tag, keys);
     if (transaction.operations.some((one) => one.kind === "write" && !isCommandAgreed(one.type, this.#node.features)))
       return waiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
-    const origin = { ordering, bucket, waiter, tag };
     const { keyOrder } = ordering;
     const followsAll =
       keyOrder !== null && !isUnlogged(transaction, options) && areTogether(this.#node.tokens, bucket, keys);
@@ -284,10 +284,13 @@ export class Router implements Keys {
     const { count, starts, ends } = pairs;
     const putCount = count >>> 1;
     const byteCount = ends[count - 1]! - starts[1]!;
-    if (bucket.id === 0 || ordering.keyOrder !== null || this.keyUse.isOn || byteCount >= LONG_BYTES_MIN) return false;
+    if (bucket.id === 0 || this.keyUse.isOn || byteCount >= LONG_BYTES_MIN) return false;
     if (byteCount + putCount * KEY_OVERHEAD_BYTES > this.#node.commonValueBytesMax) return false;
     const lane = this.#laneOf(bucket, wordAt(pairs, 1));
-    for (let i = 3; i < count; i += 2) if (this.#laneOf(bucket, wordAt(pairs, i)) !== lane) return false;
+    for (let i = 3; i < count; i += 2)
+      if (this.#laneOf(bucket, wordAt(pairs, i)) !== lane)
+        return this.commits.runPuts({ ordering, bucket, waiter, tag: 0 }, pairs);
+    if (ordering.keyOrder !== null) return false;
     const write = this.#puts.set(CommandType.transaction, wordAt(pairs, 1), encodePuts(pairs));
     write.isLight = true;
     write.putCount = putCount;

@@ -15,7 +15,7 @@ import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import { NewVersion } from "../bridge/memtable/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { CommandReader } from "../record/command-format.ts";
-import type { PartWrite } from "../record/system/commit-format.ts";
+import type { KeyPlace, WritePlace } from "../record/system/commit-lists-format.ts";
 import { FOREIGN_ORIGIN, isVisible } from "../record/version.ts";
 import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./store/fences.ts";
@@ -159,13 +159,13 @@ export class CommandContext implements KeyContext {
   }
 
   /** Like `set`, with the stamp that another shard has given to a transaction. */
-  setAt(stamp: Stamp, bucket: number, key: Uint8Array, { value, expiryMs, cause }: PartWrite): void {
-    const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
-    this.store.readPoints.noteCommitted(stamp, bucket, key);
+  setAt(stamp: Stamp, key: KeyPlace, keyHash: number, { value, expiryMs, cause }: WritePlace): void {
+    const version = this.#versionOf(key.bucket, key.bytes, key.start, key.end, keyHash);
+    this.store.readPoints.noteCommitted(stamp, key.bucket, key);
     version.setStamp(stamp.high, stamp.low, FOREIGN_ORIGIN);
     version.cause = cause;
     if (value === null) version.setTombstone();
-    else version.setValue(value, 0, value.length, expiryMs);
+    else version.setValue(value.bytes, value.start, value.end, expiryMs);
     assert(this.store.write(version), "the caller has checked that there is room");
   }
 

@@ -31,8 +31,13 @@ test("crashes, partitions and lost messages break no promise", async () => {
   expect(result.callCount).toBeGreaterThan(SEED_COUNT * 50);
   expect(result.restartCount).toBeGreaterThan(SEED_COUNT);
   expect(result.renewalCount).toBeGreaterThan(0);
-  expect(result.mergedCount).toBeGreaterThan(0);
   expect(result.undecidedCount).toBe(0);
+});
+
+test("transactions that share a commit break no promise", async () => {
+  const result = await runSeeds("transfers", 2);
+  expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
+  expect(result.mergedCount).toBeGreaterThan(0);
 });
 
 test("a bucket that is emptied again and again while leaders change keeps the order of every connection", async () => {

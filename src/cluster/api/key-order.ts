@@ -5,6 +5,7 @@
  * unanswered requests of a connection, and so the length of these queues. Main thread only.
  */
 import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { HashTable } from "../../core/hash-table.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 
 /** Submits an operation, and calls `done` when later ones on its keys may follow. */
@@ -27,15 +28,34 @@ export function inKeyOrder(
   start: Start,
   followsAll = false,
 ): void {
+  inHashOrder(
+    connection,
+    keys.map((key) => orderHash(key)),
+    start,
+    followsAll,
+  );
+}
+
+export function orderHash(bytes: Uint8Array, start = 0, end = bytes.length): number {
+  return murmur3(bytes, start, end, 0) | 0;
+}
+
+/** Like `inKeyOrder`, for the `orderHash` of each key. */
+export function inHashOrder(
+  connection: { keyOrder: KeyOrder | null },
+  hashes: readonly number[],
+  start: Start,
+  followsAll = false,
+): void {
   connection.keyOrder ??= new KeyOrder(() => {
     connection.keyOrder = null;
   });
-  connection.keyOrder.add(keys, start, followsAll);
+  connection.keyOrder.add(hashes, start, followsAll);
 }
 
 export class KeyOrder {
   /** The last entry with each key, by its hash. */
-  readonly #last = new Map<number, Entry>();
+  readonly #last = new HashTable<Entry>();
   /** The open entries since the last one with `followsAll`, that one included. */
   readonly #recent = new Set<Entry>();
   readonly #ready: Entry[] = [];
@@ -49,7 +69,7 @@ export class KeyOrder {
 
   /** Whether an operation on this key must be queued. The operation that is being started does not wait for itself. */
   holds({ bytes, start, end }: ByteRange): boolean {
-    return !this.#isStarting && this.#last.has(murmur3(bytes, start, end, 0) | 0);
+    return !this.#isStarting && this.#last.get(orderHash(bytes, start, end)) !== undefined;
   }
 
   /** Whether a plain write must be queued, whatever its key. */
@@ -57,14 +77,10 @@ export class KeyOrder {
     return !this.#isStarting;
   }
 
-  add(keys: readonly Uint8Array[], start: Start, followsAll: boolean): void {
-    const hashes = keys.map((key) => murmur3(key, 0, key.length, 0) | 0);
+  add(hashes: readonly number[], start: Start, followsAll: boolean): void {
     const entry: Entry = { hashes, start, followers: [], awaitedCount: 0 };
     this.#openCount += 1;
-    for (const hash of hashes) {
-      follow(entry, this.#last.get(hash));
-      this.#last.set(hash, entry);
-    }
+    for (const hash of hashes) follow(entry, this.#last.set(hash, entry));
     if (followsAll) {
       for (const earlier of this.#recent) follow(entry, earlier);
       this.#recent.clear();
@@ -76,7 +92,7 @@ export class KeyOrder {
 
   #end(entry: Entry): void {
     this.#recent.delete(entry);
-    for (const hash of entry.hashes) if (this.#last.get(hash) === entry) this.#last.delete(hash);
+    for (const hash of entry.hashes) this.#last.delete(hash, entry);
     for (const follower of entry.followers) if (--follower.awaitedCount === 0) this.#ready.push(follower);
     if (--this.#openCount === 0) this.#emptied();
     this.#startReady();

@@ -27,6 +27,7 @@ import {
   encodeDecision,
   encodeLock,
   encodeReference,
+  type Lock,
   lockAnswerIn,
   WaitPolicy,
   Wanted,
@@ -34,6 +35,7 @@ import {
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import { keptForm, NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { CallType, type ConnectionOrdering } from "../api/operation.ts";
+import { noteOwnLock } from "../locks/claims.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 import { type Part, partBytes } from "./plan.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
@@ -178,7 +180,12 @@ export class Attempt {
   *stage(parts: readonly Part[]): Steps<Ending | null> {
     if (!this.fits(parts)) return done(TOO_LARGE);
     for (const part of parts.filter(({ writes }) => writes.length > 0)) {
-      const work = stepCommand(CommandType.stagePart, this.#terms.id.stream, part.number, this.#encoded(part));
+      const work = stepCommand(
+        CommandType.stagePart,
+        this.#terms.id.stream,
+        part.number,
+        encodeLock(this.#lockOf(part)),
+      );
       part.writes.length = 0;
       const [answer = NIL] = yield [{ shard: part.shard, work }];
       if (answer.kind !== "ok") return this.#refused(part, answer);
@@ -194,7 +201,8 @@ export class Attempt {
       const refusal = yield* this.#checkUnique(shard);
       if (refusal !== null) return refusal;
     }
-    const decision = { stream, sequence, stamp: this.#newest, parts: this.#parts };
+    const parts = this.#parts.map(({ shard, writes, packed }) => ({ shard, writes: packed?.writes ?? writes }));
+    const decision = { stream, sequence, stamp: this.#newest, parts };
     const modifiers = commitModifiers(this.node.features);
     // Without the modifier, the stamp of the session's record is that of the transaction.
     const outcome = modifiers === 0 ? result : writtenAt(this.#newest, result);
@@ -234,7 +242,7 @@ export class Attempt {
     if (this.#finishes !== null) return this.#finishes;
     return this.#locked.splice(0).map((part) => {
       if (!this.isUnlogged) return abortOf(part.shard, this.#terms.id, part.number);
-      const body = this.#encoded({ ...part, keys: [] });
+      const body = encodeLock(this.#lockOf({ ...part, keys: [] }));
       return { shard: part.shard, work: { kind: "call", type: CallType.release, body } };
     });
   }
@@ -259,17 +267,19 @@ export class Attempt {
 
   #lockRequest(part: Part): ShardWork {
     const { id, ordering } = this.#terms;
-    const { shard, number } = part;
-    const body = this.#encoded(part);
+    const { shard, number, packed } = part;
+    const lock = this.#lockOf(part);
+    const body = encodeLock(lock, packed?.keys);
     if (this.isUnlogged) return { shard, ordering, work: { kind: "call", type: CallType.hold, body } };
+    if (packed !== null) noteOwnLock(lock, body, packed.bucket, packed.hashes);
     const once = number === 0 ? this.#once : undefined;
     return { shard, ordering, work: stepCommand(CommandType.lockPart, id.stream, number, body, once) };
   }
 
-  #encoded({ number: part, keys, ranges, waitPolicy, writes: staged }: Part): Uint8Array {
+  #lockOf({ number: part, keys, ranges, waitPolicy, writes: staged }: Part): Lock {
     const { stream, sequence } = this.#terms.id;
     const leaseMs = this.#leaseMs;
-    return encodeLock({ sequence, stream, part, home: this.#home, leaseMs, waitPolicy, keys, ranges, staged });
+    return { sequence, stream, part, home: this.#home, leaseMs, waitPolicy, keys, ranges, staged };
   }
 
   #takeAnswer(part: Part, result: Result): Ending | null {

@@ -5,11 +5,14 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
+import type { PutWords } from "../../record/system/commit-lists-format.ts";
 import { awaited } from "../../core/waiting.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
-import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
+import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
+import { inHashOrder } from "../api/key-order.ts";
 import type { BucketRef } from "../api/request.ts";
-import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
+import type { WriteOptions } from "../api/write.ts";
+import type { Dispatcher, Origin, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import { type Level, needsOneOrder } from "../../core/levels.ts";
 import { ABANDONED, ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "../api/operation.ts";
@@ -19,6 +22,7 @@ import { runBulk } from "./bulk-steps.ts";
 import type { BucketWork, Bulk, CommitJob } from "./job.ts";
 import { MergeQueue } from "./merge-queue.ts";
 import { type Member, runMerged } from "./merged-steps.ts";
+import { PackedPuts, runPacked, takesPackedPuts } from "./packed-puts.ts";
 import { deliver, runSteps, type ShardWork, type Steps } from "./steps.ts";
 
 /** The pause before the third and later attempts. */
@@ -27,6 +31,8 @@ const IDLE_STREAMS_MAX = 4096;
 const SEQUENCE_MAX = 0xffff_ffff;
 /** With more keys in open transactions, further large ones wait. The port limits the others. */
 const OPEN_KEYS_MAX = 2 * TRANSACTION_KEYS_MAX;
+
+export type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
 /** A CommitJob or a Bulk. */
 interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "options"> {
@@ -66,10 +72,42 @@ export class Commits {
   }
 
   run(ordering: ConnectionOrdering, job: CommitJob, answer: Done): void {
-    if (!job.isMergeable || ordering.writeLevel === "all" || !this.#node.features.isAgreed(Feature.twoPhaseCommit))
-      return runSteps(this.#dispatcher, this.#run(ordering, taskOf(job), answer));
-    const followsOthers = ordering.slowCount > 0 || this.#dispatcher.lookUps.any;
-    this.#queue.add(ordering, job, followsOthers, this.#opened(job, answer));
+    if (job.isMergeable && this.#mayQueue(ordering)) this.#enqueue(ordering, job, this.#opened(job, answer));
+    else runSteps(this.#dispatcher, this.#run(ordering, taskOf(job), answer));
+  }
+
+  /**
+   * Takes a transaction or the words of an MSET on the short path of packed-puts.ts, in the order of its connection.
+   * Returns false, and does nothing, if it needs the general path.
+   */
+  runPuts(
+    { ordering, bucket, waiter, tag }: KeyOrigin,
+    given: Transaction | PutWords,
+    options?: WriteOptions,
+  ): boolean {
+    const { tokens } = this.#node;
+    if (tokens.shardCount === 1 || !takesPackedPuts(bucket) || options?.once !== undefined) return false;
+    if (!this.#mayQueue(ordering)) return false;
+    const { bytesMax } = this.#queue;
+    const puts =
+      "starts" in given ? PackedPuts.ofWords(tokens, bucket, given) : PackedPuts.of(tokens, bucket, given, bytesMax);
+    if (puts === null || puts.repeatsKey || puts.shards.length === 1 || puts.byteCount > bytesMax) return false;
+    inHashOrder(ordering, puts.hashes, (done) => {
+      const answer = (result: Result): void => {
+        waiter.resolve(tag, result);
+        done();
+      };
+      this.#enqueue(ordering, puts, this.#opened({ keyCount: puts.hashes.length, options }, answer));
+    });
+    return true;
+  }
+
+  #mayQueue({ writeLevel }: ConnectionOrdering): boolean {
+    return writeLevel !== "all" && this.#node.features.isAgreed(Feature.twoPhaseCommit);
+  }
+
+  #enqueue(ordering: ConnectionOrdering, work: CommitJob | PackedPuts, answer: Done): void {
+    this.#queue.add(ordering, work, ordering.slowCount > 0 || this.#dispatcher.lookUps.any, answer);
   }
 
   runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: Done): void {
@@ -223,9 +261,18 @@ function taskOf(job: CommitJob): Task {
 }
 
 /** All members have the same buckets. */
-function mergedTask(members: readonly Member[]): Task {
-  const steps = (attempt: Attempt): Steps<Ending> => runMerged(attempt, members);
-  return { buckets: members[0]!.job.buckets, keyCount: 0, isUnlogged: false, options: undefined, steps };
+function mergedTask(members: readonly Member[] | readonly PackedPuts[]): Task {
+  const [first] = members;
+  const isPacked = first instanceof PackedPuts;
+  const steps = (attempt: Attempt): Steps<Ending> =>
+    isPacked ? runPacked(attempt, members as readonly PackedPuts[]) : runMerged(attempt, members as readonly Member[]);
+  return {
+    buckets: isPacked ? new Set([first.bucket.name]) : first!.job.buckets,
+    keyCount: 0,
+    isUnlogged: false,
+    options: undefined,
+    steps,
+  };
 }
 
 function isLarge({ keyCount }: Task): boolean {

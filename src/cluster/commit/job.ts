@@ -7,7 +7,8 @@ import { transactionKeys } from "../../keys/command-keys.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
-import { type LockedKey, Wanted } from "../../record/system/commit-format.ts";
+import { Wanted } from "../../record/system/commit-format.ts";
+import type { LockedKey } from "../../record/system/commit-lists-format.ts";
 import type { Result } from "../../record/result.ts";
 import {
   type Condition,
@@ -22,8 +23,6 @@ import type { WriteOptions } from "../api/write.ts";
 /** One use of a key. The bucket is a name. */
 export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };
 
-export type Put = Extract<TransactionOperation, { kind: "write" }>;
-
 export interface CommitJob {
   /** The first key determines the home shard. A key may occur several times. */
   uses(): Iterable<KeyUse>;
@@ -37,8 +36,6 @@ export interface CommitJob {
   readonly options: WriteOptions | undefined;
   /** Whether it may share a commit with others (merge-queue.ts). */
   readonly isMergeable: boolean;
-  /** Its operations, if all are plain puts and it has no condition. Each is one of its uses. */
-  readonly puts: readonly Put[] | null;
   /** Yields after each operation, so that a long one can be interrupted. After an error nothing is written. */
   evaluate(workspace: Workspace): Iterator<void, Result>;
 }
@@ -107,7 +104,6 @@ export function transactionJob(bucket: string, transaction: Transaction, options
     isUnlogged: readsOnly,
     options,
     isMergeable: isPlain && !readsOnly && keyCount <= TRANSACTION_OPERATIONS_MAX,
-    puts: conditions.length === 0 && operations.every(isPut) ? operations : null,
     evaluate: (workspace) => evaluate(workspace, bucket, transaction),
   };
 }
@@ -126,17 +122,12 @@ export function lockedJob(work: LockedWork): CommitJob {
     isUnlogged: !work.keys.some(({ isExclusive }) => isExclusive),
     options: undefined,
     isMergeable: false,
-    puts: null,
     *evaluate(workspace) {
       yield;
       const result = work.run(workspace);
       return workspace.excess ?? result;
     },
   };
-}
-
-function isPut(operation: TransactionOperation): operation is Put {
-  return operation.kind === "write" && operation.type === CommandType.put && operation.toBucket === undefined;
 }
 
 function* evaluate(

@@ -27,7 +27,7 @@ import type { Dispatcher } from "../routing/dispatcher.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { GroupState } from "../group/group-state.ts";
 import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
-import type { Claim } from "../locks/claims.ts";
+import { type Claim, lockClaim } from "../locks/claims.ts";
 import { decodeLockReports, encodeLockReports, type LockReport } from "../locks/lock-report-format.ts";
 import type { HeldLock } from "../locks/commit-locks.ts";
 import { ReadResults, TOO_MUCH_READ } from "./read-results.ts";
@@ -62,7 +62,7 @@ function hold({ group, body, answer }: ArrivedCall): void {
   const admission = group.admission!;
   const lock = decodeLock(body);
   if (isFenced(group, lock)) return answer(FENCED);
-  locks.current().add(commitKey(lock.stream, lock.part), body, "hold", lock);
+  locks.current().add(commitKey(lock.stream, lock.part), body, "hold", lockClaim(lock));
   locks.any = true;
   const reads = new ReadResults(lock.keys.length, ANSWER_BYTES_MAX, (found) => {
     const stamp = firstStampAt(admission.readingMs());

@@ -4,13 +4,8 @@
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import {
-  type LockedKey,
-  type LockedRange,
-  WaitPolicy,
-  Wanted,
-  type PartWrite,
-} from "../../record/system/commit-format.ts";
+import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
+import type { EncodedList, LockedKey, LockedRange, PartWrite } from "../../record/system/commit-lists-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
@@ -28,7 +23,6 @@ export interface PlannedKey extends Mutable<LockedKey> {
   /** The index of its part in the plan, and its position there. */
   part: number;
   position: number;
-  useCount: number;
   /** In a merged commit: the first member that uses it. */
   firstUser: object | null;
 }
@@ -48,10 +42,20 @@ export interface Part {
   found: Result[];
   /** The writes that are not staged. */
   readonly writes: PartWrite[];
+  /** Stands for `keys` and `writes` in a part of packed puts (packed-puts.ts). */
+  readonly packed: PackedPart | null;
+}
+
+interface PackedPart {
+  readonly bucket: number;
+  /** The hash of each key in a claim. */
+  readonly hashes: readonly number[];
+  readonly keys: EncodedList;
+  readonly writes: EncodedList;
 }
 
 export function newPart(shard: number, ranges: readonly LockedRange[], waitPolicy: number): Part {
-  return { number: 0, shard, keys: [], ranges, waitPolicy, byteCount: 0, found: [], writes: [] };
+  return { number: 0, shard, keys: [], ranges, waitPolicy, byteCount: 0, found: [], writes: [], packed: null };
 }
 
 export class Plan {
@@ -86,7 +90,6 @@ export class Plan {
         shard,
         part: 0,
         position: 0,
-        useCount: 0,
         firstUser: null,
       };
       keys.set(name, planned);
@@ -97,7 +100,6 @@ export class Plan {
     planned.wanted |= ref.settings.integrity === "ledger" ? wanted | Wanted.metadata : wanted;
     planned.addedBytes = Math.min(U32_MAX, planned.addedBytes + addedBytes);
     planned.mark ??= mark;
-    planned.useCount += 1;
     return planned;
   }
 

@@ -3,22 +3,24 @@
  * are checked when a lock is taken, because later steps must not fail. Main thread only.
  */
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import type { HybridClock } from "../../core/stamp.ts";
+import type { HybridClock, Stamp } from "../../core/stamp.ts";
 import { bytesIn, type Command, CommandType } from "../../record/command-format.ts";
 import {
   decodeDecision,
   decodeFinish,
   decodeLock,
-  type Finish,
   type Lock,
-  type PartWrite,
+  lockPlaces,
   sequenceOf,
+  stampIn,
 } from "../../record/system/commit-format.ts";
+import { type WritePlace, writePlaces } from "../../record/system/commit-lists-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Amount, BucketUsage } from "../writes/bucket-usage.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { GroupState } from "./group-state.ts";
 import { WATCHED_CHANGED, type WatchedKeys } from "../writes/watched-keys.ts";
+import { lockClaim, ownClaim } from "../locks/claims.ts";
 import type { HeldLock } from "../locks/commit-locks.ts";
 
 export class StepAdmission {
@@ -59,23 +61,23 @@ export class StepAdmission {
     const { locks } = this.#group;
     const key = bytesIn(step.key);
     const value = bytesIn(step.value);
-    if (step.type === CommandType.lockPart) return this.#lock(key, slabCopy(value));
+    if (step.type === CommandType.lockPart) {
+      const own = ownClaim(step.value);
+      return this.#lock(key, own === undefined ? slabCopy(value) : value, own);
+    }
     const held = locks.current().find(key, sequenceOf(value));
     if (held === null) return null;
-    if (step.type === CommandType.stagePart) this.#endWatches(held, decodeLock(value).staged);
-    else if (step.type === CommandType.finishPart) this.#end(held, decodeFinish(value));
-    else if (step.type === CommandType.decideCommit) {
-      const { stamp, parts } = decodeDecision(value);
-      this.#end(held, { stamp, writes: parts[0]?.writes ?? [] });
-    }
+    if (this.#watched.any) this.#endWatches(held, writesOf(step.type, value));
+    if (step.type === CommandType.finishPart || step.type === CommandType.decideCommit) this.#end(held, stampIn(value));
     return null;
   }
 
-  #lock(recordKey: Uint8Array, value: Uint8Array): Result | null {
-    const lock = decodeLock(value);
+  #lock(recordKey: Uint8Array, value: Uint8Array, claim = lockClaim(decodeLock(value))): Result | null {
+    const lock = claim.lock!;
     const { locks, term } = this.#group;
-    if (isFenced(this.#group, lock)) return FENCED;
-    for (const locked of lock.keys) {
+    const keys = claim.sample === undefined || this.#usage.hasQuotas ? lock.keys : [claim.sample];
+    if (isFenced(this.#group, { keys, ranges: lock.ranges })) return FENCED;
+    for (const locked of keys) {
       const { bucket, key, mark, addedBytes } = locked;
       const outdated = this.#group.schemas.lockRefusal(locked);
       if (outdated !== null) return outdated;
@@ -83,21 +85,20 @@ export class StepAdmission {
       const full = addedBytes === 0 ? null : this.#usage.lockRefusal(bucket, key, addedBytes);
       if (full !== null) return full;
     }
-    locks.current().add(recordKey, value, "proposed", lock).sinceMs = this.#group.newestStampMs;
+    locks.current().add(recordKey, value, "proposed", claim).sinceMs = this.#group.newestStampMs;
     locks.any = true;
     return null;
   }
 
-  #end(held: HeldLock, { stamp, writes }: Omit<Finish, "sequence">): void {
+  #end(held: HeldLock, stamp: Stamp | null): void {
     // The next write of a key must be newer than the transaction.
     if (stamp !== null) this.#clock.observe(stamp.high, stamp.low);
-    this.#endWatches(held, writes);
     held.isEnding = true;
     this.#group.locks.changed();
   }
 
-  #endWatches({ lock }: HeldLock, writes: readonly PartWrite[]): void {
-    if (!this.#watched.any) return;
+  #endWatches({ lock }: HeldLock, writes: readonly WritePlace[]): void {
+    if (writes.length === 0) return;
     const { keys } = lock;
     for (const { position } of writes) {
       const locked = keys[position];
@@ -106,6 +107,14 @@ export class StepAdmission {
   }
 }
 
-export function isFenced({ fences }: GroupState, { keys, ranges }: Lock): boolean {
+/** The writes that a step brings to the part of its key. */
+function writesOf(type: CommandType, value: Uint8Array): readonly WritePlace[] {
+  if (type === CommandType.stagePart) return writePlaces(lockPlaces(value).staged);
+  if (type === CommandType.finishPart) return writePlaces(decodeFinish(value).writes);
+  const home = type === CommandType.decideCommit ? decodeDecision(value).parts[0] : undefined;
+  return home === undefined ? [] : writePlaces(home.writes);
+}
+
+export function isFenced({ fences }: GroupState, { keys, ranges }: Pick<Lock, "keys" | "ranges">): boolean {
   return keys.some(({ bucket }) => fences.has(bucket)) || ranges.some(({ bucket }) => fences.has(bucket));
 }

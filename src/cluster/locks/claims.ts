@@ -3,13 +3,15 @@
  * claims on a key conflict unless both are shared. Keys are compared by their hashes, so a collision causes a needless
  * wait. Main thread only.
  */
-import { compareBytes } from "../../core/bytes/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { HashTable } from "../../core/hash-table.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { encodedKeys } from "../../keys/command-keys.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
-import { decodeLock, type Lock, type LockedKey, type LockedRange } from "../../record/system/commit-format.ts";
+import { compactLock, decodeLock, type Lock, Wanted } from "../../record/system/commit-format.ts";
+import type { LockedKey, LockedRange } from "../../record/system/commit-lists-format.ts";
 import { bucketOf, CallType, keyOf, type Work } from "../api/operation.ts";
 
 type KeyClaim = Pick<LockedKey, "bucket" | "key" | "isExclusive">;
@@ -21,6 +23,23 @@ export interface Claim {
   readonly areExclusive: readonly boolean[];
   /** Null for an operation that takes no lock. */
   readonly lock: Lock | null;
+  /** If all keys of the lock differ only in their bytes: a key that stands for them, so that they stay encoded. */
+  readonly sample?: LockedKey | undefined;
+}
+
+/** The locks of this node's coordinators, by their bytes. A leader on the same node need not decode them. */
+const OWN_CLAIMS = new WeakMap<Uint8Array, Claim>();
+
+/** Notes a lock for plain puts of the keys with these hashes. Its bytes must not change afterwards. */
+export function noteOwnLock(head: Lock, encoded: Uint8Array, bucket: number, hashes: readonly number[]): void {
+  const lock = compactLock(head, encoded);
+  const sample = { bucket, key: EMPTY_BYTES, isExclusive: true, wanted: Wanted.nothing, addedBytes: 0, mark: null };
+  OWN_CLAIMS.set(encoded, compactClaim({ hashes, areExclusive: hashes.map(() => true), sample }, lock));
+}
+
+/** The claim of an encoded lock, if this node has made these very bytes. */
+export function ownClaim({ bytes }: ByteRange): Claim | undefined {
+  return OWN_CLAIMS.get(bytes);
 }
 
 export function lockClaim(lock: Lock): Claim {
@@ -28,10 +47,11 @@ export function lockClaim(lock: Lock): Claim {
 }
 
 /** The same claim without an object for each key. `lock` is compact. */
-export function compactClaim({ hashes, areExclusive }: Claim, lock: Lock): Claim {
+export function compactClaim({ hashes, areExclusive, sample }: Omit<Claim, "keys" | "lock">, lock: Lock): Claim {
   return {
     hashes,
     areExclusive,
+    sample,
     lock,
     get keys() {
       return lock.keys;
@@ -44,7 +64,8 @@ export function claimOf(work: Work): Claim | null {
   if (work.kind === "call") return work.type === CallType.hold ? lockClaim(decodeLock(work.body)) : null;
   const bucket = bucketOf(work);
   const isExclusive = work.kind === "write";
-  if (isExclusive && work.type === CommandType.lockPart) return lockClaim(decodeLock(bytesIn(work.value)));
+  if (isExclusive && work.type === CommandType.lockPart)
+    return ownClaim(work.value) ?? lockClaim(decodeLock(bytesIn(work.value)));
   const key = keyOf(work);
   if (key === null || bucket === SYSTEM_BUCKET) return null;
   const keys = isExclusive && work.type === CommandType.transaction ? validKeys(bytesIn(work.value)) : [bytesIn(key)];
@@ -80,8 +101,8 @@ export function validKeys(transaction: Uint8Array): readonly Uint8Array[] {
 export class ClaimTable<Owner extends { readonly claim: Claim }> {
   readonly owners = new Set<Owner>();
   /** By the hash of a key. */
-  readonly #shared = new Map<number, Owner[]>();
-  readonly #exclusive = new Map<number, Owner[]>();
+  readonly #shared = new HashTable<Owner[]>();
+  readonly #exclusive = new HashTable<Owner[]>();
   readonly #withRanges = new Set<Owner>();
 
   /** Whether an owner has locked a whole bucket. */
@@ -112,7 +133,7 @@ export class ClaimTable<Owner extends { readonly claim: Claim }> {
     for (let i = 0; i < hashes.length; i++) {
       const table = areExclusive[i] ? this.#exclusive : this.#shared;
       const all = table.get(hashes[i]!)!;
-      if (all.length === 1) table.delete(hashes[i]!);
+      if (all.length === 1) table.delete(hashes[i]!, all);
       else all.splice(all.indexOf(owner), 1);
     }
   }

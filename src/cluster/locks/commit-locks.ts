@@ -52,15 +52,17 @@ export class CommitLocks {
     return held?.lock.sequence === sequence ? held : null;
   }
 
-  /** `decoded` points into `value`, which must not change. */
-  add(key: Uint8Array, value: Uint8Array, state: HeldLock["state"], decoded = decodeLock(value)): HeldLock {
+  /** `whole` is the claim of the lock in `value`. Their bytes must not change. */
+  add(key: Uint8Array, value: Uint8Array, state: HeldLock["state"], whole = lockClaim(decodeLock(value))): HeldLock {
+    const decoded = whole.lock!;
     const name = byteString(key);
+    const keys = whole.sample === undefined ? decoded.keys : [whole.sample];
     const writtenBuckets: number[] = [];
-    for (const { bucket, isExclusive } of decoded.keys)
+    for (const { bucket, isExclusive } of keys)
       if (isExclusive && !writtenBuckets.includes(bucket)) writtenBuckets.push(bucket);
-    const isLong = decoded.keys.length > DECODED_KEYS_MAX;
+    const isLong = keys.length > DECODED_KEYS_MAX;
     const lock = isLong ? compactLock(decoded, value) : decoded;
-    const claim = isLong ? compactClaim(lockClaim(decoded), lock) : lockClaim(decoded);
+    const claim = isLong ? compactClaim(whole, lock) : whole;
     const held = { claim, lock, writtenBuckets, state, isEnding: false, sinceMs: 0, seenMs: null, isRecovering: false };
     this.#remove(name);
     this.#locks.set(name, held);

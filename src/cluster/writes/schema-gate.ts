@@ -22,7 +22,7 @@ import { bytesIn, type Command, CommandType } from "../../record/command-format.
 import { errorResult, type Result } from "../../record/result.ts";
 import { SET_BUCKET, settingsIn } from "../../record/system/bucket-settings-format.ts";
 import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
-import type { LockedKey } from "../../record/system/commit-format.ts";
+import type { LockedKey } from "../../record/system/commit-lists-format.ts";
 import type { BucketSchema } from "../../record/system/schema-format.ts";
 import { Schema } from "../../schema/schema.ts";
 

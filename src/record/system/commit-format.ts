@@ -9,13 +9,8 @@
  * So the same few keys are written again and again. The values:
  *
  *   lock       u8 1, u32 sequence, u64 stream, u32 part, u16 home, u32 lease ms, u8 wait policy (WaitPolicy),
- *              u32 count, keys:    u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2, 32 with schema),
- *                                  u32 added bytes, blob key, (i64 mark), (u32 revision of the schema)
- *              u32 count, ranges:  u32 bucket, blob low, optional blob high, u32 expected count
- *              writes: the staged ones
+ *              keys, ranges, staged writes (commit-lists-format.ts)
  *   decision   u8 2, u32 sequence, u64 stream, u32 high, u32 low, u32 count, parts: u16 shard, writes
- *   writes     u32 count, each: u32 position of the key in the lock, u8 cause, u64 expiry, optional blob value
- *              (none: remove)
  *
  *   command         value                                                        result
  *   lockPart        lock                                                         a LockAnswer
@@ -31,18 +26,32 @@
  * Without it, as builds before the feature `commitAtLocks` wrote, the transaction gets the stamp of that command.
  *
  * Numbers are persisted: never reuse one. Decoders return views, and throw PROTOCOL. Any thread.
- *
- * Length: all steps share their parts, and one reader and writer.
  */
-import { ByteReader } from "../../core/bytes/byte-reader.ts";
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
-import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { CommandType } from "../command-format.ts";
 import { integerResult, type Result } from "../result.ts";
 import { decodeResult, encodeResult } from "../result-format.ts";
+import {
+  type EncodedList,
+  type KeyPlace,
+  type LockedKey,
+  type LockedRange,
+  type PartWrite,
+  READER,
+  readKey,
+  readKeyPlace,
+  readList,
+  readRange,
+  readWrite,
+  skipWrites,
+  taken,
+  writeKey,
+  writeList,
+  writeRange,
+  WRITER,
+  writeWrite,
+} from "./commit-lists-format.ts";
 
 const PREFIX = utf8("commit/");
 const KEY_BYTES = PREFIX.length + 12;
@@ -53,13 +62,6 @@ export const EPOCH_KEY = utf8("commit-epoch");
 export const MODIFIER_AT_LOCKS = 1;
 
 const KIND = { lock: 1, decision: 2, finish: 3, reference: 4 } as const;
-const EXCLUSIVE = 1;
-const MARKED = 2;
-const WANTED_SHIFT = 2;
-const WITH_SCHEMA = 32;
-/** The least length of a key, range, write or part. */
-const ITEM_BYTES_MIN = 6;
-const KEEP_BYTES_MAX = 64 * 1024;
 
 /** Bits that select the facts about a key that the answer to a lock contains. */
 export const Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 } as const;
@@ -77,35 +79,6 @@ export const WaitPolicy = {
   sole: 5,
 } as const;
 
-export interface LockedKey {
-  readonly bucket: number;
-  readonly key: Uint8Array;
-  readonly isExclusive: boolean;
-  readonly wanted: number;
-  /** The bytes that the transaction may add to the bucket, for its quota. */
-  readonly addedBytes: number;
-  /** The mark of the condition `untouched`. */
-  readonly mark: bigint | null;
-  /** The revision of the bucket's schema that the coordinator knows, if it knows one. */
-  readonly schemaRevision?: number | undefined;
-}
-
-/** A lock on a range is always shared. */
-export interface LockedRange {
-  readonly bucket: number;
-  readonly low: Uint8Array;
-  readonly high: Uint8Array | null;
-  readonly count: number;
-}
-
-export interface PartWrite {
-  readonly position: number;
-  readonly value: Uint8Array | null;
-  readonly expiryMs: number;
-  /** The CommandType that names the write in keyspace notifications. */
-  readonly cause: number;
-}
-
 export interface AttemptId {
   readonly stream: number;
   readonly sequence: number;
@@ -122,17 +95,27 @@ export interface Lock extends AttemptId {
   readonly staged: readonly PartWrite[];
 }
 
-export interface Decision extends AttemptId {
-  readonly stamp: Stamp;
-  /** Each part has the writes that are not staged. */
-  readonly parts: readonly { readonly shard: number; readonly writes: readonly PartWrite[] }[];
+type Writes = readonly PartWrite[] | EncodedList;
+
+/** The facts of a lock that a shard needs to apply it and to end it. */
+export interface LockPlaces {
+  readonly part: number;
+  readonly keys: readonly KeyPlace[];
+  readonly rangeCount: number;
+  readonly staged: EncodedList;
 }
 
-export interface Finish {
+export interface Decision<List extends Writes = Writes> extends AttemptId {
+  readonly stamp: Stamp;
+  /** Each part has the writes that are not staged. */
+  readonly parts: readonly { readonly shard: number; readonly writes: List }[];
+}
+
+export interface Finish<List extends Writes = Writes> {
   readonly sequence: number;
   /** Null for an abort. */
   readonly stamp: Stamp | null;
-  readonly writes: readonly PartWrite[];
+  readonly writes: List;
 }
 
 /** A shard's answer to a lock. */
@@ -146,9 +129,6 @@ export interface LockAnswer {
    */
   readonly found: readonly Result[];
 }
-
-const WRITER = new ByteWriter();
-const READER = new ByteReader("PROTOCOL", "a step of a commit");
 
 export function isCommitStep(type: CommandType): boolean {
   return type >= CommandType.lockPart && type <= CommandType.forgetCommit;
@@ -196,36 +176,51 @@ export function isLock(record: Uint8Array): boolean {
 export function checkCommitStep(type: CommandType, key: Uint8Array, value: Uint8Array): void {
   if (!isCommitStep(type)) return;
   if (!isCommitKey(key)) throw READER.invalid("an invalid key");
-  if (type === CommandType.lockPart || type === CommandType.stagePart) decodeLock(value);
+  if (type === CommandType.lockPart || type === CommandType.stagePart) lockPlaces(value);
   else if (type === CommandType.decideCommit) decodeDecision(value);
   else if (type === CommandType.finishPart) decodeFinish(value);
   else open(value, KIND.reference);
 }
 
-export function encodeLock({
-  sequence,
-  stream,
-  part,
-  home,
-  leaseMs,
-  waitPolicy,
-  keys,
-  ranges,
-  staged,
-}: Lock): Uint8Array {
+export function encodeLock(
+  { sequence, stream, part, home, leaseMs, waitPolicy, keys, ranges, staged }: Lock,
+  encodedKeys?: EncodedList,
+): Uint8Array {
   begin(KIND.lock, sequence);
   WRITER.u64(stream);
   WRITER.u32(part);
   WRITER.u16(home);
   WRITER.u32(leaseMs);
   WRITER.u8(waitPolicy);
-  writeList(keys, writeKey);
+  writeList(encodedKeys ?? keys, writeKey);
   writeList(ranges, writeRange);
   writeList(staged, writeWrite);
   return taken();
 }
 
 export function decodeLock(value: Uint8Array): Lock {
+  const { sequence, stream, part, home, leaseMs, waitPolicy } = readLockHead(value);
+  const keys = readList(readKey);
+  return {
+    sequence,
+    stream,
+    part,
+    home,
+    leaseMs,
+    waitPolicy,
+    keys,
+    ranges: readList(readRange),
+    staged: readList(readWrite),
+  };
+}
+
+/** Accepts the same values as `decodeLock`. */
+export function lockPlaces(value: Uint8Array): LockPlaces {
+  const { part } = readLockHead(value);
+  return { part, keys: readList(readKeyPlace), rangeCount: readList(readRange).length, staged: skipWrites() };
+}
+
+function readLockHead(value: Uint8Array): Omit<Lock, "keys" | "ranges" | "staged"> {
   return {
     sequence: open(value, KIND.lock),
     stream: READER.u64(),
@@ -233,9 +228,6 @@ export function decodeLock(value: Uint8Array): Lock {
     home: READER.u16(),
     leaseMs: READER.u32(),
     waitPolicy: READER.u8(),
-    keys: readList(readKey),
-    ranges: readList(readRange),
-    staged: readList(readWrite),
   };
 }
 
@@ -270,12 +262,12 @@ export function encodeDecision({ sequence, stream, stamp, parts }: Decision, out
   return taken();
 }
 
-export function decodeDecision(value: Uint8Array): Decision & { readonly outcome: Result | null } {
+export function decodeDecision(value: Uint8Array): Decision<EncodedList> & { readonly outcome: Result | null } {
   return {
     sequence: open(value, KIND.decision),
     stream: READER.u64(),
     stamp: { high: READER.u32(), low: READER.u32() },
-    parts: readList(() => ({ shard: READER.u16(), writes: readList(readWrite) })),
+    parts: readList(() => ({ shard: READER.u16(), writes: skipWrites() })),
     outcome: READER.remaining === 0 ? null : decodeResult(READER),
   };
 }
@@ -289,11 +281,19 @@ export function encodeFinish({ sequence, stamp, writes }: Finish): Uint8Array {
   return taken();
 }
 
-export function decodeFinish(value: Uint8Array): Finish {
+export function decodeFinish(value: Uint8Array): Finish<EncodedList> {
   const sequence = open(value, KIND.finish);
   const isCommitted = READER.flag();
   const stamp = { high: READER.u32(), low: READER.u32() };
-  return { sequence, stamp: isCommitted ? stamp : null, writes: readList(readWrite) };
+  return { sequence, stamp: isCommitted ? stamp : null, writes: skipWrites() };
+}
+
+/** Reads only the stamp of a decision or a finish; null for an abort. */
+export function stampIn(value: Uint8Array): Stamp | null {
+  const isFinish = value[0] === KIND.finish;
+  open(value, isFinish ? KIND.finish : KIND.decision);
+  if (!isFinish) READER.u64();
+  return isFinish && !READER.flag() ? null : { high: READER.u32(), low: READER.u32() };
 }
 
 /** The value of `resolveCommit` and `forgetCommit`. */
@@ -335,69 +335,8 @@ function begin(kind: number, sequence: number): void {
   WRITER.u32(sequence);
 }
 
-function taken(): Uint8Array {
-  const bytes = slabCopy(WRITER.written());
-  WRITER.reset(KEEP_BYTES_MAX);
-  return bytes;
-}
-
 /** Returns the sequence. */
 function open(value: Uint8Array, kind: number): number {
   if (READER.over(value).u8() !== kind) throw READER.invalid("a value of another kind");
   return READER.u32();
-}
-
-function writeList<Item>(items: readonly Item[], write: (item: Item) => void): void {
-  WRITER.u32(items.length);
-  for (const item of items) write(item);
-}
-
-function readList<Item>(read: () => Item): Item[] {
-  const items: Item[] = [];
-  for (let left = READER.count(ITEM_BYTES_MIN); left > 0; left--) items.push(read());
-  return items;
-}
-
-function writeKey({ bucket, key, isExclusive, wanted, addedBytes, mark, schemaRevision }: LockedKey): void {
-  const optional = (mark === null ? 0 : MARKED) | (schemaRevision === undefined ? 0 : WITH_SCHEMA);
-  WRITER.u32(bucket);
-  WRITER.u8((isExclusive ? EXCLUSIVE : 0) | optional | (wanted << WANTED_SHIFT));
-  WRITER.u32(addedBytes);
-  WRITER.blob(key);
-  if (mark !== null) WRITER.i64(mark);
-  if (schemaRevision !== undefined) WRITER.u32(schemaRevision);
-}
-
-function readKey(): LockedKey {
-  const bucket = READER.u32();
-  if (bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET) throw READER.invalid("a key of a hidden bucket");
-  const flags = READER.u8();
-  const addedBytes = READER.u32();
-  const key = READER.blob();
-  const mark = (flags & MARKED) === 0 ? null : READER.i64();
-  const schemaRevision = (flags & WITH_SCHEMA) === 0 ? undefined : READER.u32();
-  const wanted = (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT;
-  return { bucket, key, isExclusive: (flags & EXCLUSIVE) !== 0, wanted, addedBytes, mark, schemaRevision };
-}
-
-function writeRange({ bucket, low, high, count }: LockedRange): void {
-  WRITER.u32(bucket);
-  WRITER.blob(low);
-  WRITER.optionalBlob(high);
-  WRITER.u32(count);
-}
-
-function readRange(): LockedRange {
-  return { bucket: READER.u32(), low: READER.blob(), high: READER.optionalBlob(), count: READER.u32() };
-}
-
-function writeWrite({ position, cause, value, expiryMs }: PartWrite): void {
-  WRITER.u32(position);
-  WRITER.u8(cause);
-  WRITER.u64(expiryMs);
-  WRITER.optionalBlob(value);
-}
-
-function readWrite(): PartWrite {
-  return { position: READER.u32(), cause: READER.u8(), expiryMs: READER.u64(), value: READER.optionalBlob() };
 }

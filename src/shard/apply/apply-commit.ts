@@ -8,12 +8,14 @@
  *
  * Each function returns null if there is no room, and then has written nothing. Shard thread.
  */
+import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
 import { viewOf } from "../../core/bytes/bytes.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { MAX_STAMP, type Stamp, stampOf } from "../../core/stamp.ts";
-import { CommandType, FLAG_SESSION } from "../../record/command-format.ts";
+import { type ByteRange, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import {
   decodeDecision,
   decodeFinish,
@@ -25,10 +27,13 @@ import {
   isLock,
   type Lock,
   lockAnswerResult,
-  type PartWrite,
+  type LockPlaces,
+  lockPlaces,
   sequenceOf,
   streamPrefix,
+  Wanted,
 } from "../../record/system/commit-format.ts";
+import { type EncodedList, writePlaces } from "../../record/system/commit-lists-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { keepOutcome, knownOutcome, OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -37,6 +42,8 @@ import { keyRange } from "../store/key-range.ts";
 import { readLocked } from "./locked-reads.ts";
 
 const EPOCH_BYTES = 4;
+/** One for the thread. */
+const AHEAD = new KeysAhead();
 const OUT_OF_PLACE = errorResult("INVALID_ARGUMENT", "a step of a commit belongs to a record of the system bucket");
 
 const STEPS = {
@@ -66,16 +73,20 @@ export function applyCommitStep(context: CommandContext): Result | null {
  */
 function applyLockPart(context: CommandContext): Result | null {
   const { command } = context;
-  const lock = decodeLock(command.value());
+  const { part, keys, rangeCount } = lockPlaces(command.value());
   if (!setRecord(context, command.value())) return null;
   if (!context.wantsResults) return OK;
   const known = (command.flags & FLAG_SESSION) === 0 ? null : knownOutcome(context);
   if (known !== null) return known;
   const stamp = stampOf(command);
   const { withUnique } = context.store.settings;
+  const epoch = part === 0 ? epochOf(context) : 0;
+  if (withUnique.size === 0 && rangeCount === 0 && keys.every(({ wanted }) => wanted === Wanted.nothing))
+    return lockAnswerResult({ stamp, epoch, found: keys.map(() => NIL) });
+  const lock = decodeLock(command.value());
   const needsCheck = withUnique.size > 0 && lock.keys.some((key) => key.isExclusive && withUnique.has(key.bucket));
   const found = needsCheck ? [...readLocked(context, lock), OK] : readLocked(context, lock);
-  return lockAnswerResult({ stamp, epoch: lock.part === 0 ? epochOf(context) : 0, found });
+  return lockAnswerResult({ stamp, epoch, found });
 }
 
 /** The locks in this shard of the attempt that the command names. Only a leader needs them. */
@@ -92,7 +103,7 @@ export function locksOfAttempt({ command, store, wantsResults }: CommandContext)
 }
 
 function applyStagePart(context: CommandContext): Result | null {
-  decodeLock(context.command.value());
+  lockPlaces(context.command.value());
   if (lockOf(context) === null) return NIL;
   return setRecord(context, context.command.value()) ? OK : null;
 }
@@ -106,7 +117,7 @@ function applyDecideCommit(context: CommandContext): Result | null {
   const stamp = isAtLocks(command) ? lastLock : stampOf(command);
   const others = parts.map((part, number) => (number === 0 ? { shard: part.shard, writes: [] } : part));
   const record = parts.length > 1 ? encodeDecision({ sequence, stream, stamp, parts: others }, null) : null;
-  if (!writePart(context, lock, parts[0]?.writes ?? [], stamp, record)) return null;
+  if (!writePart(context, lock, parts[0]?.writes ?? null, stamp, record)) return null;
   if (outcome !== null && (command.flags & FLAG_SESSION) !== 0) keepOutcome(context, outcome);
   return committedAt(stamp);
 }
@@ -141,13 +152,14 @@ function applyForgetCommit(context: CommandContext): Result | null {
 /** Writes the versions of a part and replaces its lock. Leaves room for the outcome of a session. */
 function writePart(
   context: CommandContext,
-  lock: Lock,
-  sent: readonly PartWrite[],
+  lock: LockPlaces,
+  encoded: EncodedList | null,
   stamp: Stamp,
   record: Uint8Array | null,
 ): boolean {
   const recordKey = context.command.key();
-  const writes = (sent.length > 0 ? sent : lock.staged).filter(({ position }) => {
+  const sent = encoded === null ? [] : writePlaces(encoded);
+  const writes = (sent.length > 0 ? sent : writePlaces(lock.staged)).filter(({ position }) => {
     const locked = lock.keys[position];
     // A moment before the fence must see the whole transaction. Replicas may differ here, but only such a pin reads the
     // bucket.
@@ -156,14 +168,27 @@ function writePart(
     );
   });
   let byteCount = recordKey.length + (record?.length ?? 0) + OUTCOME_BYTES_MAX;
-  for (const { position, value } of writes) byteCount += lock.keys[position]!.key.length + (value?.length ?? 0);
+  for (const { position, value } of writes) byteCount += lengthOf(lock.keys[position]!) + lengthOf(value);
   if (!context.hasRoom(byteCount, writes.length + 1 + OUTCOME_VERSIONS_MAX)) return false;
-  for (const write of writes) {
-    const { bucket, key } = lock.keys[write.position]!;
-    context.setAt(stamp, bucket, key, write);
+  for (let first = 0; first < writes.length; first += KEYS_AHEAD_MAX) {
+    AHEAD.count = Math.min(KEYS_AHEAD_MAX, writes.length - first);
+    AHEAD.valueBytes = lengthOf(writes[first]!.value);
+    for (let i = 0; i < AHEAD.count; i++) {
+      const { bucket, bytes, start, end } = lock.keys[writes[first + i]!.position]!;
+      AHEAD.hashes[i] = murmur3(bytes, start, end, bucket);
+    }
+    context.store.active.warm(AHEAD);
+    for (let i = 0; i < AHEAD.count; i++) {
+      const write = writes[first + i]!;
+      context.setAt(stamp, lock.keys[write.position]!, AHEAD.hashes[i]!, write);
+    }
   }
   context.setSystem(recordKey, record);
   return true;
+}
+
+function lengthOf(range: ByteRange | null): number {
+  return range === null ? 0 : range.end - range.start;
 }
 
 /** The record of the command's attempt, or null. */
@@ -174,9 +199,9 @@ function recordOf(context: CommandContext): Uint8Array | null {
   return sequenceOf(record) === sequenceOf(command.value()) ? record : null;
 }
 
-function lockOf(context: CommandContext): Lock | null {
+function lockOf(context: CommandContext): LockPlaces | null {
   const record = recordOf(context);
-  return record !== null && isLock(record) ? decodeLock(record) : null;
+  return record !== null && isLock(record) ? lockPlaces(record) : null;
 }
 
 function setRecord(context: CommandContext, record: Uint8Array | null): boolean {

@@ -13,6 +13,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, isAbove, type Stamp, stampMilliseconds, stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
+import { type ByteRange, bytesIn } from "../../record/command-format.ts";
 import type { Retention } from "../../storage/table/retention.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 
@@ -110,8 +111,8 @@ export class ReadPoints {
   }
 
   /** A two-phase commit writes this key. */
-  noteCommitted(stamp: Stamp, bucket: number, key: Uint8Array): void {
-    for (const { late } of this.#live) late?.note(stamp, bucket, key);
+  noteCommitted(stamp: Stamp, bucket: number, key: ByteRange): void {
+    for (const { late } of this.#live) late?.note(stamp, bucket, bytesIn(key));
   }
 
   /** The data have been replaced, so no earlier moment is readable any more. */

@@ -8,7 +8,7 @@ import { gather } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Condition } from "../../record/transaction-format.ts";
-import { type Request, submit, transact, write } from "../requests.ts";
+import { readAtOnce, type Request, submit, transact, write } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
 import {
@@ -23,9 +23,12 @@ import {
   writingTo,
 } from "./teller.ts";
 
+type Place = Parameters<typeof readingOf>[0];
+
 const NEVER_HOLDS: Condition = { kind: "present", key: utf8("never") };
 const SET_COUNT = 16;
 const SET_KEYS = 3;
+const HOLD_MS = 20;
 
 export const BURST_TASKS: readonly ((teller: Teller) => Task)[] = [
   transferTogether,
@@ -33,7 +36,7 @@ export const BURST_TASKS: readonly ((teller: Teller) => Task)[] = [
   takeRoundTwice,
   putSets,
   putSets,
-  transferAfterPosting,
+  putSetsAfterPut,
 ];
 
 /** Some transfers have a condition that fails. The others read their accounts, and must see their own postings. */
@@ -77,55 +80,66 @@ function* takeRoundTwice(teller: Teller): Task {
 
 /** Like MSETs: the keys of a set get equal values, which name the set. */
 function* putSets(teller: Teller): Task {
-  const { books, random } = teller;
-  const placesOf = (set: number) =>
-    Array.from({ length: SET_KEYS }, (_, i) => ({ bucket: BUCKETS[0], key: utf8(`set/${set}/${i}`) }));
-  const requests = Array.from({ length: random.between(2, 5) }, () => {
-    const set = random.below(SET_COUNT);
-    const value = `${set}:${books.now()}`;
-    const operations = placesOf(set).map((place) => writingTo(place, CommandType.put, value));
-    return transact(BUCKETS[0], { conditions: [], operations, isBulk: true });
-  });
-  yield* atOnce(teller, requests, random.chance(0.3));
-  const set = random.below(SET_COUNT);
+  const { random } = teller;
+  const requests = Array.from({ length: random.between(2, 5) }, () => putSet(teller, random.below(SET_COUNT)));
+  // A new set is read back in the same pipeline.
+  const own = SET_COUNT + teller.books.now();
+  const reads = placesOf(own).map(({ bucket, key }) => readAtOnce(bucket, key, "linearizable", false));
+  const isPipeline = random.chance(0.5);
+  const [written, ...found] = yield* atOnce(teller, [putSet(teller, own), ...reads, ...requests], isPipeline);
+  if (isPipeline && written?.kind === "results" && found.some(({ kind }) => kind === "nil"))
+    teller.books.violations.push(`a connection does not see its set ${own}`);
+  yield* checkSet(teller, random.below(SET_COUNT));
+}
+
+/** One connection sends a plain put, which a hold delays, and then two sets. The first set overwrites that put. */
+function* putSetsAfterPut(teller: Teller): Task {
+  const { books } = teller;
+  const sets = [SET_COUNT + books.now(), SET_COUNT + books.now()];
+  const first = placesOf(sets[0]!)[0]!;
+  const put = write(first.bucket, writingTo(first, CommandType.put, `early:${books.now()}`));
+  const results = yield* atOnce(teller, [put, ...sets.map((set) => putSet(teller, set))], true, first);
+  if (results[0]?.kind === "ok" && results[1]?.kind === "results") yield* checkSet(teller, sets[0]!);
+}
+
+function putSet({ books }: Teller, set: number): Request {
+  const value = `${set}:${books.now()}`;
+  const operations = placesOf(set).map((place) => writingTo(place, CommandType.put, value));
+  return transact(BUCKETS[0], { conditions: [], operations, isBulk: true });
+}
+
+function* checkSet({ books }: Teller, set: number): Task {
   const values = new Set(yield* readAll(placesOf(set)));
   if (values.size > 1 || values.values().some((value) => value !== "" && !value.startsWith(`${set}:`)))
     books.violations.push(`set ${set} has the values ${[...values].join(", ")}`);
 }
 
-/** One connection sends a plain write, and then transfers. Those on the same account must see the write. */
-function* transferAfterPosting(teller: Teller): Task {
-  const { books } = teller;
-  const transfers = [newTransfer(teller), newTransfer(teller)];
-  const account = transfers[0]!.operations[0]!;
-  const id = books.begin([transfers[0]!.from]);
-  const requests = transfers.map(({ operations }) =>
-    transact(BUCKETS[0], { conditions: [], operations: [...operations, readingOf(operations[0]!)] }),
-  );
-  const posting = write(account.bucket, writingTo(account, CommandType.append, `${id}:0;`));
-  const results = yield* atOnce(teller, [posting, ...requests], true);
-  for (const [i, result] of results.entries()) noteOutcome(teller, transfers[i - 1]?.id ?? id, result);
-  const [posted, first] = results;
-  if (
-    posted?.kind === "integer" &&
-    first?.kind === "results" &&
-    !`;${textOf(first.results.at(-1)!)}`.includes(`;${id}:`)
-  )
-    books.violations.push(`a transfer has overtaken posting ${id} of its connection`);
+function placesOf(set: number): Place[] {
+  return Array.from({ length: SET_KEYS }, (_, i) => ({ bucket: BUCKETS[0], key: utf8(`set/${set}/${i}`) }));
 }
 
-/** Returns no results if the teller gives up. */
-function* atOnce({ books }: Teller, requests: readonly Request[], isPipeline: boolean): Task<readonly Result[]> {
+/** Returns no results if the teller gives up. Plain writes of the key `held` are delayed meanwhile. */
+function* atOnce(
+  { books }: Teller,
+  requests: readonly Request[],
+  isPipeline: boolean,
+  held?: Place,
+): Task<readonly Result[]> {
   const answer = yield (node, waiter, tag, ordering) => {
     const send = (place: number, done: (result: Result) => void): void => {
       const keep = (result: Result): void => done(ownedResult(result));
       if (isPipeline) requests[place]!(node, waiterOf(keep), 0, ordering);
       else submit(requests[place]!, node, keep);
     };
-    gather(requests.length, send, (results) => {
-      books.noteMerged(node, node.status.figures()["transactions_merged"]!);
-      waiter.resolve(tag, { kind: "results", results });
-    });
+    const hold = held && node.interactive.hold([{ ...held, isExclusive: true }], HOLD_MS);
+    const sendAll = (): void =>
+      gather(requests.length, send, (results) => {
+        hold?.release();
+        books.noteMerged(node, node.status.figures()["transactions_merged"]!);
+        waiter.resolve(tag, { kind: "results", results });
+      });
+    if (hold === undefined) sendAll();
+    else hold.take(false, sendAll);
   };
   return answer.kind === "results" ? answer.results : [];
 }

@@ -53,7 +53,22 @@ test("a merged commit has one set of buckets, a limit of bytes, and only shards 
   add("c0 c1", { bucket: "1" });
   for (const name of "def") add(`${name}1 ${name}2`, { valueBytes: 600 });
   add("g0 g1", { valueBytes: 3000 });
-  expect(nextTurn()).toBe("g0 b0 (a0 d1 e1) f1 c0");
+  expect(nextTurn()).toBe("b0 (a0 d1 e1) g0 f1 c0");
+});
+
+test("while many transactions are running, the next commit gathers as many", () => {
+  const { add, nextTurn, stall } = newQueue();
+  const addAll = (names: string): unknown => [...names].map((name) => add(`${name}0 ${name}1`));
+  addAll("abcd");
+  expect(nextTurn()).toBe("(a0 b0 c0 d0)");
+  addAll("efg");
+  expect(nextTurn()).toBe("");
+  addAll("h");
+  expect(nextTurn()).toBe("(e0 f0 g0 h0)");
+  addAll("i");
+  expect(nextTurn()).toBe("");
+  stall(100);
+  expect(nextTurn()).toBe("i0");
 });
 
 test("a transaction waits for an earlier one on its keys until that stalls, and not longer than a request may", () => {

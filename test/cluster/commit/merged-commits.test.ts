@@ -74,6 +74,17 @@ test("merged transactions have their own results and errors", async () => {
   expect(values).toEqual(["1", "2", "last,3", "4", "0"]);
 });
 
+test("merged puts keep their expiry, and end the watches of absent keys", async () => {
+  using peer = await peerIn("puts");
+  using watching = new RespPeer(port);
+  await watching.ask("USE puts", "WATCH b:3");
+  const expiring = ["MULTI", ...keysOf("a").map((key, i) => `SET ${key} 1${i % 2 === 0 ? "" : " EX 1000"}`), "EXEC"];
+  expect((await together(peer, ...expiring, mset("b", "2"), mset("c", "3"))).merged).toBeGreaterThan(0);
+  expect([await peer.ask("TTL a:0"), Number(await peer.ask("TTL a:1")) > 900]).toEqual(["-1", true]);
+  await peer.ask("DEL b:3");
+  expect(await watching.ask("MULTI", "SET b:3 mine", "EXEC")).toBe("nil");
+});
+
 test("writes of one key keep their order, and each has its own version and event", async () => {
   using peer = await peerIn("events", { changes: "1h" });
   const watcher = db.bucket("events").watch("a:0");

@@ -66,15 +66,20 @@ export const PLANTED_COMMIT_BUGS = {
     "outcome.result.results[place]!",
     "outcome.result.results[0]!",
   ),
-  "a merged transaction runs again after an unknown outcome": bug(
-    "cluster/commit/merge-queue",
-    '"UNKNOWN_OUTCOME") return outcome;',
-    '"UNKNOWN_OUTCOME") return LEFT_OUT;',
+  "the failed condition of a merged transaction fails the others": bug(
+    "cluster/commit/merged-steps",
+    'return { kind: "results", results };',
+    'return results.find(({ kind }) => kind === "error") ?? { kind: "results", results };',
   ),
   "a merged transaction overtakes a write of its connection": bug(
     "cluster/commit/commits",
     "ordering.slowCount > 0 || this.#dispatcher.lookUps.any",
     "false",
+  ),
+  "merged puts do not hold back reads at their own node": bug(
+    "cluster/commit/packed-puts",
+    "words.ends[at]!, id) | 0",
+    "words.ends[at]!, 0) | 0",
   ),
   "a follower reads a locked key": bug(
     "cluster/group/group-state",
