@@ -3,7 +3,7 @@
  * that as a rate. But a node with free cores is limited by its busiest thread, so this measures the processor time of
  * that thread for an operation of the whole cluster. Each node leads one of three shards and has a third of the clients.
  *
- *   bench/cluster/three-nodes.sh [rounds] [loads, such as set-1,get-16]        3 rounds of all loads when not given
+ *   bench/cluster/three-nodes.sh [rounds] [loads, such as set-1,get-16] [flags of the nodes …]        3 rounds of all loads when not given
  */
 import { threadTimes, untilIdle } from "../support/processes.ts";
 import { redisBenchmark } from "../support/redis-benchmark.ts";
@@ -14,13 +14,8 @@ import { medians, takeTurns } from "../support/turns.ts";
 const SHARDS = [0, 1, 2];
 const CLIENTS_OF_NODE = 50;
 const WARM_UP_ROUNDS = 2;
-const COMMANDS: Readonly<Record<string, string>> = {
-  set: "set",
-  get: "get",
-  follower: "READ AT follower GET key:__rand_int__",
-};
 const rounds = Number(process.argv[2] ?? 3);
-const loads = (process.argv[3] ?? "set-1,set-16,get-1,get-16,follower-1,follower-16").split(",");
+const loads = (process.argv[3] ?? "set-1,set-16,get-1,get-16").split(",");
 
 interface Contestant {
   readonly nodes: Nodes;
@@ -56,7 +51,8 @@ for (const load of loads) {
 
 /** Database 0 is spread over the shards, and database 1 + n lies in shard n. */
 async function start(count: number): Promise<Nodes> {
-  const nodes = await startNodes({ nodes: count, shards: SHARDS.length, workers: 1, flags: ["--election-ms", "1500"] });
+  const flags = ["--election-ms", "1500", ...process.argv.slice(4)];
+  const nodes = await startNodes({ nodes: count, shards: SHARDS.length, workers: 1, flags });
   // Of the shards with the fewest such buckets, a new one goes to the last.
   for (const shard of SHARDS.toReversed()) {
     await nodes.command(["BUCKET", "CREATE", `in-${shard}`, "PLACEMENT", "single"]);
@@ -67,9 +63,9 @@ async function start(count: number): Promise<Nodes> {
 }
 
 /** Microseconds for an operation: of the busiest main thread, and of the busiest other thread. */
-async function measure({ nodes, isRouted }: Contestant, name: string, depth: number) {
+async function measure({ nodes, isRouted }: Contestant, command: string, depth: number) {
   const requests = depth === 1 ? 10_000 : 100_000;
-  const load = { command: COMMANDS[name]!, depth, requests, clients: CLIENTS_OF_NODE, keys: 10_000 };
+  const load = { command, depth, requests, clients: CLIENTS_OF_NODE, keys: 10_000 };
   const before = threadTimes(nodes);
   await Promise.all(
     SHARDS.map((shard) =>

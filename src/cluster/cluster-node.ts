@@ -369,7 +369,7 @@ export class ClusterNode implements NodeParts {
       session: this.session,
       transport: this.transport,
       clock: this.environment.clock,
-      requestTimeoutMs: this.settings.requestTimeoutMs,
+      settings: this.settings,
       hint: () => this.health.leadOf(shard),
       answered: (operation, result) => this.coordinator.dispatcher.answered(operation, result),
       wake: () => {

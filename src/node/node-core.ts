@@ -338,6 +338,7 @@ function clusterSettings(settings: NodeSettings) {
     heartbeatMs: settings.heartbeatMs,
     electionMs: settings.electionMs,
     requestTimeoutMs: settings.requestTimeoutMs,
+    followerReads: settings.followerReads,
     durability: parseDurability(settings.durability) ?? SYNC,
     defaultIntegrity: settings.defaultIntegrity,
     valueBytesMax: settings.valueBytesMax,

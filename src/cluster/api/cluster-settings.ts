@@ -21,6 +21,8 @@ export interface ClusterSettings {
   readonly electionMs: number;
   /** After this long an unanswered write is "unknown" and an unanswered read is given up. */
   readonly requestTimeoutMs: number;
+  /** Whether this node answers linearizable reads from its own replicas, as in the mode `follower`. */
+  readonly followerReads?: boolean;
   /** The durability of acknowledged writes (core/durability.ts), for buckets without their own setting. */
   readonly durability: number;
   /** The integrity of a bucket that is created without one; absent: none. */

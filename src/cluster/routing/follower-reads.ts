@@ -21,7 +21,7 @@ import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { Waiter } from "../api/request.ts";
+import type { ReadMode, Waiter } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import {
   ABANDONED,
@@ -85,6 +85,8 @@ export class FollowerReads {
   #freshIndex = 0;
   /** No new question is sent before this index is applied. */
   #missedIndex = 0;
+  /** The modes whose reads are answered here. */
+  readonly modes = new Set<ReadMode>(["follower", "stale"]);
   /** Statistics: the reads answered here after a question, and the stale reads answered without one. */
   followerCount = 0;
   staleCount = 0;
@@ -118,7 +120,7 @@ export class FollowerReads {
       this.#count += 1;
       return true;
     }
-    const isOwn = (readMode === "follower" || readMode === "stale") && work.kind === "read" && work.read.type === "get";
+    const isOwn = work.kind === "read" && work.read.type === "get" && this.modes.has(readMode);
     if (isOwn && !ordering.hasUnderway(shard) && this.#mayAsk) {
       this.#lastSequence = operation.sequence;
       this.#gather().reads.push(operation);

@@ -6,6 +6,7 @@ import { assert } from "../../core/assert.ts";
 import type { Result } from "../../record/result.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { Admission } from "../group/admission.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { Forwarder, type ForwardTransport } from "./forwarder.ts";
@@ -29,7 +30,7 @@ export interface LaneHost {
   readonly session: number;
   readonly transport: ForwardTransport;
   readonly clock: Clock;
-  readonly requestTimeoutMs: number;
+  readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "followerReads">;
   hint(): LeaderHint | null;
   answered(operation: Operation, result: Result): void;
   /** Asks for a turn in which the lane is pumped. */
@@ -50,7 +51,7 @@ export class Lane {
   readonly #redirected: Operation[] = [];
 
   constructor(group: ShardGroup, host: LaneHost) {
-    const { session, transport, clock, requestTimeoutMs, wake } = host;
+    const { session, transport, clock, settings, wake } = host;
     this.group = group;
     this.#host = host;
     this.forwarder = new Forwarder(group.shard, session, transport, {
@@ -59,12 +60,13 @@ export class Lane {
       followedTerm: () => group.followedTerm,
       mustWait: (operation) => this.#mustWait(operation),
     });
-    this.followerReads = new FollowerReads(group, clock, requestTimeoutMs, {
+    this.followerReads = new FollowerReads(group, clock, settings.requestTimeoutMs, {
       forward: (operation) => this.forwarder.hold(operation),
       resume: (operation) => this.#dispatch(operation),
       answered: (operation, result) => this.#answer(operation, result),
       wake,
     });
+    if (settings.followerReads === true) this.followerReads.modes.add("linearizable");
     this.heavyWrites = new HeavyWrites(clock, {
       mustWait: (operation) => this.#mustWait(operation) || this.#isTooHeavy(operation),
       execute: (operation) => this.#execute(operation),
@@ -125,9 +127,9 @@ export class Lane {
   /** Fails the operations that have waited too long. */
   expire(nowMs: number, electionMs: number): void {
     const leader = this.group.accepting ? this.group.self : this.leader;
-    this.forwarder.expire(nowMs, leader, electionMs, this.#host.requestTimeoutMs);
+    this.forwarder.expire(nowMs, leader, electionMs, this.#host.settings.requestTimeoutMs);
     this.followerReads.expire(electionMs);
-    this.group.locks.expire(nowMs, this.#host.requestTimeoutMs);
+    this.group.locks.expire(nowMs, this.#host.settings.requestTimeoutMs);
   }
 
   /** Moves held operations towards the leader, and answers those that can be answered here. */
@@ -148,7 +150,7 @@ export class Lane {
   #pumpHeavyWrites(): void {
     if (this.group.accepting) return this.heavyWrites.pump();
     for (const operation of this.heavyWrites.takeAll()) {
-      operation.deadlineMs = this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs;
+      operation.deadlineMs = this.#host.clock.monotonicMs() + this.#host.settings.requestTimeoutMs;
       this.forwarder.hold(operation);
     }
   }

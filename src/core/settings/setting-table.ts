@@ -98,6 +98,8 @@ export const SETTINGS = {
     help: "a leader's heartbeat" },
   electionMs: { type: count(10, 600_000).default(300), topic: "cluster", live: null, option: null,
     help: "least election timeout; the actual one is up to twice it" },
+  followerReads: { type: flag.default(false), topic: "cluster", live: null, option: null,
+    help: "answer linearizable reads from this node's replicas instead of forwarding them to the leader" },
   appendBytes: { type: bytes(4 * KIB, 16 * MIB).default(256 * KIB), topic: "tuning", live: null, option: null,
     help: "largest append message to a follower" },
   inflightBytes: { type: bytes(64 * KIB, GIB).default(8 * MIB), topic: "tuning", live: null, option: null,
