@@ -30,6 +30,10 @@ export class Overlay extends Workspace {
     return keys.between(low, high, isReverse);
   }
 
+  hasWritten(bucket: string, key: Uint8Array): boolean {
+    return this.changesIn(bucket).has(byteString(key));
+  }
+
   /** The entry of a key that is loaded or written, with a copy of its value; null if the key is absent. */
   entryOf(bucket: string, key: Uint8Array, metadataOnly: boolean): ScanEntry | null {
     const found = this.execute(bucket, { kind: "read", key, metadataOnly });

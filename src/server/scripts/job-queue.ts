@@ -5,22 +5,26 @@
  *        ▲                                │ conflict
  *        └─────── lock the keys ◀─────────┘
  *
+ * In the lane of a whole bucket, the next batch runs during the commit (predecessor.ts).
+ *
  * The locks are those of interactive transactions. They only ensure progress, and the conditions alone ensure safety,
  * so the wait for locks is short. Transactions over several shards ignore these locks, so a further conflict leads to
  * locked-batch.ts. A batch is repeated only if it certainly had no effect. Main thread only.
  */
-import type { Ordering, Waiter } from "../../cluster/api/request.ts";
+import { type Ordering, type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { type Wait, type Waiting, awaited } from "../../core/waiting.ts";
+import { CONFLICT } from "../../keys/evaluation.ts";
 import type { BucketKey } from "../../keys/overlay.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
 import { BATCH_JOBS_MAX, ScriptLane, STUCK_STALLS } from "./lane.ts";
-import type { Job } from "../command/scripting.ts";
+import { Predecessor } from "./predecessor.ts";
+import type { Caller, Job } from "../command/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
 
 const BATCH_BYTES = 1024 * 1024;
@@ -28,6 +32,9 @@ const BATCH_BYTES = 1024 * 1024;
 const BATCH_GROWTH = 1.25;
 /** Each run finds the keys whose names the last one could not know. Then every key is read before it is used. */
 const MISREADS_MAX = 4;
+/** A turn lingers for a few polls of the sockets. */
+const TURN_WAITS_MAX = 6;
+const VERSIONED = { once: undefined, isVersioned: true };
 const LOCKS_MAX = 4096;
 const CONFLICTS_MAX = 16;
 /**
@@ -68,23 +75,44 @@ export class JobQueue extends ScriptLane {
   #hold: KeyHold | null = null;
   /** The runs of the present attempt. */
   readonly #batches: Batch[] = [];
+  /** The batch that has run during the last commit. */
+  #ahead: { readonly jobs: Job[]; readonly batch: Batch } | null = null;
+
+  override *run(): Waiting {
+    yield* super.run();
+    this.#dropAhead();
+  }
+
+  protected override get hasBatch(): boolean {
+    return this.#ahead !== null;
+  }
 
   protected *attempt(): Waiting {
+    const ahead = this.#ahead;
+    this.#ahead = null;
+    if (ahead !== null) this.#batches.push(ahead.batch);
     if (this.#waryCount > 0 && this.#usedKeys.length > 0) yield this.#lock(false);
+    const isValid = ahead?.jobs.every((job, place) => job === this.jobs[place]) === true;
     // Chosen before the first read, because a job must not see a version from before its arrival.
-    const jobs = this.#nextJobs();
-    yield* this.watched(jobs, this.#runBatch(jobs));
+    const jobs = isValid ? ahead.jobs : this.#nextJobs(this.jobs);
+    yield* this.watched(jobs, isValid ? this.#conclude(jobs, ahead.batch) : this.#runBatch(jobs));
     this.#unlock();
     for (const { view } of this.#batches.splice(0)) view.release();
   }
 
   *#runBatch(jobs: Job[]): Waiting {
-    const { bucket, conditions } = jobs[0]!;
     const haste = this.#misreadCount < MISREADS_MAX ? "guesses" : "peeks";
     const batch = this.#newBatch(haste, () => this.#isolate(jobs));
     const known = this.#conflictCount > 0 ? [...this.#usedKeys, ...this.#coldKeys] : this.#coldKeys;
     yield* batch.view.fetch(known.length > 0 ? distinctKeys([...known, ...declaredKeys(jobs)]) : declaredKeys(jobs));
-    const failure = yield* batch.run(jobs);
+    yield* batch.run(jobs);
+    yield* this.#conclude(jobs, batch);
+  }
+
+  /** Commits a batch that has run, or prepares its repetition. */
+  *#conclude(jobs: readonly Job[], batch: Batch): Waiting {
+    const { bucket, conditions } = jobs[0]!;
+    const { failure } = batch.view;
     const { results, view } = batch;
     if (failure === MISREAD) return this.#misread(batch);
     if (failure !== null) return this.#spoiled(failure, jobs, results.length);
@@ -92,12 +120,63 @@ export class JobQueue extends ScriptLane {
     const transaction = view.transaction(conditions);
     if (this.#hold !== null && transaction !== null) yield this.#lock(true);
     if (jobs.some(({ caller }) => caller.guest?.isGone)) return;
-    const refusal = transaction === null ? yield* view.confirm() : yield* this.#commit(transaction);
-    if (refusal === null) this.#committed(batch);
-    else if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
-    else this.#fail(refusal, results.length);
+    const isCalm = this.way === "together" && this.#hold === null && this.#conflictCount + this.#chanceCount === 0;
+    const refusal =
+      isCalm && transaction !== null && transaction.operations.length > 0
+        ? yield* this.#commitAndRunAhead(batch, jobs, transaction)
+        : yield* this.#commitAlone(batch, transaction);
     this.#heavyCount = batch.isHeavy ? this.#heavyCount + 1 : 0;
-    if (this.way === "together" && this.#heavyCount > 1) this.scatter(bucket);
+    if (refusal === null) return this.#heavyCount > 1 && this.way === "together" ? this.scatter(bucket) : undefined;
+    if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
+    else this.#fail(refusal, results.length);
+  }
+
+  /** Returns the error, or null after it has finished the jobs. */
+  *#commitAlone(batch: Batch, transaction: Transaction | null): Waiting<Result | null> {
+    const refusal = transaction === null ? yield* batch.view.confirm() : yield* this.#commit(transaction);
+    if (refusal === null) this.#committed(batch);
+    return refusal;
+  }
+
+  /** Like `#commitAlone`. While the shard works, this thread runs the jobs of other callers. */
+  *#commitAndRunAhead(batch: Batch, jobs: readonly Job[], transaction: Transaction): Waiting<Result | null> {
+    const { coordinator } = this.scheduler.host;
+    const bucket = coordinator.buckets.ref(jobs[0]!.bucket);
+    const commit = new Predecessor(batch.view.workspace);
+    const callers = new Set(jobs.slice(0, batch.results.length).map(({ caller }) => caller));
+    let resume = (): void => undefined;
+    const waiter = waiterOf((result) => {
+      commit.outcome = result;
+      if (result.kind !== "error") this.#committed(batch);
+      resume();
+    });
+    coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0, VERSIONED);
+    // The commit must have left for the shard first.
+    for (let left = TURN_WAITS_MAX; left > 0 && commit.outcome === null && coordinator.clients.isTurnAhead; left--)
+      yield this.scheduler.nextSlice(false);
+    if (commit.outcome === null) yield* this.#runAhead(commit, callers);
+    if (commit.outcome === null) yield (given) => (resume = given);
+    const outcome = commit.outcome as Result;
+    if (outcome.kind !== "written") this.#dropAhead();
+    return outcome.kind === "error" ? outcome : null;
+  }
+
+  /** The other callers come first after the commit, so their jobs are the next batch. */
+  *#runAhead(commit: Predecessor, busy: ReadonlySet<Caller>): Waiting {
+    const jobs = this.#nextJobs(this.jobs.filter(({ caller }) => !busy.has(caller)));
+    if (jobs.length === 0 || jobs[0]!.conditions.length > 0) return;
+    const batch: Batch = new Batch(this.scheduler, this.#ordering, "guesses", () => (batch.view.failure = CONFLICT));
+    batch.view.predecessor = commit;
+    this.#ahead = { jobs, batch };
+    yield* batch.view.fetch(declaredKeys(jobs));
+    const failure = yield* batch.run(jobs);
+    // The writes that it has seen may have caused the failure.
+    if (failure !== null && failure !== MISREAD) this.#dropAhead();
+  }
+
+  #dropAhead(): void {
+    this.#ahead?.batch.view.release();
+    this.#ahead = null;
   }
 
   #meetsLock(bucket: string, view: KeyView): boolean {
@@ -148,10 +227,10 @@ export class JobQueue extends ScriptLane {
   }
 
   /** A job with conditions is alone, because they must not fail others. */
-  #nextJobs(): Job[] {
+  #nextJobs(waiting: readonly Job[]): Job[] {
     const jobs: Job[] = [];
     let byteCount = 0;
-    for (const job of this.jobs) {
+    for (const job of waiting) {
       if (job.conditions.length > 0) return jobs.length === 0 ? [job] : jobs;
       byteCount += job.byteCount;
       if (jobs.push(job) === this.#batchSize || byteCount > BATCH_BYTES) break;

@@ -29,6 +29,7 @@ import {
 } from "../../record/transaction-format.ts";
 import { type KeyWalk, walkKeys } from "../scan/key-walk.ts";
 import { bytesOf } from "./conversions.ts";
+import type { Predecessor } from "./predecessor.ts";
 import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
 
 const READS_AT_ONCE = 256;
@@ -73,6 +74,8 @@ export class KeyView {
   /** Keys that were guessed to be absent, and exist. */
   readonly coldKeys: BucketKey[] = [];
   readonly #guessed: BucketKey[] = [];
+  /** Set before the first use if the view begins while another is committed. */
+  predecessor: Predecessor | null = null;
   readonly #peeks: Peeks | null;
   #mayGuess: boolean;
   #hasPeeked = false;
@@ -153,7 +156,9 @@ export class KeyView {
   }
 
   #peek(bucket: string, key: Uint8Array, mayGuess: boolean): Fetched | undefined {
-    const found = this.#peeks?.peek(this.#host.coordinator.buckets.ref(bucket), key) ?? null;
+    const { coordinator } = this.#host;
+    const written = this.predecessor?.find(bucket, key, coordinator);
+    const found = written ?? this.#peeks?.peek(coordinator.buckets.ref(bucket), key) ?? null;
     if (found === null || (found === "unseen" && !mayGuess)) return undefined;
     if (found === "unseen") this.#guessed.push({ bucket, key });
     else this.#hasPeeked = true;
@@ -327,8 +332,10 @@ export class KeyView {
   /** The transaction to commit. Null if the batch read at most one key and wrote none: then `confirm` it. */
   transaction(watched: readonly Condition[]): Transaction | null {
     const operations = this.workspace.plainWrites();
-    if (operations.length + watched.length + this.#ranges.length === 0 && this.#conditions.length <= 1) return null;
-    return { conditions: [...watched, ...this.#conditions], operations, ranges: this.#ranges };
+    const needsCheck = this.#conditions.length > 1 || this.predecessor?.isRead === true;
+    if (operations.length + watched.length + this.#ranges.length === 0 && !needsCheck) return null;
+    const conditions = [...watched, ...this.#conditions];
+    return { conditions: this.predecessor?.stamped(conditions) ?? conditions, operations, ranges: this.#ranges };
   }
 
   /** The keys that were read, then those that were only written. */

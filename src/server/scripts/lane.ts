@@ -55,13 +55,18 @@ export abstract class ScriptLane {
     // A job that is being repeated stays, because its lane counts its conflicts.
     do {
       // The requests of this turn join the batch.
-      yield this.scheduler.nextSlice(false);
+      if (!this.hasBatch) yield this.scheduler.nextSlice(false);
       this.#served.clear();
       this.#dropAbandoned();
       if (this.jobs.length > 0) yield* this.attempt();
       if (this.way !== "apart") this.#rotate();
     } while (this.jobs.length > 0 && (this.#served.size === 0 || this.owner.wayOf(this.jobs[0]!) === this.way));
     this.owner.closed(this, this.jobs.splice(0));
+  }
+
+  /** Whether the next batch has run already. */
+  protected get hasBatch(): boolean {
+    return false;
   }
 
   /** Runs the first jobs. It need not finish any. */

@@ -12,7 +12,7 @@ export const PLANTED_SCRIPT_BUGS = {
     "false",
   ),
   "a deposed leader answers a script from its memtables": bug(
-    50,
+    150,
     "server/scripts/key-view",
     "this.#hasPeeked = true;",
     "this.#hasPeeked = false;",
