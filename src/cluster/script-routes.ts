@@ -107,6 +107,7 @@ export class Peeks {
   readonly #node: NodeParts;
   readonly #router: Routing;
   readonly #shards = new Map<number, PeekedShard>();
+  #hasMissedShard = false;
 
   constructor(node: NodeParts, router: Routing) {
     this.#node = node;
@@ -121,10 +122,18 @@ export class Peeks {
     return timeMs;
   }
 
+  /** Whether all keys lie in one shard that has not changed since, so that they are of one moment. */
+  get isOneMoment(): boolean {
+    const [shard] = this.#shards.values();
+    if (shard === undefined || this.#shards.size > 1 || this.#hasMissedShard) return false;
+    return shard.group.term === shard.term && shard.group.openIndex === shard.commitIndex;
+  }
+
   /** The version of a key, with a copy of its value. "unseen": only tables can have the key. Null: it must be read. */
   peek(bucket: BucketRef, key: Uint8Array): StampedResult | "absent" | "unseen" | null {
     const { id, name, settings } = bucket;
     const shard = id === 0 || settings.consistency === "quorum" ? null : this.#shardOf(bucket, key);
+    this.#hasMissedShard ||= shard === null;
     if (shard === null) return null;
     const { group, admission, term, commitIndex, settledMs } = shard;
     const { state, memtables } = group.port;

@@ -176,7 +176,7 @@ export class KeyView {
     if (this.coldKeys.length > 0) this.failure = MISREAD;
   }
 
-  /** For a view without a transaction. Returns null if its only read was current, or else CONFLICT or an error. */
+  /** For a view without a transaction. Returns null if its reads were current, or else CONFLICT or an error. */
   *confirm(): Waiting<Result | null> {
     const peeks = this.#hasPeeked && this.#conditions.length > 0 ? this.#peeks : null;
     const result = peeks === null ? null : yield* awaited<Result>((done) => peeks.confirm(done));
@@ -329,10 +329,12 @@ export class KeyView {
     return this.#fits(keys.length, byteCount) ? keys : null;
   }
 
-  /** The transaction to commit. Null if the batch read at most one key and wrote none: then `confirm` it. */
+  /** The transaction to commit. Null if the batch read one moment and wrote nothing: then `confirm` it. */
   transaction(watched: readonly Condition[]): Transaction | null {
     const operations = this.workspace.plainWrites();
-    const needsCheck = this.#conditions.length > 1 || this.predecessor?.isRead === true;
+    const isUnchanged = this.#peeks?.isOneMoment === true && this.#firstExpiryMs > this.#host.coordinator.wallMs();
+    const isOneMoment = this.#conditions.length <= 1 || isUnchanged;
+    const needsCheck = !isOneMoment || this.predecessor?.isRead === true;
     if (operations.length + watched.length + this.#ranges.length === 0 && !needsCheck) return null;
     const conditions = [...watched, ...this.#conditions];
     return { conditions: this.predecessor?.stamped(conditions) ?? conditions, operations, ranges: this.#ranges };
