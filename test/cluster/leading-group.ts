@@ -256,7 +256,7 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
   const transport = { connected: () => false, frame: () => false };
   const clock = shards[0]?.clock ?? new StillClock();
   const host = {
-    ...{ session: 1, transport, clock, requestTimeoutMs: REQUEST_TIMEOUT_MS, hint: () => null },
+    ...{ session: 1, transport, clock, settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS }, hint: () => null },
     answered: (operation, result) => router.dispatcher.answered(operation, result),
   };
   const backlog = new Backlog();
