@@ -98,7 +98,8 @@ test.each([0, 2])("a walk counts once if its first page reveals that the bucket 
     waiter.resolve(0, { kind: "page", keys: [], matchCount: shard === home ? 10 : 0, byteCount: 0, next: null });
   };
   const counts = [];
-  countBucket({ status: { shardCount: 4 }, keysOf: () => ({ page }) }, bucket, null, (_, keys) => counts.push(keys));
+  const status = { shardCount: 4, features: { isAgreed: () => true } };
+  countBucket({ status, keysOf: () => ({ page }) }, bucket, null, (_, { keys }) => counts.push(keys));
   expect(counts).toEqual([10]);
 });
 
