@@ -1,6 +1,7 @@
 /**
  * How a server has its code compiled. JavaScriptCore reads its options only from the environment, when the process
- * starts. So `node` replaces its process by one that has them, which keeps its id and its files, and takes 10 ms.
+ * starts. So `node` replaces its process by one that has them, which takes 10 ms. It keeps its id and its standard
+ * streams, but no other file descriptor.
  */
 
 /**
@@ -21,9 +22,16 @@ const { NODE_ENV } = process.env;
 /** Test runners set this variable. Their nodes serve few requests, so an early start matters more. */
 export const STARTS_COLD = NODE_ENV === "test";
 
-/** Returns only if the process stays as it is: it has options for the compiler already, or cannot be replaced. */
+/** The path of an inherited descriptor, such as a shell makes for `--config <(command)`. */
+const INHERITED_FILE = /\/(?:dev|proc\/self)\/fd\/\d/;
+
+/**
+ * Returns only if the process stays as it is: it has options for the compiler already, needs an inherited descriptor,
+ * or cannot be replaced.
+ */
 export function restartWithCompilerOptions(command: readonly string[]): void {
   if (STARTS_COLD || Object.keys(process.env).some((name) => name.startsWith("BUN_JSC_"))) return;
+  if ([...command, ...Object.values(process.env)].some((text = "") => INHERITED_FILE.test(text))) return;
   try {
     process.execve?.(process.execPath, command, { ...process.env, ...NODE_COMPILER });
   } catch (cause) {

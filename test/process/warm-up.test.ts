@@ -39,6 +39,19 @@ test("a warm node has the options of the compiler, and the files, keys, counters
   expect(warm.seen).toMatchObject({ keys: "0", code: 0, filled: [], starts: ["shard recovered", "serving"] });
 });
 
+test("a node can read its settings from an inherited descriptor", async () => {
+  using folder = temporaryDirectory();
+  const main = join(import.meta.dir, "../../src/main.ts");
+  const script = `exec "$@" --config <(echo 'id = "piped"')`;
+  const command = [process.execPath, main, "node", "--data", join(folder.path, "data"), ...ANY_PORTS];
+  await using node = Bun.spawn(["bash", "-c", script, "bash", ...command], {
+    env: { PATH: process.env["PATH"], NODE_ENV: "production" },
+    stderr: "ignore",
+  });
+  const [, id] = await follow(node.stdout).until(/(\S+) ready on/);
+  expect(id).toBe("piped");
+});
+
 async function traces(NODE_ENV: string) {
   using folder = temporaryDirectory();
   await using node = spawnMain(
