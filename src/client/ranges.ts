@@ -64,7 +64,11 @@ export function scanEntries<T>(
     keysOnly = options.keysOnly === true;
     versions = options.versions === true;
     if (versions && keysOnly) throw new InvalidArgumentError("keysOnly or versions, not both");
-    for await (page of pages(options)) for (place = 0; place < page.length; ) yield nextEntry();
+    try {
+      for await (page of pages(options)) for (place = 0; place < page.length; ) yield nextEntry();
+    } finally {
+      page = [];
+    }
   }
   const generator = walk();
   if (values.mayBeAsynchronous) return generator;

@@ -278,4 +278,7 @@ test("a scan answers calls that are not awaited in their order, and nothing afte
   const failed = db.bucket("0").scan({ start: "k3" });
   await failed.next();
   expect(await keysOf(failed.next(), failed.next(), failed.next())).toEqual(["k4", "error", undefined]);
+  const failedFirst = db.bucket("0").scan({ start: "k5" });
+  expect(await keysOf(failedFirst.next())).toEqual(["error"]);
+  expect(await keysOf(failedFirst.next())).toEqual([undefined]);
 });
