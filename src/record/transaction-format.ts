@@ -126,8 +126,8 @@ export function encodeTransaction({ conditions, operations }: Transaction): Uint
 export interface Words {
   readonly bytes: Uint8Array;
   readonly count: number;
-  readonly starts: Int32Array;
-  readonly ends: Int32Array;
+  readonly starts: ArrayLike<number>;
+  readonly ends: ArrayLike<number>;
 }
 
 const PUT = {

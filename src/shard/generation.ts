@@ -24,6 +24,8 @@ import { Scrubber } from "./repair/scrubber.ts";
 import { StateMachine } from "./apply/state-machine.ts";
 import type { ReadRequests } from "./reads/read-requests.ts";
 
+/** This part of a long value leaves no garbage when it is stored. */
+const LONG_VALUE_DISCOUNT = 7 / 8;
 /** Time without a write after which a burst of writes has ended. */
 const PAUSE_MS = 1000;
 /**
@@ -112,7 +114,8 @@ export class Generation {
 
   append({ entries, commitIndex, applyThrough, wantResults }: Extract<ShardRequest, { type: "append" }>): void {
     if (entries.length > 0) {
-      for (const entry of entries) this.#host.env.garbage?.noteStored(entry.length - longValueBytes(entry) * (7 / 8));
+      for (const entry of entries)
+        this.#host.env.garbage?.noteStored(entry.length - longValueBytes(entry) * LONG_VALUE_DISCOUNT);
       this.commit.stage(entries);
       this.parts.pending.append(entryIndex(at(entries, 0)), entries, wantResults);
     }

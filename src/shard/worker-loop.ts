@@ -17,10 +17,7 @@ import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { Shard } from "./shard.ts";
 import { type GraphThread, graphThread } from "./vectors/graph-thread.ts";
 
-/**
- * Values are copied without an object for each, so a reply `values` counts as this much work that leaves
- * garbage.
- */
+/** Values are copied without an object for each, so a reply `values` counts as this much work that leaves garbage. */
 const VALUES_WORK_BYTES = 512;
 
 export function runWorker(given: ShardEnvironment, data: WorkerData<ShardOptions>): void {

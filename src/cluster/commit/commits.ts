@@ -5,10 +5,14 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
-import type { PutWords } from "../../record/system/commit-lists-format.ts";
 import { awaited } from "../../core/waiting.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
-import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
+import {
+  type Transaction,
+  TRANSACTION_KEYS_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+  type Words,
+} from "../../record/transaction-format.ts";
 import { inHashOrder } from "../api/key-order.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { WriteOptions } from "../api/write.ts";
@@ -80,11 +84,7 @@ export class Commits {
    * Takes a transaction or the words of an MSET on the short path of packed-puts.ts, in the order of its connection.
    * Returns false, and does nothing, if it needs the general path.
    */
-  runPuts(
-    { ordering, bucket, waiter, tag }: KeyOrigin,
-    given: Transaction | PutWords,
-    options?: WriteOptions,
-  ): boolean {
+  runPuts({ ordering, bucket, waiter, tag }: KeyOrigin, given: Transaction | Words, options?: WriteOptions): boolean {
     const { tokens } = this.#node;
     if (tokens.shardCount === 1 || !takesPackedPuts(bucket) || options?.once !== undefined) return false;
     if (!this.#mayQueue(ordering)) return false;

@@ -11,11 +11,12 @@ import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import { WaitPolicy } from "../../record/system/commit-format.ts";
-import { PutLists, type PutWords } from "../../record/system/commit-lists-format.ts";
+import { PutLists } from "../../record/system/commit-lists-format.ts";
 import {
   type Transaction,
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
+  type Words,
 } from "../../record/transaction-format.ts";
 import { orderHash } from "../api/key-order.ts";
 import { type BucketRef, isLedger } from "../api/request.ts";
@@ -38,7 +39,7 @@ export class PackedPuts {
   /** The seed of the bucket with which the shards were computed. */
   readonly seed: number;
   /** The key of put i is the word 1 + 2i, and its value is the next word. */
-  readonly words: PutWords;
+  readonly words: Words;
   /** By the place of a put; empty if none expires. */
   readonly expiries: readonly number[];
   readonly shardOfPut: number[] = [];
@@ -78,7 +79,7 @@ export class PackedPuts {
   }
 
   /** Copies the words of an MSET, of which the first is the command's name. */
-  static ofWords(tokens: TokenTable, bucket: BucketRef, { bytes, starts, ends, count }: PutWords): PackedPuts {
+  static ofWords(tokens: TokenTable, bucket: BucketRef, { bytes, starts, ends, count }: Words): PackedPuts {
     const first = starts[1]!;
     const words = { bytes: slabBytes(ends[count - 1]! - first), starts: [0], ends: [0], count };
     copyBytes(bytes, first, ends[count - 1]!, words.bytes, 0);
@@ -89,7 +90,7 @@ export class PackedPuts {
     return new PackedPuts(tokens, bucket, words, NO_EXPIRIES);
   }
 
-  private constructor(tokens: TokenTable, bucket: BucketRef, words: PutWords, expiries: readonly number[]) {
+  private constructor(tokens: TokenTable, bucket: BucketRef, words: Words, expiries: readonly number[]) {
     this.bucket = bucket;
     this.seed = bucket.seed;
     this.words = words;

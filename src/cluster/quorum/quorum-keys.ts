@@ -14,7 +14,7 @@ import { writeRow } from "../../keys/command-table.ts";
 import { type ByteRange, CommandType, rangeOf } from "../../record/command-format.ts";
 import { newVersion } from "../../record/quorum-version-format.ts";
 import { meanMs } from "../../record/key-count.ts";
-import { type Done, errorAmong, errorResult, NIL, type Result } from "../../record/result.ts";
+import { type Done, errorAmong, errorResult, NIL, type PageResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { ABANDONED, type ConnectionOrdering, type Operation as RoutedOperation } from "../api/operation.ts";
 import type { BucketRef, ShardPage, ShardScan, Waiter } from "../api/request.ts";
@@ -135,15 +135,12 @@ export class QuorumKeys {
       const matches = pattern === null ? entries : entries.filter(({ key }) => globMatches(pattern, key));
       const byteCount = matches.reduce((sum, { key, valueBytes }) => sum + key.length + valueBytes, 0);
       const keys = mode === "keys" ? matches.map(({ key }) => key) : [];
-      const ttls = matches.flatMap(({ expiryMs }) => (expiryMs === 0 ? [] : Math.max(0, expiryMs - this.timeOf())));
-      const expiries = {
-        expiring: ttls.length,
-        ttlMs: meanMs(
-          ttls.reduce((sum, ms) => sum + ms, 0),
-          ttls.length,
-        ),
-      };
-      return { kind: "page", keys, matchCount: matches.length, byteCount, next, expiries };
+      const counted: PageResult = { kind: "page", keys, matchCount: matches.length, byteCount, next };
+      if (mode !== "expiries") return counted;
+      const nowMs = this.timeOf();
+      const ttls = matches.flatMap(({ expiryMs }) => (expiryMs === 0 ? [] : Math.max(0, expiryMs - nowMs)));
+      const sumMs = ttls.reduce((sum, ms) => sum + ms, 0);
+      return { ...counted, expiries: { expiring: ttls.length, ttlMs: meanMs(sumMs, ttls.length) } };
     };
     this.#scan(ref, { ...firstKeys(examineMax), ...range, level, partition: page.partition }, resultOf, waiter, tag);
   }

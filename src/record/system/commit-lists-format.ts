@@ -14,6 +14,7 @@ import { copyBytes, setU64 } from "../../core/bytes/bytes.ts";
 import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type ByteRange, CommandType } from "../command-format.ts";
+import type { Words } from "../transaction-format.ts";
 
 const EXCLUSIVE = 1;
 const MARKED = 2;
@@ -163,14 +164,6 @@ function readBucket(): number {
   return bucket;
 }
 
-/** Puts as the words of an MSET: after the first word, each key is followed by its value. */
-export interface PutWords {
-  readonly bytes: Uint8Array;
-  readonly count: number;
-  readonly starts: ArrayLike<number>;
-  readonly ends: ArrayLike<number>;
-}
-
 /** Encodes the keys and the writes of a part that has only plain puts into one bucket without a schema. */
 export class PutLists {
   readonly #keys = new ByteWriter();
@@ -188,7 +181,7 @@ export class PutLists {
   }
 
   /** The key is the word at `at`, and its value is the next word. */
-  add({ bytes, starts, ends }: PutWords, at: number, expiryMs: number): void {
+  add({ bytes, starts, ends }: Words, at: number, expiryMs: number): void {
     const keyBytes = ends[at]! - starts[at]!;
     const valueBytes = ends[at + 1]! - starts[at + 1]!;
     const keys = this.#keys;

@@ -12,10 +12,11 @@ let schema: ZodType<BackupRun> | undefined;
 
 /** Loads zod at the first call, because most nodes never get a report. */
 export function runSchema(): ZodType<BackupRun> {
+  if (schema !== undefined) return schema;
   const { z } = require("zod") as typeof import("zod");
   const count = z.int().min(0);
   const time = count.max(2 ** 48);
-  schema ??= z.object({
+  schema = z.object({
     id: z.string().regex(RUN_ID),
     kind: z.enum(["backup", "archive", "restore"]),
     state: z.enum(["running", "done", "failed", "lost"]),
