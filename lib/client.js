@@ -31,6 +31,2050 @@ var __toESM = (mod, isNodeMode, target) => {
   return to;
 };
 var __commonJS = (cb, mod) => () => (mod || cb((mod = { exports: {} }).exports, mod), mod.exports);
+var __esm = (fn, res, err) => () => {
+  if (fn)
+    try {
+      res = fn(fn = 0);
+    } catch (e) {
+      err = [e];
+    }
+  if (err)
+    throw err[0];
+  return res;
+};
+
+// src/core/bytes/bytes.ts
+function utf8(text) {
+  return ENCODER.encode(text);
+}
+function text(bytes) {
+  return DECODER.decode(bytes);
+}
+function plainBytes(bytes) {
+  return bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+function viewOf(bytes) {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+function setU64(view, offset, value) {
+  view.setUint32(offset, value >>> 0, true);
+  view.setUint32(offset + 4, Math.floor(value / TWO_32), true);
+}
+function compareBytes(a, b) {
+  const shared = Math.min(a.length, b.length);
+  for (let i = 0;i < shared; i++) {
+    const difference = a[i] - b[i];
+    if (difference !== 0)
+      return difference;
+  }
+  return a.length - b.length;
+}
+function equalBytes(a, b) {
+  return a.length === b.length && compareBytes(a, b) === 0;
+}
+function concatBytes(pieces) {
+  let byteCount = 0;
+  for (const piece of pieces)
+    byteCount += piece.length;
+  const whole = new Uint8Array(byteCount);
+  let offset = 0;
+  for (const piece of pieces) {
+    whole.set(piece, offset);
+    offset += piece.length;
+  }
+  return whole;
+}
+function readU32(bytes, offset) {
+  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
+}
+var ENCODER, DECODER, RECENT, TWO_32 = 4294967296, EMPTY_BYTES, copy;
+var init_bytes = __esm(() => {
+  ENCODER = new TextEncoder;
+  DECODER = new TextDecoder;
+  RECENT = new Array(256).fill("");
+  EMPTY_BYTES = new Uint8Array(0);
+  copy = Buffer.prototype.copy;
+});
+
+// src/core/errors.ts
+function retryOf(code) {
+  return ERRORS[code].retry;
+}
+function isErrorCode(code) {
+  return Object.hasOwn(ERRORS, code);
+}
+function messageOf(cause) {
+  return cause instanceof Error ? cause.message : String(cause);
+}
+var ERRORS, EnvelopeError;
+var init_errors = __esm(() => {
+  ERRORS = {
+    INVALID_ARGUMENT: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+    PROTOCOL: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+    CONFIG: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+    CROSS_SHARD: { retry: "never", word: "CROSSSLOT", http: 400, grpc: "InvalidArgument" },
+    UNAUTHENTICATED: { retry: "never", word: "NOAUTH", http: 401, grpc: "Unauthenticated" },
+    BAD_CREDENTIALS: { retry: "never", word: "WRONGPASS", http: 401, grpc: "Unauthenticated" },
+    FORBIDDEN: { retry: "never", word: "NOPERM", http: 403, grpc: "PermissionDenied" },
+    NO_BUCKET: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+    NO_KEY: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+    NO_MEMBER: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+    NO_INDEX: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+    DUPLICATE: { retry: "decide", word: "DUPLICATE", http: 409, grpc: "AlreadyExists" },
+    BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
+    MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
+    CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
+    APPEND_ONLY: { retry: "never", word: "APPENDONLY", http: 409, grpc: "FailedPrecondition" },
+    DEADLOCK: { retry: "decide", word: "DEADLOCK", http: 409, grpc: "Aborted" },
+    ABORTED: { retry: "decide", word: "ABORTED", http: 409, grpc: "Aborted" },
+    HISTORY_GONE: { retry: "never", word: "ERR", http: 410, grpc: "OutOfRange" },
+    TOO_LARGE: { retry: "never", word: "ERR", http: 413, grpc: "ResourceExhausted" },
+    NOT_AN_INTEGER: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
+    NOT_A_FLOAT: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
+    NOT_JSON: { retry: "never", word: "NOTJSON", http: 422, grpc: "FailedPrecondition" },
+    SCHEMA_VIOLATION: { retry: "never", word: "SCHEMA", http: 422, grpc: "InvalidArgument" },
+    OVERFLOW: { retry: "never", word: "ERR", http: 422, grpc: "OutOfRange" },
+    RATE_LIMITED: { retry: "safe", word: "RATELIMIT", http: 429, grpc: "ResourceExhausted" },
+    CANCELLED: { retry: "unknown", word: "UNKNOWN", http: 499, grpc: "Canceled" },
+    CORRUPTION: { retry: "never", word: "IOERR", http: 500, grpc: "DataLoss" },
+    MISSING_FILE: { retry: "never", word: "ERR", http: 500, grpc: "DataLoss" },
+    IO: { retry: "never", word: "IOERR", http: 500, grpc: "Internal" },
+    DIRECTORY_IN_USE: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+    FOREIGN_DIRECTORY: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+    NEWER_FORMAT: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+    UNAVAILABLE: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+    OVERLOADED: { retry: "safe", word: "BUSY", http: 503, grpc: "Unavailable" },
+    SHUTTING_DOWN: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+    FENCED: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+    NO_QUORUM: { retry: "safe", word: "NOQUORUM", http: 503, grpc: "Unavailable" },
+    UNKNOWN_OUTCOME: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
+    SESSION_GONE: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
+    DEADLINE_EXCEEDED: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "DeadlineExceeded" },
+    DISKFULL: { retry: "safe", word: "DISKFULL", http: 507, grpc: "ResourceExhausted" },
+    QUOTA_EXCEEDED: { retry: "safe", word: "QUOTA", http: 507, grpc: "ResourceExhausted" }
+  };
+  EnvelopeError = class EnvelopeError extends Error {
+    name = "EnvelopeError";
+    code;
+    place;
+    constructor(code, message, place = null) {
+      super(message);
+      this.code = code;
+      this.place = place;
+    }
+    get retry() {
+      return ERRORS[this.code]?.retry;
+    }
+  };
+});
+
+// src/core/text/exact-json.ts
+function parseIfJson(text) {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    if (cause instanceof SyntaxError)
+      return;
+    throw cause;
+  }
+}
+var init_exact_json = () => {};
+
+// src/proofs/proof.ts
+var ProofError;
+var init_proof = __esm(() => {
+  ProofError = class ProofError extends Error {
+    name = "ProofError";
+    static [Symbol.hasInstance](value) {
+      return value instanceof Error && value.name === "ProofError";
+    }
+  };
+});
+
+// src/client/errors.ts
+function withCode(code) {
+  return class extends EnvelopeError {
+    name;
+    code = code;
+    #retry;
+    constructor(message, retry, cause) {
+      super(code, message);
+      this.name = new.target.name;
+      this.#retry = retry ?? super.retry;
+      if (cause !== undefined)
+        this.cause = cause;
+    }
+    get retry() {
+      return this.#retry;
+    }
+  };
+}
+function errorOf(code, message, retry, cause) {
+  return new CLASSES[code](message, retry, cause);
+}
+var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, CLASSES;
+var init_errors2 = __esm(() => {
+  init_errors();
+  init_exact_json();
+  init_errors();
+  init_proof();
+  CorruptionError = class CorruptionError extends withCode("CORRUPTION") {
+  };
+  IoError = class IoError extends withCode("IO") {
+  };
+  DiskFullError = class DiskFullError extends withCode("DISKFULL") {
+  };
+  UnavailableError = class UnavailableError extends withCode("UNAVAILABLE") {
+  };
+  OverloadedError = class OverloadedError extends withCode("OVERLOADED") {
+  };
+  UnknownOutcomeError = class UnknownOutcomeError extends withCode("UNKNOWN_OUTCOME") {
+  };
+  ShuttingDownError = class ShuttingDownError extends withCode("SHUTTING_DOWN") {
+  };
+  FencedError = class FencedError extends withCode("FENCED") {
+  };
+  InvalidArgumentError = class InvalidArgumentError extends withCode("INVALID_ARGUMENT") {
+  };
+  TooLargeError = class TooLargeError extends withCode("TOO_LARGE") {
+  };
+  NoBucketError = class NoBucketError extends withCode("NO_BUCKET") {
+  };
+  BucketExistsError = class BucketExistsError extends withCode("BUCKET_EXISTS") {
+  };
+  NotAnIntegerError = class NotAnIntegerError extends withCode("NOT_AN_INTEGER") {
+  };
+  OverflowError = class OverflowError extends withCode("OVERFLOW") {
+  };
+  NotJsonError = class NotJsonError extends withCode("NOT_JSON") {
+  };
+  ProtocolError = class ProtocolError extends withCode("PROTOCOL") {
+  };
+  ConfigError = class ConfigError extends withCode("CONFIG") {
+  };
+  DirectoryInUseError = class DirectoryInUseError extends withCode("DIRECTORY_IN_USE") {
+  };
+  ForeignDirectoryError = class ForeignDirectoryError extends withCode("FOREIGN_DIRECTORY") {
+  };
+  NewerFormatError = class NewerFormatError extends withCode("NEWER_FORMAT") {
+  };
+  MissingFileError = class MissingFileError extends withCode("MISSING_FILE") {
+  };
+  HistoryGoneError = class HistoryGoneError extends withCode("HISTORY_GONE") {
+  };
+  SessionGoneError = class SessionGoneError extends withCode("SESSION_GONE") {
+  };
+  MemberExistsError = class MemberExistsError extends withCode("MEMBER_EXISTS") {
+  };
+  NoMemberError = class NoMemberError extends withCode("NO_MEMBER") {
+  };
+  NoQuorumError = class NoQuorumError extends withCode("NO_QUORUM") {
+  };
+  UnauthenticatedError = class UnauthenticatedError extends withCode("UNAUTHENTICATED") {
+  };
+  BadCredentialsError = class BadCredentialsError extends withCode("BAD_CREDENTIALS") {
+  };
+  ForbiddenError = class ForbiddenError extends withCode("FORBIDDEN") {
+  };
+  RateLimitedError = class RateLimitedError extends withCode("RATE_LIMITED") {
+  };
+  QuotaExceededError = class QuotaExceededError extends withCode("QUOTA_EXCEEDED") {
+  };
+  CrossShardError = class CrossShardError extends withCode("CROSS_SHARD") {
+  };
+  ConflictError = class ConflictError extends withCode("CONFLICT") {
+    key;
+    step;
+    constructor(message, retry, cause, key = null, step = null) {
+      super(message, retry, cause);
+      this.key = key;
+      this.step = step;
+    }
+  };
+  AppendOnlyError = class AppendOnlyError extends withCode("APPEND_ONLY") {
+  };
+  DuplicateError = class DuplicateError extends withCode("DUPLICATE") {
+    index;
+    fields;
+    constructor(message, retry, cause) {
+      super(message, retry, cause);
+      const [, fields, index = '""'] = /has the same (.*?) in the unique index ("(?:[^"\\]|\\.)*")/s.exec(message) ?? [];
+      this.index = String(parseIfJson(index));
+      this.fields = fields?.split(", ") ?? [];
+    }
+  };
+  NoIndexError = class NoIndexError extends withCode("NO_INDEX") {
+  };
+  SchemaViolationError = class SchemaViolationError extends withCode("SCHEMA_VIOLATION") {
+  };
+  DeadlockError = class DeadlockError extends withCode("DEADLOCK") {
+  };
+  AbortedError = class AbortedError extends withCode("ABORTED") {
+  };
+  NotAFloatError = class NotAFloatError extends withCode("NOT_A_FLOAT") {
+  };
+  NoKeyError = class NoKeyError extends withCode("NO_KEY") {
+  };
+  DeadlineExceededError = class DeadlineExceededError extends withCode("DEADLINE_EXCEEDED") {
+  };
+  CancelledError = class CancelledError extends withCode("CANCELLED") {
+  };
+  SchemaError = class SchemaError extends InvalidArgumentError {
+    issues;
+    constructor(message, issues) {
+      super(message);
+      this.issues = issues;
+    }
+  };
+  CLASSES = {
+    CORRUPTION: CorruptionError,
+    IO: IoError,
+    DISKFULL: DiskFullError,
+    UNAVAILABLE: UnavailableError,
+    OVERLOADED: OverloadedError,
+    UNKNOWN_OUTCOME: UnknownOutcomeError,
+    SHUTTING_DOWN: ShuttingDownError,
+    FENCED: FencedError,
+    INVALID_ARGUMENT: InvalidArgumentError,
+    TOO_LARGE: TooLargeError,
+    NO_BUCKET: NoBucketError,
+    BUCKET_EXISTS: BucketExistsError,
+    NOT_AN_INTEGER: NotAnIntegerError,
+    OVERFLOW: OverflowError,
+    NOT_JSON: NotJsonError,
+    PROTOCOL: ProtocolError,
+    CONFIG: ConfigError,
+    DIRECTORY_IN_USE: DirectoryInUseError,
+    FOREIGN_DIRECTORY: ForeignDirectoryError,
+    NEWER_FORMAT: NewerFormatError,
+    MISSING_FILE: MissingFileError,
+    HISTORY_GONE: HistoryGoneError,
+    SESSION_GONE: SessionGoneError,
+    MEMBER_EXISTS: MemberExistsError,
+    NO_MEMBER: NoMemberError,
+    NO_QUORUM: NoQuorumError,
+    UNAUTHENTICATED: UnauthenticatedError,
+    BAD_CREDENTIALS: BadCredentialsError,
+    FORBIDDEN: ForbiddenError,
+    RATE_LIMITED: RateLimitedError,
+    QUOTA_EXCEEDED: QuotaExceededError,
+    CROSS_SHARD: CrossShardError,
+    CONFLICT: ConflictError,
+    DUPLICATE: DuplicateError,
+    NO_INDEX: NoIndexError,
+    APPEND_ONLY: AppendOnlyError,
+    SCHEMA_VIOLATION: SchemaViolationError,
+    DEADLOCK: DeadlockError,
+    ABORTED: AbortedError,
+    NOT_A_FLOAT: NotAFloatError,
+    NO_KEY: NoKeyError,
+    DEADLINE_EXCEEDED: DeadlineExceededError,
+    CANCELLED: CancelledError
+  };
+});
+
+// src/core/assert.ts
+function assert(condition, promise) {
+  if (!condition)
+    throw new AssertionError(promise);
+}
+function unreachable(value) {
+  throw new AssertionError(`unreachable variant: ${JSON.stringify(value)}`);
+}
+var AssertionError;
+var init_assert = __esm(() => {
+  AssertionError = class AssertionError extends Error {
+    name = "AssertionError";
+  };
+});
+
+// src/client/transport/retry-policy.ts
+function judge(outcome, isRepeatable) {
+  if (outcome.kind === "lost")
+    return judgeLoss(outcome.reason, outcome.wasSent, isRepeatable);
+  const { reply } = outcome;
+  if (reply.type !== "error")
+    return { kind: "done", reply };
+  const error = errorFrom(reply);
+  const { code, retry } = error;
+  if (FINAL.has(code) || TOO_LATE.has(code) || retry === "never")
+    return { kind: "failed", error };
+  if (retry === "safe")
+    return { kind: "again", inDoubt: false, error };
+  return isRepeatable && code !== "SESSION_GONE" ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+function judgeLoss(reason, wasSent, isRepeatable) {
+  if (!wasSent)
+    return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
+  const error = lostError(reason);
+  return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+function lostError(reason) {
+  return new UnknownOutcomeError(`${reason}; it may have been executed`);
+}
+function errorFrom({ code, message, retry }) {
+  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
+  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
+}
+function lastError(error, doubt) {
+  if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))
+    return error;
+  return errorOf(error.code, `${error.message}; before that ${doubt.code} ${doubt.message}`, "unknown", error);
+}
+function impatienceError(patience, inDoubt, last) {
+  const fate = inDoubt ? "it may have been executed" : "it was not executed";
+  const retry = inDoubt ? "unknown" : "safe";
+  if (patience.over === "abort") {
+    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
+  }
+  const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
+  return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
+}
+var FINAL, OF_COMMAND, TOO_LATE;
+var init_retry_policy = __esm(() => {
+  init_errors2();
+  FINAL = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
+  OF_COMMAND = new Set([
+    ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
+    ...["INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"]
+  ]);
+  TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
+});
+
+// src/wire/ascii-text.ts
+function asciiText(bytes) {
+  if (bytes.length > 24)
+    return null;
+  let made = "";
+  for (let i = 0;i < bytes.length; i++) {
+    const byte = bytes[i];
+    if (byte >= 128)
+      return null;
+    made += String.fromCharCode(byte);
+  }
+  return made;
+}
+function isAsciiAt(text, bytes, start) {
+  for (let i = 0;i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code >= 128 || code !== bytes[start + i])
+      return false;
+  }
+  return true;
+}
+
+// src/wire/message-pack.ts
+function packNil(into) {
+  into.u8(NIL);
+}
+function packBoolean(into, value) {
+  into.u8(value ? TRUE : FALSE);
+}
+function packInteger2(into, value) {
+  if (value >= 0 && value < 128)
+    into.u8(value);
+  else if (value >= -32 && value < 0)
+    into.u8(value + 256);
+  else if (value >= 0)
+    packUnsigned(into, value);
+  else
+    packSigned(into, value);
+}
+function packWide(into, value) {
+  if (value === 0n) {
+    into.u8(0);
+    return;
+  }
+  if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
+    packInteger2(into, Number(value));
+    return;
+  }
+  into.u8(value < 0n ? INT64 : UINT64);
+  const offset = into.reserve(8);
+  into.view.setBigUint64(offset, value);
+}
+function packFloat(into, value) {
+  const view = new DataView(new ArrayBuffer(8));
+  view.setFloat64(0, value);
+  into.u8(FLOAT64);
+  into.raw(new Uint8Array(view.buffer));
+}
+function packText(into, value) {
+  const bytes = SHORT_ASCII.test(value) ? null : ENCODER2.encode(value);
+  const length = bytes === null ? value.length : bytes.length;
+  if (length < 32)
+    into.u8(FIXSTR | length);
+  else
+    lengthHead(into, STR8, length);
+  if (bytes === null)
+    into.ascii(value);
+  else
+    into.raw(bytes);
+}
+function packBytes(into, value) {
+  const { length } = value;
+  if (length >= 256) {
+    lengthHead(into, BIN8, length);
+    into.raw(value);
+    return;
+  }
+  const offset = into.reserve(2 + length);
+  into.bytes[offset] = BIN8;
+  into.bytes[offset + 1] = length;
+  into.bytes.set(value, offset + 2);
+}
+function packArray(into, count) {
+  if (count < 16)
+    into.u8(FIXARRAY | count);
+  else {
+    into.u8(count < 65536 ? ARRAY16 : ARRAY32);
+    if (count < 65536)
+      bigEndian16(into, count);
+    else
+      bigEndian32(into, count);
+  }
+}
+function packUnsigned(into, value) {
+  if (value < TWO_322) {
+    lengthHead(into, UINT8, value);
+    return;
+  }
+  into.u8(UINT64);
+  bigEndian32(into, Math.floor(value / TWO_322));
+  bigEndian32(into, value % TWO_322);
+}
+function packSigned(into, value) {
+  if (value >= -128) {
+    into.u8(INT8);
+    into.u8(value + 256);
+  } else if (value >= -32768) {
+    into.u8(INT8 + 1);
+    bigEndian16(into, value + 65536);
+  } else if (value >= -2147483648) {
+    into.u8(INT8 + 2);
+    bigEndian32(into, value + TWO_322);
+  } else {
+    const high = Math.floor(value / TWO_322);
+    into.u8(INT64);
+    bigEndian32(into, high + TWO_322);
+    bigEndian32(into, value - high * TWO_322);
+  }
+}
+function lengthHead(into, first, length) {
+  if (length < 256) {
+    into.u8(first);
+    into.u8(length);
+  } else if (length < 65536) {
+    into.u8(first + 1);
+    bigEndian16(into, length);
+  } else {
+    into.u8(first + 2);
+    bigEndian32(into, length);
+  }
+}
+function bigEndian16(into, value) {
+  into.u8(value >>> 8);
+  into.u8(value & 255);
+}
+function bigEndian32(into, value) {
+  const offset = into.reserve(4);
+  const { bytes } = into;
+  bytes[offset] = value >>> 24;
+  bytes[offset + 1] = value >>> 16;
+  bytes[offset + 2] = value >>> 8;
+  bytes[offset + 3] = value;
+}
+
+class PackReader {
+  #bytes = EMPTY_BYTES;
+  #view = null;
+  #offset = 0;
+  #lastName = "";
+  over(bytes) {
+    this.#bytes = bytes;
+    this.#view = null;
+    this.#offset = 0;
+    return this;
+  }
+  get remaining() {
+    return this.#bytes.length - this.#offset;
+  }
+  nil() {
+    if (this.#bytes[this.#offset] !== NIL)
+      return false;
+    this.#offset += 1;
+    return true;
+  }
+  yes() {
+    if (this.#bytes[this.#offset] !== TRUE)
+      return false;
+    this.#offset += 1;
+    return true;
+  }
+  boolean() {
+    const head = this.#head();
+    if (head !== TRUE && head !== FALSE)
+      throw this.invalid("no boolean");
+    return head === TRUE;
+  }
+  integer() {
+    const head = this.#head();
+    if (head < 128)
+      return head;
+    if (head >= 224)
+      return head - 256;
+    const value = this.#number(head);
+    if (!Number.isSafeInteger(value))
+      throw this.invalid("no integer of 53 bits");
+    return value;
+  }
+  count(max = Number.MAX_SAFE_INTEGER) {
+    const value = this.integer();
+    if (value < 0 || value > max)
+      throw this.invalid(`${value}, which is not between 0 and ${max}`);
+    return value;
+  }
+  signed() {
+    const value = this.#wide();
+    if (value >= I64_LIMIT)
+      throw this.invalid("no signed integer of 64 bits");
+    return value;
+  }
+  unsigned() {
+    const value = this.#wide();
+    if (value < 0n || value >= U64_LIMIT)
+      throw this.invalid("no unsigned integer of 64 bits");
+    return value;
+  }
+  optionalUnsigned() {
+    const head = this.#bytes[this.#offset] ?? NIL;
+    return head < 128 || head >= UINT8 && head <= UINT64 ? this.unsigned() : null;
+  }
+  float() {
+    const head = this.#head();
+    if (head < 128)
+      return head;
+    return head >= 224 ? head - 256 : this.#number(head);
+  }
+  bytes() {
+    const head = this.#head();
+    if (head < BIN8 || head > BIN8 + 2)
+      throw this.invalid("no bytes");
+    return this.#raw(this.#length(head - BIN8));
+  }
+  text(bytesMax) {
+    const head = this.#head();
+    const isShort = head >= FIXSTR && head < NIL;
+    if (!isShort && (head < STR8 || head > STR32))
+      throw this.invalid("no text");
+    const byteCount = isShort ? head - FIXSTR : this.#length(head - STR8);
+    if (byteCount > bytesMax)
+      throw this.invalid(`a text of ${byteCount} bytes; the limit is ${bytesMax}`);
+    const bytes = this.#raw(byteCount);
+    return asciiText(bytes) ?? this.#decoded(bytes);
+  }
+  name(bytesMax) {
+    const { length } = this.#lastName;
+    const isAsLong = length < Math.min(NIL - FIXSTR, bytesMax) && this.#bytes[this.#offset] === FIXSTR + length;
+    if (isAsLong && isAsciiAt(this.#lastName, this.#bytes, this.#offset + 1))
+      this.#offset += 1 + length;
+    else
+      this.#lastName = this.text(bytesMax);
+    return this.#lastName;
+  }
+  array(countMax) {
+    const head = this.#head();
+    const isShort = head >= FIXARRAY && head < FIXSTR;
+    if (!isShort && head !== ARRAY16 && head !== ARRAY32)
+      throw this.invalid("no array");
+    const count = isShort ? head - FIXARRAY : this.#length(head - ARRAY16 + 1);
+    if (count > countMax || count > this.remaining)
+      throw this.invalid(`an array of ${count}; the limit is ${countMax}`);
+    return count;
+  }
+  skip(depth = 0) {
+    if (depth > SKIP_DEPTH_MAX)
+      throw this.invalid("values nested too deep");
+    const head = this.#head();
+    if (head < 128 || head >= 224 || head === NIL || head === TRUE || head === FALSE)
+      return;
+    if (head < FIXARRAY)
+      this.#skipItems((head - 128) * 2, depth);
+    else if (head < FIXSTR)
+      this.#skipItems(head - FIXARRAY, depth);
+    else if (head < NIL)
+      this.#raw(head - FIXSTR);
+    else if (head >= BIN8 && head <= BIN8 + 2)
+      this.#raw(this.#length(head - BIN8));
+    else if (head >= EXT8 && head <= EXT32)
+      this.#raw(this.#length(head - EXT8) + 1);
+    else if (head >= FLOAT32 && head <= INT64)
+      this.#number(head);
+    else if (head >= FIXEXT1 && head <= FIXEXT16)
+      this.#raw(2 ** (head - FIXEXT1) + 1);
+    else if (head >= STR8 && head <= STR32)
+      this.#raw(this.#length(head - STR8));
+    else if (head >= ARRAY16 && head <= ARRAY32)
+      this.#skipItems(this.#length(head - ARRAY16 + 1), depth);
+    else if (head >= MAP16)
+      this.#skipItems(this.#length(head - MAP16 + 1) * 2, depth);
+    else
+      throw this.invalid("a byte that means nothing");
+  }
+  finish() {
+    if (this.remaining !== 0)
+      throw this.invalid(`${this.remaining} bytes too many`);
+  }
+  invalid(what) {
+    return new EnvelopeError("PROTOCOL", `${what} in a message at offset ${this.#offset}`);
+  }
+  #skipItems(count, depth) {
+    if (count > this.remaining)
+      throw this.invalid("a message cut short");
+    for (let i = 0;i < count; i++)
+      this.skip(depth + 1);
+  }
+  #wide() {
+    const head = this.#bytes[this.#offset];
+    if (head !== INT64 && head !== UINT64)
+      return BigInt(this.integer());
+    const start = this.#advance(9) + 1;
+    const view = this.#wideView();
+    return head === INT64 ? view.getBigInt64(start) : view.getBigUint64(start);
+  }
+  #number(head) {
+    if (head === UINT8)
+      return this.#length(0);
+    if (head === UINT8 + 1)
+      return this.#length(1);
+    if (head === UINT8 + 2)
+      return this.#length(2);
+    const view = this.#wideView();
+    switch (head) {
+      case FLOAT32:
+        return view.getFloat32(this.#advance(4));
+      case FLOAT64:
+        return view.getFloat64(this.#advance(8));
+      case UINT64:
+        return view.getUint32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
+      case INT8:
+        return view.getInt8(this.#advance(1));
+      case INT8 + 1:
+        return view.getInt16(this.#advance(2));
+      case INT8 + 2:
+        return view.getInt32(this.#advance(4));
+      case INT64:
+        return view.getInt32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
+      default:
+        throw this.invalid("no number");
+    }
+  }
+  #length(form) {
+    const byteCount = 1 << form;
+    let at = this.#advance(byteCount);
+    const bytes = this.#bytes;
+    let value = 0;
+    for (const end = at + byteCount;at < end; at++)
+      value = value << 8 | bytes[at];
+    return value >>> 0;
+  }
+  #wideView() {
+    this.#view ??= viewOf(this.#bytes);
+    return this.#view;
+  }
+  #head() {
+    return this.#bytes[this.#advance(1)];
+  }
+  #raw(byteCount) {
+    const start = this.#advance(byteCount);
+    return this.#bytes.subarray(start, this.#offset);
+  }
+  #advance(byteCount) {
+    const start = this.#offset;
+    if (start + byteCount > this.#bytes.length)
+      throw this.invalid("a message cut short");
+    this.#offset = start + byteCount;
+    return start;
+  }
+  #decoded(bytes) {
+    try {
+      return DECODER4.decode(bytes);
+    } catch (cause) {
+      if (cause instanceof TypeError)
+        throw this.invalid("a text that is not UTF-8");
+      throw cause;
+    }
+  }
+}
+var NIL = 192, FALSE = 194, TRUE = 195, BIN8 = 196, EXT8 = 199, EXT32 = 201, FLOAT32 = 202, FLOAT64 = 203, UINT8 = 204, UINT64 = 207, INT8 = 208, INT64 = 211, FIXEXT1 = 212, FIXEXT16 = 216, STR8 = 217, STR32 = 219, ARRAY16 = 220, ARRAY32 = 221, MAP16 = 222, FIXARRAY = 144, FIXSTR = 160, TWO_322 = 4294967296, U64_LIMIT, I64_LIMIT, SKIP_DEPTH_MAX = 16, WIDE_SAFE_MIN, WIDE_SAFE_MAX, SHORT_ASCII, ENCODER2, DECODER4;
+var init_message_pack = __esm(() => {
+  init_bytes();
+  init_errors();
+  U64_LIMIT = 1n << 64n;
+  I64_LIMIT = 1n << 63n;
+  WIDE_SAFE_MIN = BigInt(Number.MIN_SAFE_INTEGER);
+  WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+  SHORT_ASCII = /^[ -~]{0,127}$/;
+  ENCODER2 = new TextEncoder;
+  DECODER4 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+});
+
+// src/wire/pack-fields.ts
+function text3(bytesMax) {
+  return { write: packText, read: (from) => from.text(bytesMax) };
+}
+function oneOf(values) {
+  return {
+    write: (into, value) => packInteger2(into, values.indexOf(value) + 1),
+    read(from) {
+      const place = from.integer();
+      const value = values[place - 1];
+      if (value === undefined)
+        throw from.invalid(`${place}, which is not between 1 and ${values.length}`);
+      return value;
+    }
+  };
+}
+function orNil(field) {
+  return {
+    write: (into, value) => value === null ? packNil(into) : field.write(into, value),
+    read: (from) => from.nil() ? null : field.read(from)
+  };
+}
+function optional(field) {
+  return {
+    isOptional: true,
+    write: (into, value) => value === undefined ? packNil(into) : field.write(into, value),
+    read: (from) => from.nil() ? undefined : field.read(from)
+  };
+}
+function listOf(field, ownMax) {
+  return {
+    write(into, values) {
+      packArray(into, values.length);
+      for (const value of values)
+        field.write(into, value);
+    },
+    read(from, itemsMax = U32_MAX) {
+      const values = [];
+      for (let left = from.array(ownMax ?? itemsMax);left > 0; left--)
+        values.push(field.read(from));
+      return values;
+    }
+  };
+}
+function struct(fields, type) {
+  const entries = Object.entries(fields);
+  const requiredCount = entries.filter(([, field]) => field.isOptional !== true).length;
+  return {
+    write(into, given) {
+      const value = given;
+      let count = entries.length;
+      while (count > requiredCount && value[entries[count - 1][0]] === undefined)
+        count--;
+      packArray(into, count);
+      for (const [name, field] of entries)
+        if (count-- > 0)
+          field.write(into, value[name]);
+    },
+    read(from, itemsMax) {
+      let left = requiredCount + openFields(from, requiredCount);
+      const value = type === undefined ? {} : { type };
+      for (const [name, field] of entries) {
+        const item = left-- > 0 ? field.read(from, itemsMax) : undefined;
+        if (item !== undefined)
+          value[name] = item;
+      }
+      closeFields(from, left);
+      return value;
+    }
+  };
+}
+function openFields(from, known) {
+  const extra = from.array(FIELDS_MAX) - known;
+  if (extra < 0)
+    throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);
+  return extra;
+}
+function closeFields(from, extra) {
+  for (let i = 0;i < extra; i++)
+    from.skip();
+}
+function messages(table) {
+  const numbers = {};
+  const byType = new Map;
+  const byNumber = new Map;
+  for (const [type, [number, body]] of Object.entries(table)) {
+    assert(!byNumber.has(number), "each message has its own number");
+    const packed = isByHand(body) ? body : struct(body, type);
+    numbers[type] = number;
+    byType.set(type, packed);
+    byNumber.set(number, packed);
+  }
+  return {
+    numbers,
+    write: (into, message) => byType.get(message.type).write(into, message),
+    read: (number, from, itemsMax) => byNumber.get(number)?.read(from, itemsMax) ?? null
+  };
+}
+function isByHand(body) {
+  return typeof body.read === "function";
+}
+var FIELDS_MAX = 64, U32_MAX = 4294967295, bool, bytes2, float, integer2, count, count32, unsigned64;
+var init_pack_fields = __esm(() => {
+  init_assert();
+  init_message_pack();
+  bool = { write: packBoolean, read: (from) => from.boolean() };
+  bytes2 = { write: packBytes, read: (from) => from.bytes() };
+  float = { write: packFloat, read: (from) => from.float() };
+  integer2 = { write: packInteger2, read: (from) => from.integer() };
+  count = { write: packInteger2, read: (from) => from.count() };
+  count32 = { write: packInteger2, read: (from) => from.count(U32_MAX) };
+  unsigned64 = { write: packWide, read: (from) => from.unsigned() };
+});
+
+// src/wire/find-request-format.ts
+function packVector(vector) {
+  return new Uint8Array(new Float32Array(vector).buffer);
+}
+var deadlineMs, name, bucket, OPTIONS2, FIND_REQUESTS;
+var init_find_request_format = __esm(() => {
+  init_errors();
+  init_pack_fields();
+  deadlineMs = count;
+  name = text3(1024);
+  bucket = name;
+  OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
+  FIND_REQUESTS = {
+    createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS2 }],
+    dropIndex: [58, { deadlineMs, bucket, name }],
+    listIndexes: [59, { deadlineMs, bucket }],
+    verifyIndex: [60, { deadlineMs, bucket, name }],
+    find: [61, { deadlineMs, bucket, ...OPTIONS2 }],
+    countFound: [62, { deadlineMs, bucket, ...OPTIONS2 }],
+    nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS2 }]
+  };
+});
+
+// src/wire/chunk-queue.ts
+class ChunkQueue {
+  byteCount = 0;
+  #chunks = [];
+  #first = 0;
+  #joinedBytes = 0;
+  push(chunk) {
+    if (chunk.length === 0)
+      return;
+    const isJoined = chunk.length <= SMALL_BYTES_MAX && this.byteCount > 0;
+    this.byteCount += chunk.length;
+    if (isJoined)
+      this.#join(chunk);
+    else {
+      this.#seal();
+      this.#chunks.push(chunk);
+    }
+  }
+  shift() {
+    if (this.byteCount === 0)
+      return null;
+    if (this.#first === this.#chunks.length - 1)
+      this.#seal();
+    const chunk = this.#chunks[this.#first];
+    this.#chunks[this.#first] = EMPTY_BYTES;
+    this.#first += 1;
+    this.byteCount -= chunk.length;
+    if (this.byteCount === 0) {
+      this.#chunks.length = 0;
+      this.#first = 0;
+    } else if (this.#first === LEFT_MAX) {
+      this.#chunks.splice(0, LEFT_MAX);
+      this.#first = 0;
+    }
+    return chunk;
+  }
+  #join(chunk) {
+    if (this.#joinedBytes === 0 || this.#joinedBytes + chunk.length > JOINED_BYTES) {
+      this.#seal();
+      this.#chunks.push(new Uint8Array(JOINED_BYTES));
+    }
+    this.#chunks[this.#chunks.length - 1].set(chunk, this.#joinedBytes);
+    this.#joinedBytes += chunk.length;
+  }
+  #seal() {
+    if (this.#joinedBytes === 0)
+      return;
+    const last = this.#chunks.length - 1;
+    this.#chunks[last] = this.#chunks[last].slice(0, this.#joinedBytes);
+    this.#joinedBytes = 0;
+  }
+}
+var SMALL_BYTES_MAX = 4096, JOINED_BYTES, LEFT_MAX = 1024;
+var init_chunk_queue = __esm(() => {
+  init_bytes();
+  JOINED_BYTES = 32 * 1024;
+});
+
+// src/wire/binary-format.ts
+function beginBinaryFrame(writer, type, requestId) {
+  const start = writer.length;
+  writer.u32(0);
+  writer.u32(0);
+  writer.u32(type);
+  writer.u32(requestId);
+  return start;
+}
+function endBinaryFrame(writer, start, checksum) {
+  writer.patchU32(start, writer.length - start);
+  writer.patchU32(start + 4, checksum(writer.bytes, start + LENGTH_AND_CRC_BYTES, writer.length));
+}
+function replaceBody(writer, start, compressed) {
+  const expandedBytes = writer.length - start - BINARY_HEADER_BYTES;
+  writer.length = start + BINARY_HEADER_BYTES;
+  writer.bytes[start + 9] = FLAG_COMPRESSED;
+  writer.u32(expandedBytes);
+  writer.raw(compressed);
+}
+function compressedParts(body, expandedBytesMax) {
+  if (body.length < 4)
+    throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
+  const expandedBytes = readU32(body, 0);
+  const compressed = body.subarray(4);
+  if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
+    const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
+    throw new EnvelopeError("TOO_LARGE", `${grows}; ${EXPANSION_MAX} times and ${expandedBytesMax} bytes are the limits`);
+  }
+  return { expandedBytes, compressed };
+}
+
+class BinaryFrameReader {
+  frameBytesMax = GREETING_FRAME_BYTES_MAX;
+  #checksum;
+  #bytes = EMPTY_BYTES;
+  #cursor = 0;
+  #limit = 0;
+  #isHeld = false;
+  #chunks = new ChunkQueue;
+  constructor(checksum) {
+    this.#checksum = checksum;
+  }
+  feed(chunk) {
+    this.#chunks.push(plainBytes(chunk));
+  }
+  get heldBytes() {
+    return this.#chunks.byteCount + this.#bytes.length;
+  }
+  get insideFrame() {
+    return this.#cursor < this.#limit;
+  }
+  next() {
+    for (;; ) {
+      const frameBytes = this.#frameBytes();
+      if (frameBytes > 0 && this.#limit - this.#cursor >= frameBytes)
+        return this.#take(frameBytes);
+      if (!this.#refill(frameBytes))
+        return null;
+    }
+  }
+  #frameBytes() {
+    if (this.#limit - this.#cursor < 4)
+      return 0;
+    const frameBytes = readU32(this.#bytes, this.#cursor);
+    if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
+      throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
+    }
+    return frameBytes;
+  }
+  #take(frameBytes) {
+    const bytes = this.#bytes;
+    const start = this.#cursor;
+    const end = start + frameBytes;
+    this.#cursor = end;
+    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== readU32(bytes, start + 4)) {
+      throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
+    }
+    const flags = bytes[start + 9];
+    if (flags > FLAG_COMPRESSED || bytes[start + 10] !== 0 || bytes[start + 11] !== 0) {
+      throw new EnvelopeError("PROTOCOL", "a frame with unknown flags");
+    }
+    return {
+      type: bytes[start + 8],
+      requestId: readU32(bytes, start + 12),
+      isCompressed: flags === FLAG_COMPRESSED,
+      body: bytes.subarray(start + BINARY_HEADER_BYTES, end)
+    };
+  }
+  #refill(frameBytes) {
+    const chunk = this.#chunks.shift();
+    const left = this.#limit - this.#cursor;
+    if (chunk === null) {
+      if (left === 0) {
+        this.#bytes = EMPTY_BYTES;
+        this.#cursor = 0;
+        this.#limit = 0;
+      }
+      return false;
+    }
+    if (left === 0) {
+      this.#bytes = chunk;
+      this.#cursor = 0;
+      this.#limit = chunk.length;
+      this.#isHeld = false;
+      return true;
+    }
+    this.#hold(left + chunk.length, frameBytes);
+    this.#bytes.set(chunk, this.#limit);
+    this.#limit += chunk.length;
+    return true;
+  }
+  #hold(byteCount, frameBytes) {
+    if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length)
+      return;
+    const room = Math.max(byteCount, Math.min(frameBytes, byteCount * 2));
+    const held = new Uint8Array(room);
+    held.set(this.#bytes.subarray(this.#cursor, this.#limit));
+    this.#limit -= this.#cursor;
+    this.#cursor = 0;
+    this.#bytes = held;
+    this.#isHeld = true;
+  }
+}
+var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1;
+var init_binary_format = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_chunk_queue();
+  BINARY_MAGIC = Uint8Array.of(237, 68, 66, 1);
+  GREETING_FRAME_BYTES_MAX = 64 * 1024;
+});
+
+// src/core/bytes/byte-writer.ts
+class ByteWriter {
+  bytes;
+  length = 0;
+  view;
+  constructor(initialBytes = 256) {
+    assert(initialBytes > 0, "a writer starts with room");
+    this.bytes = new Uint8Array(initialBytes);
+    this.view = new DataView(this.bytes.buffer);
+  }
+  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
+    this.length = 0;
+    if (this.bytes.length > keepBytesMax)
+      this.#replace(new Uint8Array(keepBytesMax));
+  }
+  reserve(byteCount) {
+    const start = this.length;
+    const end = start + byteCount;
+    if (end > this.bytes.length)
+      this.#grow(end);
+    this.length = end;
+    return start;
+  }
+  u8(value) {
+    const offset = this.reserve(1);
+    this.bytes[offset] = value;
+  }
+  u16(value) {
+    const offset = this.reserve(2);
+    this.view.setUint16(offset, value, true);
+  }
+  u32(value) {
+    const offset = this.reserve(4);
+    this.view.setUint32(offset, value, true);
+  }
+  u64(value) {
+    const offset = this.reserve(8);
+    setU64(this.view, offset, value);
+  }
+  i64(value) {
+    const offset = this.reserve(8);
+    this.view.setBigInt64(offset, value, true);
+  }
+  raw(bytes) {
+    const offset = this.reserve(bytes.length);
+    this.bytes.set(bytes, offset);
+  }
+  ascii(value) {
+    const offset = this.reserve(value.length);
+    for (let i = 0;i < value.length; i++)
+      this.bytes[offset + i] = value.charCodeAt(i);
+  }
+  blob(bytes) {
+    const offset = this.reserve(4 + bytes.length);
+    this.view.setUint32(offset, bytes.length, true);
+    this.bytes.set(bytes, offset + 4);
+  }
+  blobs(items) {
+    this.u32(items.length);
+    for (const item of items)
+      this.blob(item);
+  }
+  optionalBlob(bytes) {
+    this.u8(bytes === null ? 0 : 1);
+    if (bytes !== null)
+      this.blob(bytes);
+  }
+  text(value) {
+    this.blob(utf8(value));
+  }
+  patchU32(offset, value) {
+    assert(offset + 4 <= this.length, "a patch lies inside what was written");
+    this.view.setUint32(offset, value, true);
+  }
+  written() {
+    return this.bytes.subarray(0, this.length);
+  }
+  copy() {
+    return this.bytes.slice(0, this.length);
+  }
+  #grow(needed) {
+    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
+    larger.set(this.bytes.subarray(0, this.length));
+    this.#replace(larger);
+  }
+  #replace(bytes) {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
+}
+var init_byte_writer = __esm(() => {
+  init_assert();
+  init_bytes();
+});
+
+// src/core/reports/trace-context.ts
+var TRACE_TEXT_LENGTH_MAX = 512;
+var init_trace_context = () => {};
+
+// src/wire/binary-operation-format.ts
+function encodeOperation(into, operation) {
+  const begin = (fields) => {
+    packArray(into, fields + 2);
+    packInteger2(into, OperationCode[operation.type]);
+    packBytes(into, operation.key);
+  };
+  switch (operation.type) {
+    case "get":
+    case "metadata":
+      begin(1);
+      packBoolean(into, operation.versioned);
+      return;
+    case "getField":
+      begin(1);
+      packText(into, operation.path);
+      return;
+    case "put":
+      begin(4);
+      packBytes(into, operation.value);
+      encodeExpiry(operation.expiry, into);
+      encodeCondition(operation.condition, into);
+      packBoolean(into, operation.returnOld);
+      return;
+    case "delete":
+      begin(2);
+      encodeCondition(operation.condition, into);
+      packBoolean(into, operation.returnOld);
+      return;
+    case "increment":
+      begin(1);
+      packWide(into, operation.by);
+      return;
+    case "incrementFloat":
+      begin(1);
+      packFloat(into, operation.by);
+      return;
+    case "append":
+      begin(1);
+      packBytes(into, operation.value);
+      return;
+    case "expire":
+      begin(2);
+      encodeExpiry(operation.expiry, into);
+      ONLY.write(into, operation.only);
+      return;
+    case "persist":
+      begin(0);
+      return;
+    case "check":
+      begin(1);
+      encodeCondition(operation.condition, into);
+      return;
+    case "call":
+      begin(2);
+      packText(into, operation.name);
+      ARGUMENTS.write(into, operation.arguments);
+      return;
+    default:
+      unreachable(operation);
+  }
+}
+function decodeOperation(from) {
+  const extra = openFields(from, 2);
+  const code = from.integer();
+  const key = from.bytes();
+  const fields = fieldsOf(code);
+  if (fields < 0)
+    throw from.invalid(`an operation of unknown code ${code}`);
+  if (extra < fields)
+    throw from.invalid(`an operation of code ${code} without its fields`);
+  const operation = decodeFields(code, key, from);
+  closeFields(from, extra - fields);
+  return operation;
+}
+function fieldsOf(code) {
+  switch (code) {
+    case OperationCode.put:
+      return 4;
+    case OperationCode.delete:
+    case OperationCode.expire:
+    case OperationCode.call:
+      return 2;
+    case OperationCode.persist:
+      return 0;
+    default:
+      return code >= OperationCode.get && code <= OperationCode.check ? 1 : -1;
+  }
+}
+function decodeFields(code, key, from) {
+  switch (code) {
+    case OperationCode.get:
+      return { type: "get", key, versioned: from.boolean() };
+    case OperationCode.metadata:
+      return { type: "metadata", key, versioned: from.boolean() };
+    case OperationCode.getField:
+      return { type: "getField", key, path: from.text(PATH_BYTES_MAX) };
+    case OperationCode.put:
+      return {
+        type: "put",
+        key,
+        value: from.bytes(),
+        expiry: decodeExpiry(from),
+        condition: decodeCondition(from),
+        returnOld: from.boolean()
+      };
+    case OperationCode.delete:
+      return { type: "delete", key, condition: decodeCondition(from), returnOld: from.boolean() };
+    case OperationCode.increment:
+      return { type: "increment", key, by: from.signed() };
+    case OperationCode.incrementFloat:
+      return { type: "incrementFloat", key, by: from.float() };
+    case OperationCode.append:
+      return { type: "append", key, value: from.bytes() };
+    case OperationCode.expire:
+      return { type: "expire", key, expiry: decodeExpiry(from), only: ONLY.read(from) };
+    case OperationCode.check:
+      return { type: "check", key, condition: decodeCondition(from) };
+    case OperationCode.call:
+      return { type: "call", key, name: from.text(NAME_BYTES_MAX), arguments: ARGUMENTS.read(from) };
+    default:
+      return { type: "persist", key };
+  }
+}
+function encodeOnce(into, once) {
+  if (once === null) {
+    packNil(into);
+    return;
+  }
+  packArray(into, 2);
+  packInteger2(into, once.session);
+  packInteger2(into, once.sequence);
+}
+function decodeOnce(from) {
+  if (from.nil())
+    return null;
+  const extra = openFields(from, 2);
+  const session = from.count();
+  const sequence = from.count(SEQUENCE_MAX);
+  if (sequence === 0)
+    throw from.invalid("a sequence of 0");
+  closeFields(from, extra);
+  return { session, sequence };
+}
+function encodeExpiry(expiry, into) {
+  switch (expiry.kind) {
+    case "none":
+      packNil(into);
+      return;
+    case "keep":
+      packArray(into, 1);
+      packInteger2(into, 1);
+      return;
+    case "ttl":
+    case "at":
+      packArray(into, 2);
+      packInteger2(into, expiry.kind === "ttl" ? 2 : 3);
+      packInteger2(into, expiry.ms);
+      return;
+    default:
+      unreachable(expiry);
+  }
+}
+function decodeExpiry(from) {
+  if (from.nil())
+    return NO_EXPIRY2;
+  const fields = from.array(FIELDS_MAX);
+  const code = fields === 0 ? 0 : from.integer();
+  if (code === 1) {
+    closeFields(from, fields - 1);
+    return KEEP_EXPIRY;
+  }
+  if (code !== 2 && code !== 3 || fields < 2)
+    throw from.invalid("no expiry");
+  const ms = from.integer();
+  closeFields(from, fields - 2);
+  return code === 2 ? { kind: "ttl", ms } : { kind: "at", ms };
+}
+function encodeCondition(condition, into) {
+  switch (condition.kind) {
+    case "always":
+      packNil(into);
+      return;
+    case "absent":
+    case "present":
+      packArray(into, 1);
+      packInteger2(into, condition.kind === "absent" ? 1 : 2);
+      return;
+    case "version":
+      packArray(into, 2);
+      packInteger2(into, 3);
+      packWide(into, condition.version);
+      return;
+    case "value":
+      packArray(into, 2);
+      packInteger2(into, 4);
+      packBytes(into, condition.value);
+      return;
+    default:
+      unreachable(condition);
+  }
+}
+function decodeCondition(from) {
+  if (from.nil())
+    return ALWAYS2;
+  const fields = from.array(FIELDS_MAX);
+  const code = fields === 0 ? 0 : from.integer();
+  if (code === 1 || code === 2) {
+    closeFields(from, fields - 1);
+    return code === 1 ? ABSENT : PRESENT;
+  }
+  if (code !== 3 && code !== 4 || fields < 2)
+    throw from.invalid("no condition");
+  const condition = code === 3 ? { kind: "version", version: from.unsigned() } : { kind: "value", value: from.bytes() };
+  closeFields(from, fields - 2);
+  return condition;
+}
+var OperationCode, PATH_BYTES_MAX, NAME_BYTES_MAX = 1024, ARGUMENTS_MAX = 65536, SEQUENCE_MAX = 4294967295, ARGUMENTS, ONLY, NO_EXPIRY2, KEEP_EXPIRY, ALWAYS2, ABSENT, PRESENT;
+var init_binary_operation_format = __esm(() => {
+  init_assert();
+  init_message_pack();
+  init_pack_fields();
+  OperationCode = {
+    get: 1,
+    metadata: 2,
+    getField: 3,
+    put: 4,
+    delete: 5,
+    increment: 6,
+    incrementFloat: 7,
+    append: 8,
+    expire: 9,
+    persist: 10,
+    check: 11,
+    call: 12
+  };
+  PATH_BYTES_MAX = 64 * 1024;
+  ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
+  ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
+  NO_EXPIRY2 = { kind: "none" };
+  KEEP_EXPIRY = { kind: "keep" };
+  ALWAYS2 = { kind: "always" };
+  ABSENT = { kind: "absent" };
+  PRESENT = { kind: "present" };
+});
+
+// src/wire/binary-request-format.ts
+function readBatch(from, countMax = 0) {
+  const count = from.array(from.remaining);
+  if (count > countMax)
+    throw new EnvelopeError("TOO_LARGE", `a batch has ${count} operations; the limit is ${countMax}`);
+  const batch = [];
+  while (batch.length < count)
+    batch.push(operation.read(from));
+  return batch;
+}
+function packHead(into, fieldCount, request) {
+  packArray(into, fieldCount + tailCount(request));
+  packInteger2(into, request.deadlineMs);
+  packText(into, request.bucket);
+  mode.write(into, request.mode);
+  packInteger2(into, request.staleMs);
+  encodeOnce(into, request.once);
+}
+function tailCount(tail) {
+  return tail.stamp !== undefined ? 3 : tail.level !== undefined ? 2 : Number(tail.tellsVersion === true);
+}
+function packTail(into, tail) {
+  const fieldCount = tailCount(tail);
+  if (fieldCount > 0)
+    packBoolean(into, tail.tellsVersion === true);
+  if (fieldCount > 1)
+    level.write(into, tail.level);
+  if (fieldCount > 2)
+    stamp.write(into, tail.stamp);
+}
+function closeRequest(from, extra, request) {
+  if (extra === 0)
+    return request;
+  const tail = request;
+  if (from.yes())
+    tail.tellsVersion = true;
+  else
+    from.skip();
+  const knownCount = Math.min(extra, request.type === "batch" ? 3 : 2);
+  if (knownCount > 1)
+    tail.level = level.read(from);
+  if (knownCount > 2)
+    tail.stamp = stamp.read(from);
+  closeFields(from, extra - knownCount);
+  return request;
+}
+function encodeRequest(request, into) {
+  if (request.type === "operation")
+    OPERATION.write(into, request);
+  else
+    CODEC.write(into, request);
+}
+var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
+var init_binary_request_format = __esm(() => {
+  init_errors();
+  init_binary_format();
+  init_binary_operation_format();
+  init_find_request_format();
+  init_message_pack();
+  init_pack_fields();
+  TOKEN_BYTES_MAX = 16 * 1024;
+  TRACE_BYTES_MAX = 16 * 1024;
+  WATCH_TOKEN_BYTES_MAX = 1024 * 1024;
+  deadlineMs2 = count;
+  transaction = count;
+  target = count32;
+  credits = count32;
+  name2 = text3(NAME_BYTES_MAX2);
+  bucket2 = name2;
+  schemaText = text3(4 * 1024 * 1024);
+  mode = oneOf(["linearizable", "lease", "follower", "stale"]);
+  level = optional(name2);
+  stamp = optional(unsigned64);
+  once = { write: encodeOnce, read: decodeOnce };
+  operation = { write: encodeOperation, read: decodeOperation };
+  operations = listOf(operation);
+  settingText = text3(SETTING_BYTES_MAX);
+  bound = struct({ key: bytes2, isInclusive: bool });
+  point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
+  RANGE2 = { prefix: bytes2, lower: orNil(bound), upper: orNil(bound) };
+  SCAN2 = { ...RANGE2, isReverse: bool, keysOnly: bool, limit: count };
+  PAGES = { pageEntries: count32, credits };
+  requiredOnce = {
+    write: encodeOnce,
+    read(from) {
+      const value = decodeOnce(from);
+      if (value === null)
+        throw from.invalid("no session");
+      return value;
+    }
+  };
+  credentials = {
+    write(into, value) {
+      const texts = value.kind === "password" ? [value.user, value.password] : [value.token];
+      packArray(into, 1 + texts.length);
+      packInteger2(into, value.kind === "password" ? 1 : 2);
+      for (const one of texts)
+        packText(into, one);
+    },
+    read(from) {
+      const fields = from.array(FIELDS_MAX);
+      const code = fields === 0 ? 0 : from.integer();
+      const known = code === 1 ? 3 : 2;
+      if (code !== 1 && code !== 2 || fields < known)
+        throw from.invalid("no credentials");
+      const value = code === 1 ? { kind: "password", user: name2.read(from), password: name2.read(from) } : { kind: "token", token: from.text(TOKEN_BYTES_MAX) };
+      closeFields(from, fields - known);
+      return value;
+    }
+  };
+  names = listOf(name2, FIELDS_MAX);
+  compressions = {
+    write: names.write,
+    read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate")
+  };
+  setting = {
+    write: listOf(settingText).write,
+    read(from) {
+      if (from.array(2) !== 2)
+        throw from.invalid("a setting without a name and a value");
+      return [settingText.read(from), settingText.read(from)];
+    }
+  };
+  settingTexts2 = listOf(setting, FIELDS_MAX);
+  OPERATION = {
+    write(into, request) {
+      packHead(into, 6, request);
+      encodeOperation(into, request.operation);
+      packTail(into, request);
+    },
+    read(from) {
+      const extra = openFields(from, 6);
+      return closeRequest(from, extra, {
+        type: "operation",
+        deadlineMs: from.count(),
+        bucket: from.name(NAME_BYTES_MAX2),
+        mode: mode.read(from),
+        staleMs: from.count(),
+        once: decodeOnce(from),
+        operation: decodeOperation(from)
+      });
+    }
+  };
+  BATCH2 = {
+    write(into, request) {
+      packHead(into, 7, request);
+      packBoolean(into, request.isAtomic);
+      operations.write(into, request.operations);
+      packTail(into, request);
+    },
+    read(from, operationsMax) {
+      const extra = openFields(from, 7);
+      return closeRequest(from, extra, {
+        type: "batch",
+        deadlineMs: from.count(),
+        bucket: from.text(NAME_BYTES_MAX2),
+        mode: mode.read(from),
+        staleMs: from.count(),
+        once: decodeOnce(from),
+        isAtomic: from.boolean(),
+        operations: readBatch(from, operationsMax)
+      });
+    }
+  };
+  TRANSACTION_REQUESTS = {
+    begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count }],
+    step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+    range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
+    lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
+    commit: [21, { deadlineMs: deadlineMs2, transaction, once }],
+    rollback: [22, { deadlineMs: deadlineMs2, transaction }],
+    settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }]
+  };
+  PAST_REQUESTS = {
+    takeSnapshot: [26, { deadlineMs: deadlineMs2, leaseMs: count }],
+    renewSnapshot: [27, { deadlineMs: deadlineMs2, version: unsigned64, id: count, leaseMs: count }],
+    releaseSnapshot: [28, { deadlineMs: deadlineMs2, version: unsigned64, id: count }],
+    countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE2 }],
+    versions: [32, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, before: unsigned64, limit: count }]
+  };
+  BUCKET_REQUESTS = {
+    createBucket: [8, { deadlineMs: deadlineMs2, bucket: bucket2, durability: settingText }],
+    dropBucket: [9, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    forceDropBucket: [50, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    emptyBucket: [10, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    listBuckets: [11, { deadlineMs: deadlineMs2 }],
+    describeBucket: [12, { deadlineMs: deadlineMs2, bucket: bucket2, countKeys: bool }],
+    configureBucket: [
+      25,
+      { deadlineMs: deadlineMs2, bucket: bucket2, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
+    ],
+    setBucket: [42, { deadlineMs: deadlineMs2, bucket: bucket2, creates: bool, settings: settingTexts2 }],
+    addSchema: [51, { deadlineMs: deadlineMs2, bucket: bucket2, json: schemaText }],
+    disableSchema: [52, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    listSchemas: [53, { deadlineMs: deadlineMs2, bucket: bucket2, version: orNil(count) }],
+    checkSchema: [54, { deadlineMs: deadlineMs2, bucket: bucket2, version: count, json: orNil(schemaText), cursor: schemaText }]
+  };
+  CHALLENGE = { nonce: orNil(bytes2), since: count };
+  LEDGER_PAGE = { from: count, limit: count };
+  INTEGRITY_REQUESTS = {
+    trust: [43, { deadlineMs: deadlineMs2 }],
+    root: [44, { deadlineMs: deadlineMs2, bucket: bucket2, ...CHALLENGE }],
+    prove: [45, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, ...CHALLENGE }],
+    ledgerInfo: [46, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    ledgerRecords: [47, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
+    ledgerBlocks: [48, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
+    ledgerWait: [49, { deadlineMs: deadlineMs2, bucket: bucket2, size: count, waitMs: count32 }]
+  };
+  REQUESTS = {
+    hello: [
+      1,
+      {
+        versionMin: count,
+        versionMax: count,
+        clientName: name2,
+        clientVersion: name2,
+        credentials: orNil(credentials),
+        compression: compressions,
+        watchesTopology: bool
+      }
+    ],
+    ping: [2, { deadlineMs: deadlineMs2 }],
+    operation: [3, OPERATION],
+    batch: [4, BATCH2],
+    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional(count) }],
+    count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE2, level }],
+    credit: [6, { target, credits }],
+    cancel: [7, { target }],
+    openSession: [13, { deadlineMs: deadlineMs2, ttlMs: count32 }],
+    closeSession: [14, { deadlineMs: deadlineMs2, session: count }],
+    topology: [15, { deadlineMs: deadlineMs2 }],
+    status: [16, { deadlineMs: deadlineMs2 }],
+    readAt: [29, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, operations }],
+    scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
+    watch: [
+      33,
+      {
+        deadlineMs: deadlineMs2,
+        bucket: bucket2,
+        key: bytes2,
+        isPrefix: bool,
+        since: orNil(text3(WATCH_TOKEN_BYTES_MAX)),
+        withPrevious: bool,
+        credits
+      }
+    ],
+    trace: [39, { target, traceparent: text3(TRACE_BYTES_MAX), tracestate: text3(TRACE_BYTES_MAX) }],
+    ...TRANSACTION_REQUESTS,
+    ...PAST_REQUESTS,
+    ...BUCKET_REQUESTS,
+    ...INTEGRITY_REQUESTS,
+    ...FIND_REQUESTS
+  };
+  CODEC = messages(REQUESTS);
+  RequestType = CODEC.numbers;
+});
+
+// src/wire/binary-reply-format.ts
+function closeVersioned(from, extra, reply) {
+  const version = extra > 0 ? from.optionalUnsigned() : null;
+  closeFields(from, version === null ? extra : extra - 1);
+  return version === null ? reply : { ...reply, version };
+}
+function operationReplies(depth) {
+  const items = depth < LIST_DEPTH_MAX ? listOf(resultAt(depth + 1)) : TOO_DEEP;
+  return {
+    done: [131, DONE],
+    absent: [132, {}],
+    value: [133, VALUE],
+    metadata: [134, { valueBytes: count, expiryMs: count, version: unsigned64 }],
+    integer: [135, INTEGER],
+    flag: [136, { value: bool }],
+    list: [160, { items }],
+    error: [255, ERROR]
+  };
+}
+function resultAt(depth) {
+  const codec = messages(operationReplies(depth));
+  return {
+    write(into, reply) {
+      packArray(into, 2);
+      packInteger2(into, ReplyType[reply.type]);
+      encodeReply(reply, into);
+    },
+    read(from) {
+      const extra = openFields(from, 2);
+      const type = from.integer();
+      const reply = codec.read(type, from);
+      if (reply === null) {
+        openFields(from, 0);
+        throw from.invalid(`a result of unknown type ${type}`);
+      }
+      closeFields(from, extra);
+      return reply;
+    }
+  };
+}
+function encodeReply(reply, into) {
+  if (reply.type === "value")
+    VALUE.write(into, reply);
+  else if (reply.type === "done")
+    DONE.write(into, reply);
+  else
+    CODEC2.write(into, reply);
+}
+function decodeReply(type, from) {
+  const reply = CODEC2.read(type, from);
+  if (reply !== null)
+    from.finish();
+  return reply;
+}
+function isLastReply(reply) {
+  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
+}
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType;
+var init_binary_reply_format = __esm(() => {
+  init_errors();
+  init_binary_request_format();
+  init_message_pack();
+  init_pack_fields();
+  TEXT_BYTES_MAX = 1024 * 1024;
+  CHANGES = [null, "added", "changed", "deleted"];
+  CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVALID_ARGUMENT" };
+  words = text3(TEXT_BYTES_MAX);
+  durability = oneOf(["sync", "interval", "os"]);
+  retries = oneOf(["safe", "unknown", "never"]);
+  DONE = {
+    write(into, reply) {
+      packArray(into, reply.version === undefined ? 1 : 2);
+      durability.write(into, reply.durability);
+      if (reply.version !== undefined)
+        packWide(into, reply.version);
+    },
+    read: (from) => closeVersioned(from, openFields(from, 1), { type: "done", durability: durability.read(from) })
+  };
+  INTEGER = {
+    write(into, reply) {
+      packArray(into, reply.version === undefined ? 1 : 2);
+      packWide(into, reply.value);
+      if (reply.version !== undefined)
+        packWide(into, reply.version);
+    },
+    read: (from) => closeVersioned(from, openFields(from, 1), { type: "integer", value: from.signed() })
+  };
+  VALUE = {
+    write(into, reply) {
+      packArray(into, 3);
+      packBytes(into, reply.value);
+      packInteger2(into, reply.expiryMs);
+      packWide(into, reply.version);
+    },
+    read(from) {
+      const extra = openFields(from, 3);
+      const reply = { type: "value", value: from.bytes(), expiryMs: from.count(), version: from.unsigned() };
+      closeFields(from, extra);
+      return reply;
+    }
+  };
+  errorFields = struct({ code: words, message: words, retry: retries });
+  ERROR = {
+    write: (into, { code, message, retry }) => errorFields.write(into, {
+      code,
+      message,
+      retry: retry !== "decide" ? retry : code === "DUPLICATE" ? "never" : "safe"
+    }),
+    read(from) {
+      const { code, message, retry } = errorFields.read(from);
+      if (!isErrorCode(code))
+        return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
+      const isDecide = retryOf(code) === "decide" && retry === (code === "DUPLICATE" ? "never" : "safe");
+      return { type: "error", code, message, retry: isDecide ? "decide" : retry };
+    }
+  };
+  TOO_DEEP = {
+    write: (into, items) => results.write(into, items),
+    read(from) {
+      throw from.invalid(`lists that are nested more than ${LIST_DEPTH_MAX} deep`);
+    }
+  };
+  results = listOf(resultAt(0));
+  entries = listOf({
+    write(into, { key, expiryMs, value, version, change = null }) {
+      packArray(into, version === undefined ? 3 : 5);
+      packBytes(into, key);
+      packInteger2(into, expiryMs);
+      packBytes(into, value);
+      if (version === undefined)
+        return;
+      packWide(into, version);
+      packInteger2(into, CHANGES.indexOf(change));
+    },
+    read(from) {
+      const extra = openFields(from, 3);
+      const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
+      const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
+      closeFields(from, past === null ? extra : extra - 2);
+      return past === null ? entry : { ...entry, ...past };
+    }
+  });
+  bucket3 = {
+    write(into, { name, id, seed, durability, keyCount, historyMs, changesMs = 0, more, shard }) {
+      const times = historyMs === undefined && more === undefined ? [] : [historyMs ?? 0, changesMs];
+      packArray(into, more === undefined ? 5 + times.length : shard === undefined ? 8 : 9);
+      packText(into, name);
+      packInteger2(into, id);
+      packInteger2(into, seed);
+      packText(into, durability);
+      for (const number of [keyCount, ...times])
+        packInteger2(into, number);
+      if (more === undefined)
+        return;
+      settingTexts2.write(into, more);
+      if (shard !== undefined)
+        packInteger2(into, shard);
+    },
+    read(from) {
+      const extra = openFields(from, 5);
+      const head = { name: settingText.read(from), id: from.count(U32_MAX), seed: from.count(U32_MAX) };
+      const first = { ...head, durability: settingText.read(from), keyCount: from.integer() };
+      const later = {
+        ...extra >= 2 && { historyMs: from.count(), changesMs: from.count() },
+        ...extra >= 3 && { more: settingTexts2.read(from) },
+        ...extra >= 4 && { shard: from.count(U32_MAX) }
+      };
+      closeFields(from, extra - Object.keys(later).length);
+      return { ...first, ...later };
+    }
+  };
+  figureFields = struct({ name: words, value: float });
+  figure = {
+    write: (into, [name, value]) => figureFields.write(into, { name, value }),
+    read(from) {
+      const { name, value } = figureFields.read(from);
+      return [name, value];
+    }
+  };
+  compression = {
+    write: packText,
+    read(from) {
+      const name = words.read(from);
+      if (name !== "zstd" && name !== "deflate")
+        throw from.invalid(`the compression '${name}'`);
+      return name;
+    }
+  };
+  shardCount = {
+    write: packInteger2,
+    read(from) {
+      const value = from.count(SHARDS_MAX);
+      if (value === 0)
+        throw from.invalid("a cluster of no shards");
+      return value;
+    }
+  };
+  member = struct({ name: words, clientAddress: words, rack: words, isLeaving: bool, isConnected: bool });
+  topology = struct({
+    version: count,
+    shardCount,
+    pointsPerShard: count32,
+    members: listOf(member),
+    leaders: listOf(integer2),
+    ring: optional(struct({ epoch: count, buckets: listOf(words) }))
+  });
+  TOPOLOGY = {
+    write: (into, reply) => topology.write(into, reply.topology),
+    read: (from) => ({ type: "topology", topology: topology.read(from) })
+  };
+  limits = struct({
+    keyBytesMax: count,
+    valueBytesMax: count,
+    frameBytesMax: count,
+    requestsInflightMax: count,
+    operationsMax: count
+  });
+  change = struct({
+    type: oneOf(["put", "delete", "expire"]),
+    key: bytes2,
+    value: orNil(bytes2),
+    previous: orNil(bytes2),
+    expiryMs: count,
+    version: unsigned64,
+    token: words
+  });
+  record = struct({ number: count, timeMs: count, key: bytes2, value: bytes2, valueHash: bytes2 });
+  block = struct({ number: count, first: count, count, timeMs: count, previous: bytes2, root: bytes2, hash: bytes2 });
+  INTEGRITY_REPLIES = {
+    document: [161, { json: bytes2 }],
+    ledger: [
+      162,
+      { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf(words) }
+    ],
+    records: [163, { size: count, records: listOf(record), bucketId: count }],
+    blocks: [164, { size: count, batch: count, blocks: listOf(block), bucketId: count }]
+  };
+  violation = struct({ key: bytes2, path: words, rule: words, schemaPath: words, message: words });
+  index = struct({
+    name: words,
+    definition: words,
+    prefixes: listOf(bytes2),
+    state: oneOf(["building", "ready", "failed"]),
+    keysRead: count,
+    shardsReady: count,
+    shardCount: count,
+    error: orNil(words)
+  });
+  FIND_REPLIES = {
+    indexes: [168, { indexes: listOf(index) }],
+    indexReport: [
+      169,
+      {
+        ...{ keys: count, documents: count, notIndexed: count, entries: count },
+        ...{ missing: count, stale: count, duplicates: count, faultyKey: orNil(bytes2) }
+      }
+    ],
+    found: [170, { entries, cursor: orNil(words), index: orNil(words) }],
+    counted: [171, { count, index: orNil(words) }],
+    neighbours: [
+      172,
+      { hits: listOf(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
+    ]
+  };
+  REPLIES = {
+    welcome: [
+      129,
+      { version: count, serverVersion: words, node: words, compression: orNil(compression), limits, topology }
+    ],
+    pong: [130, {}],
+    results: [137, { results }],
+    page: [138, { isLast: bool, entries }],
+    buckets: [139, { buckets: listOf(bucket3) }],
+    session: [140, { session: count }],
+    topology: [141, TOPOLOGY],
+    status: [142, { node: words, figures: listOf(figure) }],
+    entries: [143, { isCut: bool, entries }],
+    snapshot: [148, { version: unsigned64, id: count, node: words }],
+    versions: [149, { isLast: bool, entries }],
+    changes: [153, { token: words, changes: listOf(change) }],
+    schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
+    violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
+    ...INTEGRITY_REPLIES,
+    ...FIND_REPLIES,
+    ...operationReplies(0)
+  };
+  CODEC2 = messages(REPLIES);
+  ReplyType = CODEC2.numbers;
+});
+
+// src/wire/body-compression.ts
+import * as zlib from "node:zlib";
+function compressedBody(name, body) {
+  if (body.length < COMPRESSED_BODY_BYTES_MIN)
+    return null;
+  const compressed = compress(name, body);
+  const isWorthwhile = compressed.length <= body.length * WORTHWHILE_SHARE;
+  return isWorthwhile && body.length <= compressed.length * EXPANSION_MAX ? compressed : null;
+}
+function compress(name, body) {
+  if (name === "deflate")
+    return zlib.deflateSync(body, { level: LEVEL2 });
+  return zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL2 } });
+}
+function expand(name, compressed, expandedBytes) {
+  const options = { maxOutputLength: Math.max(1, expandedBytes) };
+  let expanded;
+  try {
+    expanded = name === "deflate" ? zlib.inflateSync(compressed, options) : zlib.zstdDecompressSync(compressed, options);
+  } catch (cause) {
+    throw new EnvelopeError("PROTOCOL", `a body that cannot be expanded: ${messageOf(cause)}`);
+  }
+  if (expanded.length === expandedBytes)
+    return plainBytes(expanded);
+  throw new EnvelopeError("PROTOCOL", `a body that expands to ${expanded.length} bytes and not to ${expandedBytes}`);
+}
+function hasZstd() {
+  return typeof zlib.zstdCompressSync === "function" && typeof zlib.zstdDecompressSync === "function";
+}
+var WORTHWHILE_SHARE = 0.9, LEVEL2 = 1, COMPRESSIONS;
+var init_body_compression = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_binary_format();
+  COMPRESSIONS = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
+});
 
 // node_modules/crc-32/crc32.js
 var require_crc32 = __commonJS(function(exports) {
@@ -133,6 +2177,367 @@ var require_crc32 = __commonJS(function(exports) {
     CRC32.buf = crc32_buf;
     CRC32.str = crc32_str;
   });
+});
+
+// src/client/transport/socket-channel.ts
+import * as zlib2 from "node:zlib";
+
+class SocketChannel {
+  #address;
+  #socket;
+  #events;
+  #greeting;
+  #frames = new BinaryFrameReader(checksum);
+  #pack = new PackReader;
+  #writer = new ByteWriter(4096);
+  #silenceMs;
+  #watch = null;
+  #welcome = null;
+  #sent = new Map;
+  #watches = new Set;
+  #held = new Map;
+  #lastId = 0;
+  #heardAt = performance.now();
+  #isPinged = false;
+  #isFlushDue = false;
+  #isClosed = false;
+  constructor(address, socket, events, settings, credentials, greeting) {
+    this.#address = address;
+    this.#socket = socket;
+    this.#events = events;
+    this.#greeting = greeting;
+    this.#silenceMs = settings.silenceMs;
+    socket.on("data", (chunk) => this.#receive(chunk));
+    socket.on("error", (error) => this.#end(error.message));
+    socket.on("close", () => this.#end("the node closed the connection"));
+    this.#writer.raw(BINARY_MAGIC);
+    this.#encode(1, helloOf(settings, credentials));
+    this.#lastId = 1;
+  }
+  get node() {
+    return this.#greeted.node;
+  }
+  get limits() {
+    return this.#greeted.limits;
+  }
+  get underway() {
+    return this.#sent.size + this.#held.size;
+  }
+  send(request, sink) {
+    const id = this.#freeId();
+    if (this.#isClosed)
+      queueMicrotask(() => sink.lost("the connection is closed", false));
+    else if (this.#isFull)
+      this.#held.set(id, { request, sink });
+    else
+      this.#sendNow(id, request, sink);
+    return id;
+  }
+  grant(id, credits) {
+    if (this.#sent.has(id))
+      this.#encode(this.#freeId(), { type: "credit", target: id, credits });
+  }
+  drop(id) {
+    if (this.#held.delete(id))
+      return false;
+    if (!this.#sent.delete(id))
+      return true;
+    this.#watches.delete(id);
+    this.#encode(this.#freeId(), { type: "cancel", target: id });
+    this.#sendHeld();
+    return true;
+  }
+  close(reason) {
+    this.#flush();
+    this.#end(reason);
+  }
+  get #isFull() {
+    return this.#sent.size - this.#watches.size >= this.limits.requestsInflightMax;
+  }
+  get #greeted() {
+    if (this.#welcome === null)
+      throw new ProtocolError("the node has not greeted");
+    return this.#welcome;
+  }
+  #sendNow(id, request, sink) {
+    if (this.#sent.size === 0)
+      this.#heardAt = performance.now();
+    const { traceparent } = sink;
+    if (typeof traceparent === "string" && traceparent.length <= TRACE_TEXT_LENGTH_MAX) {
+      this.#encode(this.#freeId(), { type: "trace", target: id, traceparent, tracestate: "" });
+    }
+    const frameBytes = this.#encode(id, request);
+    const { frameBytesMax } = this.limits;
+    if (frameBytes > frameBytesMax) {
+      this.#writer.length -= frameBytes;
+      const message = `a request of ${frameBytes} bytes; the node takes ${frameBytesMax}`;
+      queueMicrotask(() => sink.replied({ type: "error", code: "TOO_LARGE", message, retry: "never" }));
+      return;
+    }
+    this.#sent.set(id, sink);
+    if (request.type === "watch")
+      this.#watches.add(id);
+  }
+  #sendHeld() {
+    for (const [id, { request, sink }] of this.#held) {
+      if (this.#isFull)
+        return;
+      this.#held.delete(id);
+      this.#sendNow(id, request, sink);
+    }
+  }
+  #encode(id, request) {
+    const start = beginBinaryFrame(this.#writer, RequestType[request.type], id);
+    encodeRequest(request, this.#writer);
+    this.#compress(start);
+    endBinaryFrame(this.#writer, start, checksum);
+    if (!this.#isFlushDue) {
+      this.#isFlushDue = true;
+      queueMicrotask(() => this.#flush());
+    }
+    return this.#writer.length - start;
+  }
+  #compress(start) {
+    const name = this.#welcome?.compression ?? null;
+    if (name === null)
+      return;
+    const writer = this.#writer;
+    const compressed = compressedBody(name, writer.bytes.subarray(start + BINARY_HEADER_BYTES, writer.length));
+    if (compressed !== null)
+      replaceBody(writer, start, compressed);
+  }
+  #bodyOf({ isCompressed, body }) {
+    if (!isCompressed)
+      return body;
+    const name = this.#welcome?.compression ?? null;
+    if (name === null)
+      throw new ProtocolError("the node compresses, which was not agreed upon");
+    const { expandedBytes, compressed } = compressedParts(body, REPLY_BYTES_MAX);
+    return expand(name, compressed, expandedBytes);
+  }
+  #flush() {
+    this.#isFlushDue = false;
+    if (this.#writer.length === 0 || this.#isClosed)
+      return;
+    this.#socket.write(this.#writer.copy());
+    this.#writer.reset(WRITER_BYTES_KEPT);
+  }
+  #freeId() {
+    do
+      this.#lastId = this.#lastId === REQUEST_ID_MAX ? 1 : this.#lastId + 1;
+    while (this.#sent.has(this.#lastId) || this.#held.has(this.#lastId));
+    return this.#lastId;
+  }
+  #receive(chunk) {
+    this.#heardAt = performance.now();
+    this.#isPinged = false;
+    this.#frames.feed(chunk);
+    try {
+      for (let frame = this.#frames.next();frame !== null && !this.#isClosed; frame = this.#frames.next()) {
+        this.#take(frame);
+      }
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError))
+        throw cause;
+      this.#end(cause.message);
+    }
+  }
+  #take(frame) {
+    const reply = decodeReply(frame.type, this.#pack.over(this.#bodyOf(frame)));
+    if (reply === null)
+      return;
+    if (this.#welcome === null)
+      this.#greet(reply);
+    else if (frame.requestId === NO_REQUEST)
+      this.#hear(reply);
+    else
+      this.#answer(frame.requestId, reply);
+  }
+  #greet(reply) {
+    if (reply.type === "error") {
+      const { code, message, retry } = reply;
+      this.#abandon();
+      this.#greeting.refused(errorOf(code, `${this.#address}: ${message}`, retry));
+      return;
+    }
+    if (reply.type !== "welcome")
+      throw new ProtocolError(`the node greets with ${reply.type}`);
+    this.#welcome = reply;
+    this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / 4));
+    this.#frames.frameBytesMax = REPLY_BYTES_MAX;
+    this.#events.learned(reply.topology);
+    this.#greeting.welcomed();
+  }
+  #hear(reply) {
+    if (reply.type === "topology")
+      this.#events.learned(reply.topology);
+    else if (reply.type === "error")
+      this.#end(errorFrom(reply).message);
+  }
+  #answer(id, reply) {
+    const sink = this.#sent.get(id);
+    if (sink === undefined)
+      return;
+    if (isLastReply(reply)) {
+      this.#sent.delete(id);
+      this.#watches.delete(id);
+      this.#sendHeld();
+    }
+    sink.replied(reply);
+  }
+  #look() {
+    if (this.#sent.size === 0)
+      return;
+    const silentMs = performance.now() - this.#heardAt;
+    if (silentMs > this.#silenceMs)
+      this.#end(`nothing has come for ${this.#silenceMs} ms`);
+    else if (silentMs > this.#silenceMs / 2 && !this.#isPinged) {
+      this.#isPinged = true;
+      this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
+    }
+  }
+  #abandon() {
+    this.#isClosed = true;
+    if (this.#watch !== null)
+      clearInterval(this.#watch);
+    this.#socket.destroy();
+  }
+  #end(why) {
+    if (this.#isClosed)
+      return;
+    this.#abandon();
+    const reason = `${this.#address}: ${why}`;
+    if (this.#welcome === null) {
+      this.#greeting.refused(errorOf("UNAVAILABLE", reason));
+      return;
+    }
+    for (const sink of this.#sent.values())
+      sink.lost(reason, true);
+    for (const { sink } of this.#held.values())
+      sink.lost(reason, false);
+    this.#sent.clear();
+    this.#held.clear();
+    this.#events.closed(reason);
+  }
+}
+function helloOf(settings, credentials) {
+  return {
+    type: "hello",
+    versionMin: BINARY_VERSION_MIN,
+    versionMax: BINARY_VERSION_MAX,
+    clientName: settings.clientName,
+    clientVersion: CLIENT_VERSION,
+    credentials,
+    compression: settings.compress ? COMPRESSIONS : [],
+    watchesTopology: true
+  };
+}
+var import_crc_32, native, portableChecksum = (bytes, start, end) => import_crc_32.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.1.0", REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var init_socket_channel = __esm(() => {
+  init_byte_writer();
+  init_errors();
+  init_trace_context();
+  init_binary_format();
+  init_binary_reply_format();
+  init_binary_request_format();
+  init_body_compression();
+  init_message_pack();
+  init_errors2();
+  init_retry_policy();
+  import_crc_32 = __toESM(require_crc32(), 1);
+  native = zlib2.crc32;
+  checksum = native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));
+  REPLY_BYTES_MAX = 256 * 1024 * 1024;
+  WRITER_BYTES_KEPT = 256 * 1024;
+});
+
+// src/client/target.ts
+function parseTarget(address, login = null) {
+  const match = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/.exec(address);
+  const port = Number(match?.[2] ?? 0);
+  if (match === null || port < 1 || port > 65535) {
+    throw new EnvelopeError("INVALID_ARGUMENT", `${JSON.stringify(address)} is not host:port`);
+  }
+  return { host: (match[1] ?? "").replace(/^\[|\]$/g, ""), port, address, tls: null, login };
+}
+var init_target = __esm(() => {
+  init_errors();
+});
+
+// src/client/transport/open-socket.ts
+import { connect as connectPlain, isIP } from "node:net";
+import { connect as connectTls } from "node:tls";
+async function openSocketChannel(settings, address, events) {
+  const credentials = await inTime(credentialsOf(settings), settings.connectTimeoutMs, address);
+  return new Promise((resolve, reject) => {
+    const target = parseTarget(address);
+    const socket = dial(target, settings);
+    const fail = (error) => {
+      clearTimeout(timer);
+      socket.removeAllListeners();
+      socket.on("error", () => {
+        return;
+      });
+      socket.destroy();
+      reject(error);
+    };
+    const unavailable = (reason) => fail(new UnavailableError(`${address}: ${reason}`));
+    const { connectTimeoutMs } = settings;
+    const timer = setTimeout(() => unavailable(`no greeting within ${connectTimeoutMs} ms`), connectTimeoutMs);
+    socket.once("error", (error) => unavailable(error.message));
+    socket.once("close", () => unavailable("the node closed the connection"));
+    socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
+      socket.removeAllListeners();
+      socket.setNoDelay(true);
+      const channel = new SocketChannel(address, socket, events, settings, credentials, {
+        welcomed: () => {
+          clearTimeout(timer);
+          resolve(channel);
+        },
+        refused: fail
+      });
+    });
+  });
+}
+async function inTime(credentials, ms, address) {
+  let timer;
+  const tooLate = new Promise((_, reject) => {
+    timer = setTimeout(() => reject(new UnavailableError(`${address}: no token within ${ms} ms`)), ms);
+  });
+  try {
+    return await Promise.race([credentials, tooLate]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+async function credentialsOf({ user, password, token }) {
+  if (token === undefined) {
+    return user === undefined || password === undefined ? null : { kind: "password", user, password };
+  }
+  try {
+    return { kind: "token", token: typeof token === "string" ? token : await token() };
+  } catch (cause) {
+    throw new UnavailableError("there is no token to log in with", "safe", cause);
+  }
+}
+function dial({ host, port }, { tls }) {
+  if (tls === undefined)
+    return connectPlain({ host, port });
+  const { ca, cert, key, serverName } = tls;
+  return connectTls({
+    host,
+    port,
+    minVersion: "TLSv1.3",
+    ...serverName === undefined && isIP(host) !== 0 ? {} : { servername: serverName ?? host },
+    ...ca === undefined ? {} : { ca },
+    ...cert === undefined ? {} : { cert },
+    ...key === undefined ? {} : { key }
+  });
+}
+var init_open_socket = __esm(() => {
+  init_errors2();
+  init_socket_channel();
+  init_target();
 });
 
 // node_modules/@msgpack/msgpack/dist.cjs/utils/utf8.cjs
@@ -1778,363 +4183,9 @@ var require_dist = __commonJS(function(exports) {
   } });
 });
 
-// src/core/bytes/bytes.ts
-var ENCODER = new TextEncoder;
-var DECODER = new TextDecoder;
-var RECENT = new Array(256).fill("");
-var TWO_32 = 4294967296;
-var EMPTY_BYTES = new Uint8Array(0);
-function utf8(text) {
-  return ENCODER.encode(text);
-}
-function text(bytes) {
-  return DECODER.decode(bytes);
-}
-function plainBytes(bytes) {
-  return bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
-}
-function viewOf(bytes) {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-function setU64(view, offset, value) {
-  view.setUint32(offset, value >>> 0, true);
-  view.setUint32(offset + 4, Math.floor(value / TWO_32), true);
-}
-function compareBytes(a, b) {
-  const shared = Math.min(a.length, b.length);
-  for (let i = 0;i < shared; i++) {
-    const difference = a[i] - b[i];
-    if (difference !== 0)
-      return difference;
-  }
-  return a.length - b.length;
-}
-function equalBytes(a, b) {
-  return a.length === b.length && compareBytes(a, b) === 0;
-}
-function concatBytes(pieces) {
-  let byteCount = 0;
-  for (const piece of pieces)
-    byteCount += piece.length;
-  const whole = new Uint8Array(byteCount);
-  let offset = 0;
-  for (const piece of pieces) {
-    whole.set(piece, offset);
-    offset += piece.length;
-  }
-  return whole;
-}
-function readU32(bytes, offset) {
-  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
-}
-var copy = Buffer.prototype.copy;
-
-// src/core/errors.ts
-var ERRORS = {
-  INVALID_ARGUMENT: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
-  PROTOCOL: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
-  CONFIG: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
-  CROSS_SHARD: { retry: "never", word: "CROSSSLOT", http: 400, grpc: "InvalidArgument" },
-  UNAUTHENTICATED: { retry: "never", word: "NOAUTH", http: 401, grpc: "Unauthenticated" },
-  BAD_CREDENTIALS: { retry: "never", word: "WRONGPASS", http: 401, grpc: "Unauthenticated" },
-  FORBIDDEN: { retry: "never", word: "NOPERM", http: 403, grpc: "PermissionDenied" },
-  NO_BUCKET: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
-  NO_KEY: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
-  NO_MEMBER: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
-  NO_INDEX: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
-  DUPLICATE: { retry: "decide", word: "DUPLICATE", http: 409, grpc: "AlreadyExists" },
-  BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
-  MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
-  CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
-  APPEND_ONLY: { retry: "never", word: "APPENDONLY", http: 409, grpc: "FailedPrecondition" },
-  DEADLOCK: { retry: "decide", word: "DEADLOCK", http: 409, grpc: "Aborted" },
-  ABORTED: { retry: "decide", word: "ABORTED", http: 409, grpc: "Aborted" },
-  HISTORY_GONE: { retry: "never", word: "ERR", http: 410, grpc: "OutOfRange" },
-  TOO_LARGE: { retry: "never", word: "ERR", http: 413, grpc: "ResourceExhausted" },
-  NOT_AN_INTEGER: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
-  NOT_A_FLOAT: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
-  NOT_JSON: { retry: "never", word: "NOTJSON", http: 422, grpc: "FailedPrecondition" },
-  SCHEMA_VIOLATION: { retry: "never", word: "SCHEMA", http: 422, grpc: "InvalidArgument" },
-  OVERFLOW: { retry: "never", word: "ERR", http: 422, grpc: "OutOfRange" },
-  RATE_LIMITED: { retry: "safe", word: "RATELIMIT", http: 429, grpc: "ResourceExhausted" },
-  CANCELLED: { retry: "unknown", word: "UNKNOWN", http: 499, grpc: "Canceled" },
-  CORRUPTION: { retry: "never", word: "IOERR", http: 500, grpc: "DataLoss" },
-  MISSING_FILE: { retry: "never", word: "ERR", http: 500, grpc: "DataLoss" },
-  IO: { retry: "never", word: "IOERR", http: 500, grpc: "Internal" },
-  DIRECTORY_IN_USE: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
-  FOREIGN_DIRECTORY: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
-  NEWER_FORMAT: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
-  UNAVAILABLE: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
-  OVERLOADED: { retry: "safe", word: "BUSY", http: 503, grpc: "Unavailable" },
-  SHUTTING_DOWN: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
-  FENCED: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
-  NO_QUORUM: { retry: "safe", word: "NOQUORUM", http: 503, grpc: "Unavailable" },
-  UNKNOWN_OUTCOME: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
-  SESSION_GONE: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
-  DEADLINE_EXCEEDED: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "DeadlineExceeded" },
-  DISKFULL: { retry: "safe", word: "DISKFULL", http: 507, grpc: "ResourceExhausted" },
-  QUOTA_EXCEEDED: { retry: "safe", word: "QUOTA", http: 507, grpc: "ResourceExhausted" }
-};
-
-class EnvelopeError extends Error {
-  name = "EnvelopeError";
-  code;
-  place;
-  constructor(code, message, place = null) {
-    super(message);
-    this.code = code;
-    this.place = place;
-  }
-  get retry() {
-    return ERRORS[this.code]?.retry;
-  }
-}
-function retryOf(code) {
-  return ERRORS[code].retry;
-}
-function isErrorCode(code) {
-  return Object.hasOwn(ERRORS, code);
-}
-function messageOf(cause) {
-  return cause instanceof Error ? cause.message : String(cause);
-}
-
-// src/core/text/exact-json.ts
-function parseIfJson(text) {
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    if (cause instanceof SyntaxError)
-      return;
-    throw cause;
-  }
-}
-// src/proofs/proof.ts
-class ProofError extends Error {
-  name = "ProofError";
-  static [Symbol.hasInstance](value) {
-    return value instanceof Error && value.name === "ProofError";
-  }
-}
-
-// src/client/errors.ts
-function withCode(code) {
-  return class extends EnvelopeError {
-    name;
-    code = code;
-    #retry;
-    constructor(message, retry, cause) {
-      super(code, message);
-      this.name = new.target.name;
-      this.#retry = retry ?? super.retry;
-      if (cause !== undefined)
-        this.cause = cause;
-    }
-    get retry() {
-      return this.#retry;
-    }
-  };
-}
-
-class CorruptionError extends withCode("CORRUPTION") {
-}
-
-class IoError extends withCode("IO") {
-}
-
-class DiskFullError extends withCode("DISKFULL") {
-}
-
-class UnavailableError extends withCode("UNAVAILABLE") {
-}
-
-class OverloadedError extends withCode("OVERLOADED") {
-}
-
-class UnknownOutcomeError extends withCode("UNKNOWN_OUTCOME") {
-}
-
-class ShuttingDownError extends withCode("SHUTTING_DOWN") {
-}
-
-class FencedError extends withCode("FENCED") {
-}
-
-class InvalidArgumentError extends withCode("INVALID_ARGUMENT") {
-}
-
-class TooLargeError extends withCode("TOO_LARGE") {
-}
-
-class NoBucketError extends withCode("NO_BUCKET") {
-}
-
-class BucketExistsError extends withCode("BUCKET_EXISTS") {
-}
-
-class NotAnIntegerError extends withCode("NOT_AN_INTEGER") {
-}
-
-class OverflowError extends withCode("OVERFLOW") {
-}
-
-class NotJsonError extends withCode("NOT_JSON") {
-}
-
-class ProtocolError extends withCode("PROTOCOL") {
-}
-
-class ConfigError extends withCode("CONFIG") {
-}
-
-class DirectoryInUseError extends withCode("DIRECTORY_IN_USE") {
-}
-
-class ForeignDirectoryError extends withCode("FOREIGN_DIRECTORY") {
-}
-
-class NewerFormatError extends withCode("NEWER_FORMAT") {
-}
-
-class MissingFileError extends withCode("MISSING_FILE") {
-}
-
-class HistoryGoneError extends withCode("HISTORY_GONE") {
-}
-
-class SessionGoneError extends withCode("SESSION_GONE") {
-}
-
-class MemberExistsError extends withCode("MEMBER_EXISTS") {
-}
-
-class NoMemberError extends withCode("NO_MEMBER") {
-}
-
-class NoQuorumError extends withCode("NO_QUORUM") {
-}
-
-class UnauthenticatedError extends withCode("UNAUTHENTICATED") {
-}
-
-class BadCredentialsError extends withCode("BAD_CREDENTIALS") {
-}
-
-class ForbiddenError extends withCode("FORBIDDEN") {
-}
-
-class RateLimitedError extends withCode("RATE_LIMITED") {
-}
-
-class QuotaExceededError extends withCode("QUOTA_EXCEEDED") {
-}
-
-class CrossShardError extends withCode("CROSS_SHARD") {
-}
-
-class ConflictError extends withCode("CONFLICT") {
-  key;
-  step;
-  constructor(message, retry, cause, key = null, step = null) {
-    super(message, retry, cause);
-    this.key = key;
-    this.step = step;
-  }
-}
-
-class AppendOnlyError extends withCode("APPEND_ONLY") {
-}
-
-class DuplicateError extends withCode("DUPLICATE") {
-  index;
-  fields;
-  constructor(message, retry, cause) {
-    super(message, retry, cause);
-    const [, fields, index = '""'] = /has the same (.*?) in the unique index ("(?:[^"\\]|\\.)*")/s.exec(message) ?? [];
-    this.index = String(parseIfJson(index));
-    this.fields = fields?.split(", ") ?? [];
-  }
-}
-
-class NoIndexError extends withCode("NO_INDEX") {
-}
-
-class SchemaViolationError extends withCode("SCHEMA_VIOLATION") {
-}
-
-class DeadlockError extends withCode("DEADLOCK") {
-}
-
-class AbortedError extends withCode("ABORTED") {
-}
-
-class NotAFloatError extends withCode("NOT_A_FLOAT") {
-}
-
-class NoKeyError extends withCode("NO_KEY") {
-}
-
-class DeadlineExceededError extends withCode("DEADLINE_EXCEEDED") {
-}
-
-class CancelledError extends withCode("CANCELLED") {
-}
-
-class SchemaError extends InvalidArgumentError {
-  issues;
-  constructor(message, issues) {
-    super(message);
-    this.issues = issues;
-  }
-}
-var CLASSES = {
-  CORRUPTION: CorruptionError,
-  IO: IoError,
-  DISKFULL: DiskFullError,
-  UNAVAILABLE: UnavailableError,
-  OVERLOADED: OverloadedError,
-  UNKNOWN_OUTCOME: UnknownOutcomeError,
-  SHUTTING_DOWN: ShuttingDownError,
-  FENCED: FencedError,
-  INVALID_ARGUMENT: InvalidArgumentError,
-  TOO_LARGE: TooLargeError,
-  NO_BUCKET: NoBucketError,
-  BUCKET_EXISTS: BucketExistsError,
-  NOT_AN_INTEGER: NotAnIntegerError,
-  OVERFLOW: OverflowError,
-  NOT_JSON: NotJsonError,
-  PROTOCOL: ProtocolError,
-  CONFIG: ConfigError,
-  DIRECTORY_IN_USE: DirectoryInUseError,
-  FOREIGN_DIRECTORY: ForeignDirectoryError,
-  NEWER_FORMAT: NewerFormatError,
-  MISSING_FILE: MissingFileError,
-  HISTORY_GONE: HistoryGoneError,
-  SESSION_GONE: SessionGoneError,
-  MEMBER_EXISTS: MemberExistsError,
-  NO_MEMBER: NoMemberError,
-  NO_QUORUM: NoQuorumError,
-  UNAUTHENTICATED: UnauthenticatedError,
-  BAD_CREDENTIALS: BadCredentialsError,
-  FORBIDDEN: ForbiddenError,
-  RATE_LIMITED: RateLimitedError,
-  QUOTA_EXCEEDED: QuotaExceededError,
-  CROSS_SHARD: CrossShardError,
-  CONFLICT: ConflictError,
-  DUPLICATE: DuplicateError,
-  NO_INDEX: NoIndexError,
-  APPEND_ONLY: AppendOnlyError,
-  SCHEMA_VIOLATION: SchemaViolationError,
-  DEADLOCK: DeadlockError,
-  ABORTED: AbortedError,
-  NOT_A_FLOAT: NotAFloatError,
-  NO_KEY: NoKeyError,
-  DEADLINE_EXCEEDED: DeadlineExceededError,
-  CANCELLED: CancelledError
-};
-function errorOf(code, message, retry, cause) {
-  return new CLASSES[code](message, retry, cause);
-}
+// src/client/codec.ts
+init_bytes();
+init_errors2();
 
 // src/client/lost-values.ts
 function findLoss(value, loss) {
@@ -2287,6 +4338,7 @@ function decodeJson(stored) {
   }
 }
 // src/core/address.ts
+init_errors();
 var ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/;
 var PORT_MAX = 65535;
 function isAddress(text) {
@@ -2294,7 +4346,11 @@ function isAddress(text) {
   return match !== null && Number(match[1]) <= PORT_MAX;
 }
 
+// src/client/transport/retrying-caller.ts
+init_errors();
+
 // src/client/transport/call-limiter.ts
+init_errors2();
 var CALL_BYTES = 256;
 var WAITING_BYTES_FACTOR = 16;
 
@@ -2387,19 +4443,12 @@ class CallLimiter {
   }
 }
 
-// src/core/assert.ts
-class AssertionError extends Error {
-  name = "AssertionError";
-}
-function assert(condition, promise) {
-  if (!condition)
-    throw new AssertionError(promise);
-}
-function unreachable(value) {
-  throw new AssertionError(`unreachable variant: ${JSON.stringify(value)}`);
-}
+// src/client/transport/retrying-caller.ts
+init_errors2();
 
 // src/core/random.ts
+init_assert();
+
 class Random {
   #a;
   #b;
@@ -2464,7 +4513,11 @@ function rotateLeft(value, bits) {
   return value << bits | value >>> 32 - bits;
 }
 
+// src/client/transport/nodes.ts
+init_errors2();
+
 // src/client/transport/node-pool.ts
+init_errors2();
 var BACKOFF_MS_MIN = 25;
 var BACKOFF_MS_MAX = 2000;
 
@@ -2809,54 +4862,12 @@ class Patience {
   }
 }
 
-// src/client/transport/retry-policy.ts
-var FINAL = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
-var OF_COMMAND = new Set([
-  ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
-  ...["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"]
-]);
-var TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
-function judge(outcome, isRepeatable) {
-  if (outcome.kind === "lost")
-    return judgeLoss(outcome.reason, outcome.wasSent, isRepeatable);
-  const { reply } = outcome;
-  if (reply.type !== "error")
-    return { kind: "done", reply };
-  const error = errorFrom(reply);
-  const { code, retry } = error;
-  if (FINAL.has(code) || TOO_LATE.has(code) || retry === "never")
-    return { kind: "failed", error };
-  if (retry === "safe")
-    return { kind: "again", inDoubt: false, error };
-  return isRepeatable && code !== "SESSION_GONE" ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
-}
-function judgeLoss(reason, wasSent, isRepeatable) {
-  if (!wasSent)
-    return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
-  const error = lostError(reason);
-  return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
-}
-function lostError(reason) {
-  return new UnknownOutcomeError(`${reason}; it may have been executed`);
-}
-function errorFrom({ code, message, retry }) {
-  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
-  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
-}
-function lastError(error, doubt) {
-  if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))
-    return error;
-  return errorOf(error.code, `${error.message}; before that ${doubt.code} ${doubt.message}`, "unknown", error);
-}
-function impatienceError(patience, inDoubt, last) {
-  const fate = inDoubt ? "it may have been executed" : "it was not executed";
-  const retry = inDoubt ? "unknown" : "safe";
-  if (patience.over === "abort") {
-    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
-  }
-  const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
-  return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
-}
+// src/client/transport/retrying-caller.ts
+init_retry_policy();
+
+// src/core/token-table.ts
+init_assert();
+init_bytes();
 
 // src/core/bytes/murmur3.ts
 var C1 = 3432918353 | 0;
@@ -3159,7 +5170,14 @@ function parseByteSize(text) {
 }
 var TIMER_MS_MAX = 2 ** 31 - 1;
 
+// src/client/settings.ts
+init_errors2();
+
+// src/client/integrity/trust.ts
+init_proof();
+
 // src/proofs/note-format.ts
+init_proof();
 var NOTE_CHARS_MAX = 256 * 1024;
 var NONCE_BYTES = 16;
 var ED25519 = 1;
@@ -3234,6 +5252,7 @@ function keyHashOf(bytes) {
 }
 
 // src/proofs/trust-file.ts
+init_proof();
 function readTrust(given) {
   const text = given instanceof Uint8Array ? decoded(given) : given;
   const trust = typeof text === "string" ? parsed(text) : text;
@@ -3261,6 +5280,7 @@ function parsed(text) {
 }
 
 // src/client/integrity/trust.ts
+init_errors2();
 function trustStateOf({ trust, heads = [] }) {
   return { keys: trust === undefined ? null : checkedTrust(trust), heads: checkedHeads(heads), advancing: new Map };
 }
@@ -3879,7 +5899,20 @@ function settingTexts(settings) {
   return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
 }
 
+// src/client/batch.ts
+init_bytes();
+init_errors();
+
+// src/client/conflicts.ts
+init_bytes();
+init_errors();
+init_errors2();
+
+// src/client/keys.ts
+init_bytes();
+
 // src/wire/tuple-format.ts
+init_bytes();
 var Code = { bytes: 1, string: 2, zero: 20, number: 33, false: 38, true: 39 };
 var TUPLE_ESCAPE = 255;
 var SHORT_INTEGER_BYTES_MAX = 8;
@@ -3975,7 +6008,11 @@ function unpackTuple(bytes) {
   return typeof again !== "string" && equalBytes(again, bytes) ? parts : null;
 }
 
+// src/client/keys.ts
+init_errors2();
+
 // src/client/known-options.ts
+init_errors2();
 var CALL = { timeoutMs: true, signal: true, traceparent: true };
 var KEY = { ...CALL, level: true };
 var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
@@ -4160,6 +6197,8 @@ function wireMode(mode) {
   }
   return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
 }
+var NO_EXPIRY = { kind: "none" };
+var ALWAYS = { kind: "always" };
 function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
   const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
   if (count > 1)
@@ -4168,7 +6207,7 @@ function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
     return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
   if (expiresAt !== undefined)
     return { kind: "at", ms: instant(expiresAt) };
-  return keepTtl === undefined ? { kind: "none" } : { kind: "keep" };
+  return keepTtl === undefined ? NO_EXPIRY : { kind: "keep" };
 }
 function wireEnd(when) {
   return typeof when === "object" ? { kind: "at", ms: instant(when) } : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
@@ -4187,7 +6226,7 @@ function wireCondition(condition, values) {
     return { kind: "present" };
   if (ifVersion !== undefined)
     return { kind: "version", version: checkedVersion(ifVersion) };
-  return condition.ifValue === undefined ? { kind: "always" } : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
+  return condition.ifValue === undefined ? ALWAYS : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
 }
 function integer(value) {
   if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
@@ -4282,6 +6321,9 @@ function holds(condition, found) {
   }
 }
 
+// src/client/batch.ts
+init_errors2();
+
 // src/client/in-parallel.ts
 var PARALLEL_MAX = 256;
 async function inParallel(items, run) {
@@ -4310,6 +6352,8 @@ async function inParallel(items, run) {
 }
 
 // src/client/batch.ts
+init_retry_policy();
+
 class WriteBatch {
   #calls;
   #values;
@@ -4325,29 +6369,23 @@ class WriteBatch {
   put(key, value, options = {}) {
     checkOptions("batch.put", options);
     const condition = wireCondition(options, this.#values);
-    const known = {
-      type: "put",
-      key: keyBytes(key),
-      expiry: wireExpiry(options),
-      condition,
-      returnOld: false
-    };
-    return this.#add(async () => ({ ...known, value: await this.#values.encode(value) }));
+    const expiry = wireExpiry(options);
+    return this.#add({ type: "put", key: keyBytes(key), value: EMPTY_BYTES, expiry, condition, returnOld: false }, value);
   }
   delete(key, options = {}) {
     checkOptions("batch.delete", options);
     const condition = wireCondition(options, this.#values);
     const operation = { type: "delete", key: keyBytes(key), condition, returnOld: false };
-    return this.#add(async () => operation);
+    return this.#add(operation);
   }
   increment(key, by = 1) {
     const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
-    return this.#add(async () => operation, by);
+    return this.#add(operation, by);
   }
   append(key, piece) {
     const value = pieceBytes(piece);
     const operation = { type: "append", key: keyBytes(key), value };
-    return this.#add(async () => operation);
+    return this.#add(operation);
   }
   check(key, condition) {
     checkOptions("batch.check", condition);
@@ -4355,7 +6393,7 @@ class WriteBatch {
     if (wire.kind === "always")
       throw new InvalidArgumentError("a check needs a condition");
     const operation = { type: "check", key: keyBytes(key), condition: wire };
-    return this.#add(async () => operation);
+    return this.#add(operation);
   }
   async commit(given = {}) {
     checkOptions("commit", given);
@@ -4363,25 +6401,42 @@ class WriteBatch {
     if (this.#isCommitted)
       throw new InvalidArgumentError("the batch has been committed");
     this.#isCommitted = true;
-    const operations = await Promise.all(this.#steps.map((step) => step.operation()));
+    const operations = this.#values.mayBeAsynchronous ? await Promise.all(this.#steps.map(async (step) => this.#encoded(step))) : this.#steps.map((step) => this.#encoded(step));
     if (atomic === true) {
       const replies = await this.#atomically(operations, options);
-      return replies.map((reply, place) => this.#resultOf(reply, place));
+      let last;
+      return replies.map((reply, place) => {
+        if (reply.type !== "done" || reply !== replies[place - 1])
+          last = this.#resultOf(reply, place);
+        return last;
+      });
     }
     if (operations.some(({ type }) => type === "check")) {
       throw new InvalidArgumentError("a batch with a check is committed with `atomic: true`");
     }
+    const keys = byKey(operations);
+    if (keys.size === operations.length && this.#calls.mayGoTogether(operations))
+      return this.#together(operations, options);
     const results = [];
-    await inParallel(byKey(operations), async (steps) => {
+    await inParallel(keys.values(), async (steps) => {
       for (const { operation, place } of steps)
         results[place] = await this.#alone(operation, place, options);
     });
     return results;
   }
-  #add(operation, by = 0n) {
+  #encoded({ operation, given }) {
+    if (operation.type !== "put")
+      return operation;
+    const encoded = this.#values.encode(given);
+    if (!(encoded instanceof Uint8Array))
+      return encoded.then((value) => ({ ...operation, value }));
+    operation.value = encoded;
+    return operation;
+  }
+  #add(operation, given = 0n) {
     if (this.#isCommitted)
       throw new InvalidArgumentError("the batch has been committed");
-    this.#steps.push({ operation, by });
+    this.#steps.push({ operation, given });
     return this;
   }
   async#atomically(operations, options) {
@@ -4390,6 +6445,25 @@ class WriteBatch {
     } catch (cause) {
       throw await locatedBatchConflict(cause, this.#calls, operations, options);
     }
+  }
+  async#together(operations, options) {
+    let replies;
+    try {
+      replies = await this.#calls.batch(operations, false, options, true);
+    } catch (error) {
+      if (error instanceof EnvelopeError)
+        return operations.map(() => ({ kind: "failed", error }));
+      throw error;
+    }
+    const results = replies.map((reply, place) => this.#resultOf(reply, place));
+    const refused = [...replies.keys()].filter((place) => {
+      const reply = replies[place];
+      return reply.type === "error" && judge({ kind: "reply", reply }, false).kind !== "failed";
+    });
+    await inParallel(refused, async (place) => {
+      results[place] = await this.#alone(operations[place], place, options);
+    });
+    return results;
   }
   async#alone(operation, place, options) {
     try {
@@ -4408,7 +6482,7 @@ class WriteBatch {
       case "flag":
         return { kind: "deleted", existed: reply.value };
       case "integer":
-        return withVersion({ kind: "number", value: sumLike(this.#steps[place]?.by ?? 0n, reply.value) }, reply.version);
+        return withVersion({ kind: "number", value: sumLike(this.#steps[place]?.given, reply.value) }, reply.version);
       case "error":
         return { kind: "failed", error: errorFrom(reply) };
       default:
@@ -4422,17 +6496,24 @@ function withVersion(result, version) {
 function byKey(operations) {
   const keys = new Map;
   for (const [place, operation] of operations.entries()) {
-    const name = operation.key.join();
+    const name = murmur3(operation.key, 0, operation.key.length, 0);
     const known = keys.get(name);
     if (known === undefined)
       keys.set(name, [{ operation, place }]);
     else
       known.push({ operation, place });
   }
-  return keys.values();
+  return keys;
 }
 
+// src/client/bucket.ts
+init_errors2();
+
+// src/client/find/bucket-indexes.ts
+init_errors2();
+
 // src/client/find/query-json.ts
+init_errors2();
 var DEPTH_MAX = 100;
 function checkedObject(options) {
   if (typeof options === "object" && options !== null && !Array.isArray(options))
@@ -4526,532 +6607,17 @@ function infoOf({ name, definition, prefixes, ...progress }) {
   return { name, ...JSON.parse(definition), prefixes: prefixes.map((prefix) => prefix.slice()), ...progress };
 }
 
-// src/wire/ascii-text.ts
-function asciiText(bytes) {
-  if (bytes.length > 24)
-    return null;
-  let made = "";
-  for (let i = 0;i < bytes.length; i++) {
-    const byte = bytes[i];
-    if (byte >= 128)
-      return null;
-    made += String.fromCharCode(byte);
-  }
-  return made;
-}
-function isAsciiAt(text, bytes, start) {
-  for (let i = 0;i < text.length; i++) {
-    const code = text.charCodeAt(i);
-    if (code >= 128 || code !== bytes[start + i])
-      return false;
-  }
-  return true;
-}
+// src/client/find/queries.ts
+init_find_request_format();
+init_errors2();
 
-// src/wire/message-pack.ts
-var NIL = 192;
-var FALSE = 194;
-var TRUE = 195;
-var BIN8 = 196;
-var EXT8 = 199;
-var EXT32 = 201;
-var FLOAT32 = 202;
-var FLOAT64 = 203;
-var UINT8 = 204;
-var UINT64 = 207;
-var INT8 = 208;
-var INT64 = 211;
-var FIXEXT1 = 212;
-var FIXEXT16 = 216;
-var STR8 = 217;
-var STR32 = 219;
-var ARRAY16 = 220;
-var ARRAY32 = 221;
-var MAP16 = 222;
-var FIXARRAY = 144;
-var FIXSTR = 160;
-var TWO_322 = 4294967296;
-var U64_LIMIT = 1n << 64n;
-var I64_LIMIT = 1n << 63n;
-var SKIP_DEPTH_MAX = 16;
-var WIDE_SAFE_MIN = BigInt(Number.MIN_SAFE_INTEGER);
-var WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
-var SHORT_ASCII = /^[ -~]{0,127}$/;
-var ENCODER2 = new TextEncoder;
-var DECODER4 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-function packNil(into) {
-  into.u8(NIL);
-}
-function packBoolean(into, value) {
-  into.u8(value ? TRUE : FALSE);
-}
-function packInteger2(into, value) {
-  if (value >= 0 && value < 128)
-    into.u8(value);
-  else if (value >= -32 && value < 0)
-    into.u8(value + 256);
-  else if (value >= 0)
-    packUnsigned(into, value);
-  else
-    packSigned(into, value);
-}
-function packWide(into, value) {
-  if (value === 0n) {
-    into.u8(0);
-    return;
-  }
-  if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
-    packInteger2(into, Number(value));
-    return;
-  }
-  into.u8(value < 0n ? INT64 : UINT64);
-  const offset = into.reserve(8);
-  into.view.setBigUint64(offset, value);
-}
-function packFloat(into, value) {
-  const view = new DataView(new ArrayBuffer(8));
-  view.setFloat64(0, value);
-  into.u8(FLOAT64);
-  into.raw(new Uint8Array(view.buffer));
-}
-function packText(into, value) {
-  const bytes = SHORT_ASCII.test(value) ? null : ENCODER2.encode(value);
-  const length = bytes === null ? value.length : bytes.length;
-  if (length < 32)
-    into.u8(FIXSTR | length);
-  else
-    lengthHead(into, STR8, length);
-  if (bytes === null)
-    into.ascii(value);
-  else
-    into.raw(bytes);
-}
-function packBytes(into, value) {
-  const { length } = value;
-  if (length >= 256) {
-    lengthHead(into, BIN8, length);
-    into.raw(value);
-    return;
-  }
-  const offset = into.reserve(2 + length);
-  into.bytes[offset] = BIN8;
-  into.bytes[offset + 1] = length;
-  into.bytes.set(value, offset + 2);
-}
-function packArray(into, count) {
-  if (count < 16)
-    into.u8(FIXARRAY | count);
-  else {
-    into.u8(count < 65536 ? ARRAY16 : ARRAY32);
-    if (count < 65536)
-      bigEndian16(into, count);
-    else
-      bigEndian32(into, count);
-  }
-}
-function packUnsigned(into, value) {
-  if (value < TWO_322) {
-    lengthHead(into, UINT8, value);
-    return;
-  }
-  into.u8(UINT64);
-  bigEndian32(into, Math.floor(value / TWO_322));
-  bigEndian32(into, value % TWO_322);
-}
-function packSigned(into, value) {
-  if (value >= -128) {
-    into.u8(INT8);
-    into.u8(value + 256);
-  } else if (value >= -32768) {
-    into.u8(INT8 + 1);
-    bigEndian16(into, value + 65536);
-  } else if (value >= -2147483648) {
-    into.u8(INT8 + 2);
-    bigEndian32(into, value + TWO_322);
-  } else {
-    const high = Math.floor(value / TWO_322);
-    into.u8(INT64);
-    bigEndian32(into, high + TWO_322);
-    bigEndian32(into, value - high * TWO_322);
-  }
-}
-function lengthHead(into, first, length) {
-  if (length < 256) {
-    into.u8(first);
-    into.u8(length);
-  } else if (length < 65536) {
-    into.u8(first + 1);
-    bigEndian16(into, length);
-  } else {
-    into.u8(first + 2);
-    bigEndian32(into, length);
-  }
-}
-function bigEndian16(into, value) {
-  into.u8(value >>> 8);
-  into.u8(value & 255);
-}
-function bigEndian32(into, value) {
-  const offset = into.reserve(4);
-  const { bytes } = into;
-  bytes[offset] = value >>> 24;
-  bytes[offset + 1] = value >>> 16;
-  bytes[offset + 2] = value >>> 8;
-  bytes[offset + 3] = value;
-}
-
-class PackReader {
-  #bytes = EMPTY_BYTES;
-  #view = null;
-  #offset = 0;
-  #lastName = "";
-  over(bytes) {
-    this.#bytes = bytes;
-    this.#view = null;
-    this.#offset = 0;
-    return this;
-  }
-  get remaining() {
-    return this.#bytes.length - this.#offset;
-  }
-  nil() {
-    if (this.#bytes[this.#offset] !== NIL)
-      return false;
-    this.#offset += 1;
-    return true;
-  }
-  yes() {
-    if (this.#bytes[this.#offset] !== TRUE)
-      return false;
-    this.#offset += 1;
-    return true;
-  }
-  boolean() {
-    const head = this.#head();
-    if (head !== TRUE && head !== FALSE)
-      throw this.invalid("no boolean");
-    return head === TRUE;
-  }
-  integer() {
-    const head = this.#head();
-    if (head < 128)
-      return head;
-    if (head >= 224)
-      return head - 256;
-    const value = this.#number(head);
-    if (!Number.isSafeInteger(value))
-      throw this.invalid("no integer of 53 bits");
-    return value;
-  }
-  count(max = Number.MAX_SAFE_INTEGER) {
-    const value = this.integer();
-    if (value < 0 || value > max)
-      throw this.invalid(`${value}, which is not between 0 and ${max}`);
-    return value;
-  }
-  signed() {
-    const value = this.#wide();
-    if (value >= I64_LIMIT)
-      throw this.invalid("no signed integer of 64 bits");
-    return value;
-  }
-  unsigned() {
-    const value = this.#wide();
-    if (value < 0n || value >= U64_LIMIT)
-      throw this.invalid("no unsigned integer of 64 bits");
-    return value;
-  }
-  optionalUnsigned() {
-    const head = this.#bytes[this.#offset] ?? NIL;
-    return head < 128 || head >= UINT8 && head <= UINT64 ? this.unsigned() : null;
-  }
-  float() {
-    const head = this.#head();
-    if (head < 128)
-      return head;
-    return head >= 224 ? head - 256 : this.#number(head);
-  }
-  bytes() {
-    const head = this.#head();
-    if (head < BIN8 || head > BIN8 + 2)
-      throw this.invalid("no bytes");
-    return this.#raw(this.#length(head - BIN8));
-  }
-  text(bytesMax) {
-    const head = this.#head();
-    const isShort = head >= FIXSTR && head < NIL;
-    if (!isShort && (head < STR8 || head > STR32))
-      throw this.invalid("no text");
-    const byteCount = isShort ? head - FIXSTR : this.#length(head - STR8);
-    if (byteCount > bytesMax)
-      throw this.invalid(`a text of ${byteCount} bytes; the limit is ${bytesMax}`);
-    const bytes = this.#raw(byteCount);
-    return asciiText(bytes) ?? this.#decoded(bytes);
-  }
-  name(bytesMax) {
-    const { length } = this.#lastName;
-    const isAsLong = length < Math.min(NIL - FIXSTR, bytesMax) && this.#bytes[this.#offset] === FIXSTR + length;
-    if (isAsLong && isAsciiAt(this.#lastName, this.#bytes, this.#offset + 1))
-      this.#offset += 1 + length;
-    else
-      this.#lastName = this.text(bytesMax);
-    return this.#lastName;
-  }
-  array(countMax) {
-    const head = this.#head();
-    const isShort = head >= FIXARRAY && head < FIXSTR;
-    if (!isShort && head !== ARRAY16 && head !== ARRAY32)
-      throw this.invalid("no array");
-    const count = isShort ? head - FIXARRAY : this.#length(head - ARRAY16 + 1);
-    if (count > countMax || count > this.remaining)
-      throw this.invalid(`an array of ${count}; the limit is ${countMax}`);
-    return count;
-  }
-  skip(depth = 0) {
-    if (depth > SKIP_DEPTH_MAX)
-      throw this.invalid("values nested too deep");
-    const head = this.#head();
-    if (head < 128 || head >= 224 || head === NIL || head === TRUE || head === FALSE)
-      return;
-    if (head < FIXARRAY)
-      this.#skipItems((head - 128) * 2, depth);
-    else if (head < FIXSTR)
-      this.#skipItems(head - FIXARRAY, depth);
-    else if (head < NIL)
-      this.#raw(head - FIXSTR);
-    else if (head >= BIN8 && head <= BIN8 + 2)
-      this.#raw(this.#length(head - BIN8));
-    else if (head >= EXT8 && head <= EXT32)
-      this.#raw(this.#length(head - EXT8) + 1);
-    else if (head >= FLOAT32 && head <= INT64)
-      this.#number(head);
-    else if (head >= FIXEXT1 && head <= FIXEXT16)
-      this.#raw(2 ** (head - FIXEXT1) + 1);
-    else if (head >= STR8 && head <= STR32)
-      this.#raw(this.#length(head - STR8));
-    else if (head >= ARRAY16 && head <= ARRAY32)
-      this.#skipItems(this.#length(head - ARRAY16 + 1), depth);
-    else if (head >= MAP16)
-      this.#skipItems(this.#length(head - MAP16 + 1) * 2, depth);
-    else
-      throw this.invalid("a byte that means nothing");
-  }
-  finish() {
-    if (this.remaining !== 0)
-      throw this.invalid(`${this.remaining} bytes too many`);
-  }
-  invalid(what) {
-    return new EnvelopeError("PROTOCOL", `${what} in a message at offset ${this.#offset}`);
-  }
-  #skipItems(count, depth) {
-    if (count > this.remaining)
-      throw this.invalid("a message cut short");
-    for (let i = 0;i < count; i++)
-      this.skip(depth + 1);
-  }
-  #wide() {
-    const head = this.#bytes[this.#offset];
-    if (head !== INT64 && head !== UINT64)
-      return BigInt(this.integer());
-    const start = this.#advance(9) + 1;
-    const view = this.#wideView();
-    return head === INT64 ? view.getBigInt64(start) : view.getBigUint64(start);
-  }
-  #number(head) {
-    if (head === UINT8)
-      return this.#length(0);
-    if (head === UINT8 + 1)
-      return this.#length(1);
-    if (head === UINT8 + 2)
-      return this.#length(2);
-    const view = this.#wideView();
-    switch (head) {
-      case FLOAT32:
-        return view.getFloat32(this.#advance(4));
-      case FLOAT64:
-        return view.getFloat64(this.#advance(8));
-      case UINT64:
-        return view.getUint32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
-      case INT8:
-        return view.getInt8(this.#advance(1));
-      case INT8 + 1:
-        return view.getInt16(this.#advance(2));
-      case INT8 + 2:
-        return view.getInt32(this.#advance(4));
-      case INT64:
-        return view.getInt32(this.#advance(8)) * TWO_322 + view.getUint32(this.#offset - 4);
-      default:
-        throw this.invalid("no number");
-    }
-  }
-  #length(form) {
-    const byteCount = 1 << form;
-    let at = this.#advance(byteCount);
-    const bytes = this.#bytes;
-    let value = 0;
-    for (const end = at + byteCount;at < end; at++)
-      value = value << 8 | bytes[at];
-    return value >>> 0;
-  }
-  #wideView() {
-    this.#view ??= viewOf(this.#bytes);
-    return this.#view;
-  }
-  #head() {
-    return this.#bytes[this.#advance(1)];
-  }
-  #raw(byteCount) {
-    const start = this.#advance(byteCount);
-    return this.#bytes.subarray(start, this.#offset);
-  }
-  #advance(byteCount) {
-    const start = this.#offset;
-    if (start + byteCount > this.#bytes.length)
-      throw this.invalid("a message cut short");
-    this.#offset = start + byteCount;
-    return start;
-  }
-  #decoded(bytes) {
-    try {
-      return DECODER4.decode(bytes);
-    } catch (cause) {
-      if (cause instanceof TypeError)
-        throw this.invalid("a text that is not UTF-8");
-      throw cause;
-    }
-  }
-}
-
-// src/wire/pack-fields.ts
-var FIELDS_MAX = 64;
-var U32_MAX = 4294967295;
-var bool = { write: packBoolean, read: (from) => from.boolean() };
-var bytes2 = { write: packBytes, read: (from) => from.bytes() };
-var float = { write: packFloat, read: (from) => from.float() };
-var integer2 = { write: packInteger2, read: (from) => from.integer() };
-var count = { write: packInteger2, read: (from) => from.count() };
-var count32 = { write: packInteger2, read: (from) => from.count(U32_MAX) };
-var unsigned64 = { write: packWide, read: (from) => from.unsigned() };
-function text3(bytesMax) {
-  return { write: packText, read: (from) => from.text(bytesMax) };
-}
-function oneOf(values) {
-  return {
-    write: (into, value) => packInteger2(into, values.indexOf(value) + 1),
-    read(from) {
-      const place = from.integer();
-      const value = values[place - 1];
-      if (value === undefined)
-        throw from.invalid(`${place}, which is not between 1 and ${values.length}`);
-      return value;
-    }
-  };
-}
-function orNil(field) {
-  return {
-    write: (into, value) => value === null ? packNil(into) : field.write(into, value),
-    read: (from) => from.nil() ? null : field.read(from)
-  };
-}
-function optional(field) {
-  return {
-    isOptional: true,
-    write: (into, value) => value === undefined ? packNil(into) : field.write(into, value),
-    read: (from) => from.nil() ? undefined : field.read(from)
-  };
-}
-function listOf(field, ownMax) {
-  return {
-    write(into, values) {
-      packArray(into, values.length);
-      for (const value of values)
-        field.write(into, value);
-    },
-    read(from, itemsMax = U32_MAX) {
-      const values = [];
-      for (let left = from.array(ownMax ?? itemsMax);left > 0; left--)
-        values.push(field.read(from));
-      return values;
-    }
-  };
-}
-function struct(fields, type) {
-  const entries = Object.entries(fields);
-  const requiredCount = entries.filter(([, field]) => field.isOptional !== true).length;
-  return {
-    write(into, given) {
-      const value = given;
-      let count = entries.length;
-      while (count > requiredCount && value[entries[count - 1][0]] === undefined)
-        count--;
-      packArray(into, count);
-      for (const [name, field] of entries)
-        if (count-- > 0)
-          field.write(into, value[name]);
-    },
-    read(from, itemsMax) {
-      let left = requiredCount + openFields(from, requiredCount);
-      const value = type === undefined ? {} : { type };
-      for (const [name, field] of entries) {
-        const item = left-- > 0 ? field.read(from, itemsMax) : undefined;
-        if (item !== undefined)
-          value[name] = item;
-      }
-      closeFields(from, left);
-      return value;
-    }
-  };
-}
-function openFields(from, known) {
-  const extra = from.array(FIELDS_MAX) - known;
-  if (extra < 0)
-    throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);
-  return extra;
-}
-function closeFields(from, extra) {
-  for (let i = 0;i < extra; i++)
-    from.skip();
-}
-function messages(table) {
-  const numbers = {};
-  const byType = new Map;
-  const byNumber = new Map;
-  for (const [type, [number, body]] of Object.entries(table)) {
-    assert(!byNumber.has(number), "each message has its own number");
-    const packed = isByHand(body) ? body : struct(body, type);
-    numbers[type] = number;
-    byType.set(type, packed);
-    byNumber.set(number, packed);
-  }
-  return {
-    numbers,
-    write: (into, message) => byType.get(message.type).write(into, message),
-    read: (number, from, itemsMax) => byNumber.get(number)?.read(from, itemsMax) ?? null
-  };
-}
-function isByHand(body) {
-  return typeof body.read === "function";
-}
-
-// src/wire/find-request-format.ts
-var deadlineMs = count;
-var name = text3(1024);
-var bucket = name;
-var OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
-var FIND_REQUESTS = {
-  createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS2 }],
-  dropIndex: [58, { deadlineMs, bucket, name }],
-  listIndexes: [59, { deadlineMs, bucket }],
-  verifyIndex: [60, { deadlineMs, bucket, name }],
-  find: [61, { deadlineMs, bucket, ...OPTIONS2 }],
-  countFound: [62, { deadlineMs, bucket, ...OPTIONS2 }],
-  nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS2 }]
-};
-function packVector(vector) {
-  return new Uint8Array(new Float32Array(vector).buffer);
-}
+// src/client/ranges.ts
+init_bytes();
+init_errors2();
 
 // src/client/read-many.ts
+init_errors2();
+init_retry_policy();
 var KEYS_OF_REQUEST_MAX = 64;
 async function readMany(calls, keys, versioned, options, decode) {
   const items = keys.map(() => {
@@ -5090,204 +6656,11 @@ function* byLeader(calls, keys) {
   yield* groups.values();
 }
 
-// src/wire/chunk-queue.ts
-var SMALL_BYTES_MAX = 4096;
-var JOINED_BYTES = 32 * 1024;
-var LEFT_MAX = 1024;
-
-class ChunkQueue {
-  byteCount = 0;
-  #chunks = [];
-  #first = 0;
-  #joinedBytes = 0;
-  push(chunk) {
-    if (chunk.length === 0)
-      return;
-    const isJoined = chunk.length <= SMALL_BYTES_MAX && this.byteCount > 0;
-    this.byteCount += chunk.length;
-    if (isJoined)
-      this.#join(chunk);
-    else {
-      this.#seal();
-      this.#chunks.push(chunk);
-    }
-  }
-  shift() {
-    if (this.byteCount === 0)
-      return null;
-    if (this.#first === this.#chunks.length - 1)
-      this.#seal();
-    const chunk = this.#chunks[this.#first];
-    this.#chunks[this.#first] = EMPTY_BYTES;
-    this.#first += 1;
-    this.byteCount -= chunk.length;
-    if (this.byteCount === 0) {
-      this.#chunks.length = 0;
-      this.#first = 0;
-    } else if (this.#first === LEFT_MAX) {
-      this.#chunks.splice(0, LEFT_MAX);
-      this.#first = 0;
-    }
-    return chunk;
-  }
-  #join(chunk) {
-    if (this.#joinedBytes === 0 || this.#joinedBytes + chunk.length > JOINED_BYTES) {
-      this.#seal();
-      this.#chunks.push(new Uint8Array(JOINED_BYTES));
-    }
-    this.#chunks[this.#chunks.length - 1].set(chunk, this.#joinedBytes);
-    this.#joinedBytes += chunk.length;
-  }
-  #seal() {
-    if (this.#joinedBytes === 0)
-      return;
-    const last = this.#chunks.length - 1;
-    this.#chunks[last] = this.#chunks[last].slice(0, this.#joinedBytes);
-    this.#joinedBytes = 0;
-  }
-}
-
-// src/wire/binary-format.ts
-var BINARY_MAGIC = Uint8Array.of(237, 68, 66, 1);
-var BINARY_VERSION_MIN = 1;
-var BINARY_VERSION_MAX = 1;
-var BINARY_HEADER_BYTES = 16;
-var GREETING_FRAME_BYTES_MAX = 64 * 1024;
-var COMPRESSED_BODY_BYTES_MIN = 1024;
-var EXPANSION_MAX = 100;
-var NO_REQUEST = 0;
-var SCANS_OF_CONNECTION_MAX = 16;
-var TRANSACTIONS_OF_CONNECTION_MAX = 256;
-var STEP_OPERATIONS_MAX = 1024;
-var TRANSACTION_LOCKS_MAX = 1e4;
-var TRANSACTION_MS_MAX = 600000;
-var LENGTH_AND_CRC_BYTES = 8;
-var FLAG_COMPRESSED = 1;
-function beginBinaryFrame(writer, type, requestId) {
-  const start = writer.length;
-  writer.u32(0);
-  writer.u32(0);
-  writer.u32(type);
-  writer.u32(requestId);
-  return start;
-}
-function endBinaryFrame(writer, start, checksum) {
-  writer.patchU32(start, writer.length - start);
-  writer.patchU32(start + 4, checksum(writer.bytes, start + LENGTH_AND_CRC_BYTES, writer.length));
-}
-function replaceBody(writer, start, compressed) {
-  const expandedBytes = writer.length - start - BINARY_HEADER_BYTES;
-  writer.length = start + BINARY_HEADER_BYTES;
-  writer.bytes[start + 9] = FLAG_COMPRESSED;
-  writer.u32(expandedBytes);
-  writer.raw(compressed);
-}
-function compressedParts(body, expandedBytesMax) {
-  if (body.length < 4)
-    throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
-  const expandedBytes = readU32(body, 0);
-  const compressed = body.subarray(4);
-  if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
-    const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
-    throw new EnvelopeError("TOO_LARGE", `${grows}; ${EXPANSION_MAX} times and ${expandedBytesMax} bytes are the limits`);
-  }
-  return { expandedBytes, compressed };
-}
-
-class BinaryFrameReader {
-  frameBytesMax = GREETING_FRAME_BYTES_MAX;
-  #checksum;
-  #bytes = EMPTY_BYTES;
-  #cursor = 0;
-  #limit = 0;
-  #isHeld = false;
-  #chunks = new ChunkQueue;
-  constructor(checksum) {
-    this.#checksum = checksum;
-  }
-  feed(chunk) {
-    this.#chunks.push(plainBytes(chunk));
-  }
-  get heldBytes() {
-    return this.#chunks.byteCount + this.#bytes.length;
-  }
-  get insideFrame() {
-    return this.#cursor < this.#limit;
-  }
-  next() {
-    for (;; ) {
-      const frameBytes = this.#frameBytes();
-      if (frameBytes > 0 && this.#limit - this.#cursor >= frameBytes)
-        return this.#take(frameBytes);
-      if (!this.#refill(frameBytes))
-        return null;
-    }
-  }
-  #frameBytes() {
-    if (this.#limit - this.#cursor < 4)
-      return 0;
-    const frameBytes = readU32(this.#bytes, this.#cursor);
-    if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
-      throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
-    }
-    return frameBytes;
-  }
-  #take(frameBytes) {
-    const bytes = this.#bytes;
-    const start = this.#cursor;
-    const end = start + frameBytes;
-    this.#cursor = end;
-    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== readU32(bytes, start + 4)) {
-      throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
-    }
-    const flags = bytes[start + 9];
-    if (flags > FLAG_COMPRESSED || bytes[start + 10] !== 0 || bytes[start + 11] !== 0) {
-      throw new EnvelopeError("PROTOCOL", "a frame with unknown flags");
-    }
-    return {
-      type: bytes[start + 8],
-      requestId: readU32(bytes, start + 12),
-      isCompressed: flags === FLAG_COMPRESSED,
-      body: bytes.subarray(start + BINARY_HEADER_BYTES, end)
-    };
-  }
-  #refill(frameBytes) {
-    const chunk = this.#chunks.shift();
-    const left = this.#limit - this.#cursor;
-    if (chunk === null) {
-      if (left === 0) {
-        this.#bytes = EMPTY_BYTES;
-        this.#cursor = 0;
-        this.#limit = 0;
-      }
-      return false;
-    }
-    if (left === 0) {
-      this.#bytes = chunk;
-      this.#cursor = 0;
-      this.#limit = chunk.length;
-      this.#isHeld = false;
-      return true;
-    }
-    this.#hold(left + chunk.length, frameBytes);
-    this.#bytes.set(chunk, this.#limit);
-    this.#limit += chunk.length;
-    return true;
-  }
-  #hold(byteCount, frameBytes) {
-    if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length)
-      return;
-    const room = Math.max(byteCount, Math.min(frameBytes, byteCount * 2));
-    const held = new Uint8Array(room);
-    held.set(this.#bytes.subarray(this.#cursor, this.#limit));
-    this.#limit -= this.#cursor;
-    this.#cursor = 0;
-    this.#bytes = held;
-    this.#isHeld = true;
-  }
-}
-
 // src/client/scan.ts
+init_bytes();
+init_binary_format();
+init_errors2();
+init_retry_policy();
 var PAGES_AHEAD = 2;
 async function* scanPages(caller, request, options) {
   const walk = new Walk(caller, request, options);
@@ -5527,22 +6900,64 @@ function keyEntry(values, { key, expiryMs }) {
 function valueEntry(values, { key, expiryMs }, value) {
   return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
 }
-async function* scanEntries(pages, values, options) {
-  checkOptions("scan", options);
-  const { keysOnly, versions } = options;
-  if (versions === true && keysOnly === true)
-    throw new InvalidArgumentError("keysOnly or versions, not both");
-  for await (const page of pages(options)) {
-    for (const stored of page) {
-      if (keysOnly === true)
-        yield keyEntry(values, stored);
-      else {
-        const value = values.decode(stored.value, stored.key, stored.isOwned);
-        const entry = valueEntry(values, stored, value instanceof Promise ? await value : value);
-        yield versions === true ? Object.assign(entry, { version: stored.version }) : entry;
-      }
+function scanEntries(pages, values, options) {
+  let page = [];
+  let place = 0;
+  let keysOnly = false;
+  let versions = false;
+  let queuedCount = 0;
+  const entryOf = (stored, value) => {
+    const entry = valueEntry(values, stored, value);
+    return versions ? Object.assign(entry, { version: stored.version }) : entry;
+  };
+  const nextEntry = () => {
+    const stored = page[place++];
+    if (keysOnly)
+      return keyEntry(values, stored);
+    const value = values.decode(stored.value, stored.key, stored.isOwned);
+    if (!(value instanceof Promise))
+      return entryOf(stored, value);
+    queuedCount = Number.POSITIVE_INFINITY;
+    return value.then((valid) => entryOf(stored, valid));
+  };
+  async function* walk() {
+    checkOptions("scan", options);
+    keysOnly = options.keysOnly === true;
+    versions = options.versions === true;
+    if (versions && keysOnly)
+      throw new InvalidArgumentError("keysOnly or versions, not both");
+    try {
+      for await (page of pages(options))
+        for (place = 0;place < page.length; )
+          yield nextEntry();
+    } finally {
+      page = [];
     }
   }
+  const generator = walk();
+  if (values.mayBeAsynchronous)
+    return generator;
+  const { next, return: end, throw: fail } = generator;
+  generator.next = () => {
+    if (queuedCount > 0 || place >= page.length) {
+      queuedCount += 1;
+      return next.call(generator).finally(() => queuedCount--);
+    }
+    try {
+      return Promise.resolve({ value: nextEntry(), done: false });
+    } catch (cause) {
+      return generator.throw(cause);
+    }
+  };
+  generator.return = (value) => {
+    queuedCount += 1;
+    return end.call(generator, value);
+  };
+  generator.throw = (cause) => {
+    queuedCount += 1;
+    return fail.call(generator, cause);
+  };
+  return generator;
 }
 async function* versionedPages(calls, pages, options) {
   const reading = { ...options, read: "linearizable" };
@@ -5727,7 +7142,11 @@ class QueriedBucket {
   }
 }
 
+// src/client/integrity/ledger.ts
+init_errors();
+
 // src/wire/ledger-pages.ts
+init_errors();
 var LEDGER_WAIT_MS = 5000;
 async function* ledgerPages(walk, ask) {
   const common = { deadlineMs: 0, bucket: walk.bucket };
@@ -5758,6 +7177,7 @@ async function* ledgerPages(walk, ask) {
 }
 
 // src/client/integrity/ledger.ts
+init_errors2();
 var PAUSE_MS = 200;
 
 class BucketLedger {
@@ -5862,6 +7282,10 @@ function refuseAborted({ signal }) {
     throw new CancelledError("the walk through the ledger was aborted", "safe", signal.reason);
 }
 
+// src/client/integrity/proof-calls.ts
+init_errors();
+init_proof();
+
 // src/proofs/paths.ts
 var LEAF = Uint8Array.of(0);
 var NODE = Uint8Array.of(1);
@@ -5944,6 +7368,7 @@ async function checkEntry(proof, key, value, head) {
 }
 
 // src/proofs/verifier.ts
+init_proof();
 var DOCUMENT_CHARS_MAX = 96 * 1024 * 1024;
 var KEYS_MAX = 1024;
 var KEY_LISTS_MAX = 256;
@@ -6054,6 +7479,8 @@ async function isSigned(text, key, signature) {
 }
 
 // src/client/integrity/proof-calls.ts
+init_errors2();
+init_retry_policy();
 var LOSSES_MAX = 2;
 function wantsVerification({ verify = false, read }) {
   if (typeof verify !== "boolean")
@@ -6168,6 +7595,9 @@ function parsed3(json) {
 }
 
 // src/client/key-calls.ts
+init_bytes();
+init_retry_policy();
+init_errors2();
 class KeyCalls {
   bucket;
   caller;
@@ -6226,7 +7656,7 @@ class KeyCalls {
       throw locatedConflict(cause, operation.key, null);
     });
   }
-  async batch(operations, isAtomic, options) {
+  async batch(operations, isAtomic, options, tellsVersion = isAtomic) {
     const { mode, staleMs } = wireMode(options.read ?? this.readMode);
     const [first] = operations;
     if (first === undefined)
@@ -6243,10 +7673,13 @@ class KeyCalls {
       leader: () => this.leaderOf(first.key),
       request: (deadlineMs, once) => {
         const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations, level };
-        return isAtomic ? { ...batch, tellsVersion: true } : batch;
+        return tellsVersion ? { ...batch, tellsVersion } : batch;
       }
     };
     return (await this.caller.perform(call, options, ["results"])).results;
+  }
+  mayGoTogether(_operations) {
+    return false;
   }
   scanRequest(options) {
     const { level = this.level, partition, ...range } = checked(options);
@@ -6293,7 +7726,12 @@ function bytesOf(operation) {
   return operation.key.length + (isLong ? operation.value.length : 0);
 }
 
+// src/client/past/history.ts
+init_errors2();
+
 // src/client/past/past-calls.ts
+init_errors2();
+init_retry_policy();
 class PastCalls extends KeyCalls {
   #point;
   constructor(caller, bucket, point) {
@@ -6412,6 +7850,8 @@ function pastBucket(reader, calls, values) {
 }
 
 // src/client/schemas/bucket-schemas.ts
+init_bytes();
+init_errors2();
 class BucketSchemas {
   #calls;
   #values;
@@ -6475,6 +7915,9 @@ function wireVersion(version) {
 }
 
 // src/client/schemas/migrate.ts
+init_bytes();
+init_errors();
+init_errors2();
 var PAGE_KEYS = 256;
 var ATTEMPTS_MAX = 100;
 var STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
@@ -6541,7 +7984,12 @@ function withDigitsOf(stored, written, key) {
   return utf8(restored);
 }
 
+// src/client/schemas/set-path.ts
+init_bytes();
+init_errors();
+
 // src/core/text/json-path.ts
+init_exact_json();
 var DECODER5 = new TextDecoder("utf-8", { fatal: true });
 var STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;
 function parsePath(path) {
@@ -6564,6 +8012,7 @@ function parsePath(path) {
 }
 
 // src/client/schemas/set-path.ts
+init_errors2();
 var JSON_CODEC = json();
 async function setPath(calls, key, path, value, options) {
   checkOptions("key", options);
@@ -6583,6 +8032,9 @@ async function setPath(calls, key, path, value, options) {
 }
 
 // src/client/update.ts
+init_errors();
+init_errors2();
+init_retry_policy();
 var PAUSE_DIVISOR = 10;
 var LAST_UPDATES = new WeakMap;
 async function update(bucket, caller, given, change, options) {
@@ -6630,6 +8082,7 @@ async function update(bucket, caller, given, change, options) {
 }
 
 // src/client/values.ts
+init_errors2();
 var ISSUES_SHOWN_MAX = 3;
 
 class Values {
@@ -6653,6 +8106,9 @@ class Values {
   }
   get codecName() {
     return this.#codec.name;
+  }
+  get mayBeAsynchronous() {
+    return this.#schema !== null;
   }
   encode(value) {
     if (this.#schema === null)
@@ -6721,7 +8177,12 @@ function issueText({ message, path }) {
   return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
 }
 
+// src/client/watcher.ts
+init_errors2();
+
 // src/client/watch-pages.ts
+init_errors2();
+init_retry_policy();
 var PAGES_AHEAD2 = 32;
 var KEEP_ALIVE_MS = 3600000;
 
@@ -7159,7 +8620,11 @@ function argumentBytes(argument) {
   throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
 }
 
+// src/client/channel-database.ts
+init_errors2();
+
 // src/client/past/held-snapshot.ts
+init_errors2();
 var LEASE_MS = 60000;
 var RENEW_MS = 1e4;
 var RELEASE_MS = 1000;
@@ -7226,7 +8691,15 @@ class HeldSnapshot {
   }
 }
 
+// src/client/transaction/transactions.ts
+init_binary_format();
+init_errors2();
+
 // src/client/transaction/attempt.ts
+init_errors();
+init_binary_format();
+init_errors2();
+init_retry_policy();
 var STEP_BYTES_MAX = 64 * 1024;
 var RATE_PAUSE_MS = 50;
 
@@ -7320,6 +8793,9 @@ function nodeLost(reason) {
 }
 
 // src/client/transaction/attempt-view.ts
+init_binary_format();
+init_errors2();
+init_retry_policy();
 class AttemptView {
   attempt;
   #caller;
@@ -7398,6 +8874,9 @@ class AttemptCalls extends KeyCalls {
 }
 
 // src/client/transaction/commit.ts
+init_errors();
+init_errors2();
+init_retry_policy();
 async function commit(caller, attempt, patience) {
   if (!caller.settings.exactlyOnce)
     return send(attempt, null, patience);
@@ -7691,6 +9170,7 @@ async function ask(caller, kind, request, options, type) {
 }
 
 // src/client/transport/connect-url.ts
+init_errors2();
 var DEFAULT_PORT = 9001;
 var URL_PARTS = /^envelopedb(s?):\/\/(?:([^/?#]*)@)?([^/?#@]*)(\/[^?#@]*)?(?:\?([^#@]*))?$/i;
 function optionsOfUrl(url, more) {
@@ -7746,1257 +9226,8 @@ function invalid(problem) {
   return new InvalidArgumentError(`the URL of a database ${problem}`);
 }
 
-// src/client/transport/open-socket.ts
-import { connect as connectPlain, isIP } from "node:net";
-import { connect as connectTls } from "node:tls";
-
-// src/core/bytes/byte-writer.ts
-class ByteWriter {
-  bytes;
-  length = 0;
-  view;
-  constructor(initialBytes = 256) {
-    assert(initialBytes > 0, "a writer starts with room");
-    this.bytes = new Uint8Array(initialBytes);
-    this.view = new DataView(this.bytes.buffer);
-  }
-  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
-    this.length = 0;
-    if (this.bytes.length > keepBytesMax)
-      this.#replace(new Uint8Array(keepBytesMax));
-  }
-  reserve(byteCount) {
-    const start = this.length;
-    const end = start + byteCount;
-    if (end > this.bytes.length)
-      this.#grow(end);
-    this.length = end;
-    return start;
-  }
-  u8(value) {
-    const offset = this.reserve(1);
-    this.bytes[offset] = value;
-  }
-  u16(value) {
-    const offset = this.reserve(2);
-    this.view.setUint16(offset, value, true);
-  }
-  u32(value) {
-    const offset = this.reserve(4);
-    this.view.setUint32(offset, value, true);
-  }
-  u64(value) {
-    const offset = this.reserve(8);
-    setU64(this.view, offset, value);
-  }
-  i64(value) {
-    const offset = this.reserve(8);
-    this.view.setBigInt64(offset, value, true);
-  }
-  raw(bytes) {
-    const offset = this.reserve(bytes.length);
-    this.bytes.set(bytes, offset);
-  }
-  ascii(value) {
-    const offset = this.reserve(value.length);
-    for (let i = 0;i < value.length; i++)
-      this.bytes[offset + i] = value.charCodeAt(i);
-  }
-  blob(bytes) {
-    const offset = this.reserve(4 + bytes.length);
-    this.view.setUint32(offset, bytes.length, true);
-    this.bytes.set(bytes, offset + 4);
-  }
-  blobs(items) {
-    this.u32(items.length);
-    for (const item of items)
-      this.blob(item);
-  }
-  optionalBlob(bytes) {
-    this.u8(bytes === null ? 0 : 1);
-    if (bytes !== null)
-      this.blob(bytes);
-  }
-  text(value) {
-    this.blob(utf8(value));
-  }
-  patchU32(offset, value) {
-    assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.view.setUint32(offset, value, true);
-  }
-  written() {
-    return this.bytes.subarray(0, this.length);
-  }
-  copy() {
-    return this.bytes.slice(0, this.length);
-  }
-  #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
-  }
-  #replace(bytes) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer);
-  }
-}
-
-// src/core/reports/trace-context.ts
-var TRACE_TEXT_LENGTH_MAX = 512;
-
-// src/wire/binary-operation-format.ts
-var OperationCode = {
-  get: 1,
-  metadata: 2,
-  getField: 3,
-  put: 4,
-  delete: 5,
-  increment: 6,
-  incrementFloat: 7,
-  append: 8,
-  expire: 9,
-  persist: 10,
-  check: 11,
-  call: 12
-};
-var PATH_BYTES_MAX = 64 * 1024;
-var NAME_BYTES_MAX = 1024;
-var ARGUMENTS_MAX = 65536;
-var SEQUENCE_MAX = 4294967295;
-var ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
-var ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
-var NO_EXPIRY = { kind: "none" };
-var KEEP_EXPIRY = { kind: "keep" };
-var ALWAYS = { kind: "always" };
-var ABSENT = { kind: "absent" };
-var PRESENT = { kind: "present" };
-function encodeOperation(into, operation) {
-  const begin = (fields) => {
-    packArray(into, fields + 2);
-    packInteger2(into, OperationCode[operation.type]);
-    packBytes(into, operation.key);
-  };
-  switch (operation.type) {
-    case "get":
-    case "metadata":
-      begin(1);
-      packBoolean(into, operation.versioned);
-      return;
-    case "getField":
-      begin(1);
-      packText(into, operation.path);
-      return;
-    case "put":
-      begin(4);
-      packBytes(into, operation.value);
-      encodeExpiry(operation.expiry, into);
-      encodeCondition(operation.condition, into);
-      packBoolean(into, operation.returnOld);
-      return;
-    case "delete":
-      begin(2);
-      encodeCondition(operation.condition, into);
-      packBoolean(into, operation.returnOld);
-      return;
-    case "increment":
-      begin(1);
-      packWide(into, operation.by);
-      return;
-    case "incrementFloat":
-      begin(1);
-      packFloat(into, operation.by);
-      return;
-    case "append":
-      begin(1);
-      packBytes(into, operation.value);
-      return;
-    case "expire":
-      begin(2);
-      encodeExpiry(operation.expiry, into);
-      ONLY.write(into, operation.only);
-      return;
-    case "persist":
-      begin(0);
-      return;
-    case "check":
-      begin(1);
-      encodeCondition(operation.condition, into);
-      return;
-    case "call":
-      begin(2);
-      packText(into, operation.name);
-      ARGUMENTS.write(into, operation.arguments);
-      return;
-    default:
-      unreachable(operation);
-  }
-}
-function decodeOperation(from) {
-  const extra = openFields(from, 2);
-  const code = from.integer();
-  const key = from.bytes();
-  const fields = fieldsOf(code);
-  if (fields < 0)
-    throw from.invalid(`an operation of unknown code ${code}`);
-  if (extra < fields)
-    throw from.invalid(`an operation of code ${code} without its fields`);
-  const operation = decodeFields(code, key, from);
-  closeFields(from, extra - fields);
-  return operation;
-}
-function fieldsOf(code) {
-  switch (code) {
-    case OperationCode.put:
-      return 4;
-    case OperationCode.delete:
-    case OperationCode.expire:
-    case OperationCode.call:
-      return 2;
-    case OperationCode.persist:
-      return 0;
-    default:
-      return code >= OperationCode.get && code <= OperationCode.check ? 1 : -1;
-  }
-}
-function decodeFields(code, key, from) {
-  switch (code) {
-    case OperationCode.get:
-      return { type: "get", key, versioned: from.boolean() };
-    case OperationCode.metadata:
-      return { type: "metadata", key, versioned: from.boolean() };
-    case OperationCode.getField:
-      return { type: "getField", key, path: from.text(PATH_BYTES_MAX) };
-    case OperationCode.put:
-      return {
-        type: "put",
-        key,
-        value: from.bytes(),
-        expiry: decodeExpiry(from),
-        condition: decodeCondition(from),
-        returnOld: from.boolean()
-      };
-    case OperationCode.delete:
-      return { type: "delete", key, condition: decodeCondition(from), returnOld: from.boolean() };
-    case OperationCode.increment:
-      return { type: "increment", key, by: from.signed() };
-    case OperationCode.incrementFloat:
-      return { type: "incrementFloat", key, by: from.float() };
-    case OperationCode.append:
-      return { type: "append", key, value: from.bytes() };
-    case OperationCode.expire:
-      return { type: "expire", key, expiry: decodeExpiry(from), only: ONLY.read(from) };
-    case OperationCode.check:
-      return { type: "check", key, condition: decodeCondition(from) };
-    case OperationCode.call:
-      return { type: "call", key, name: from.text(NAME_BYTES_MAX), arguments: ARGUMENTS.read(from) };
-    default:
-      return { type: "persist", key };
-  }
-}
-function encodeOnce(into, once) {
-  if (once === null) {
-    packNil(into);
-    return;
-  }
-  packArray(into, 2);
-  packInteger2(into, once.session);
-  packInteger2(into, once.sequence);
-}
-function decodeOnce(from) {
-  if (from.nil())
-    return null;
-  const extra = openFields(from, 2);
-  const session = from.count();
-  const sequence = from.count(SEQUENCE_MAX);
-  if (sequence === 0)
-    throw from.invalid("a sequence of 0");
-  closeFields(from, extra);
-  return { session, sequence };
-}
-function encodeExpiry(expiry, into) {
-  switch (expiry.kind) {
-    case "none":
-      packNil(into);
-      return;
-    case "keep":
-      packArray(into, 1);
-      packInteger2(into, 1);
-      return;
-    case "ttl":
-    case "at":
-      packArray(into, 2);
-      packInteger2(into, expiry.kind === "ttl" ? 2 : 3);
-      packInteger2(into, expiry.ms);
-      return;
-    default:
-      unreachable(expiry);
-  }
-}
-function decodeExpiry(from) {
-  if (from.nil())
-    return NO_EXPIRY;
-  const fields = from.array(FIELDS_MAX);
-  const code = fields === 0 ? 0 : from.integer();
-  if (code === 1) {
-    closeFields(from, fields - 1);
-    return KEEP_EXPIRY;
-  }
-  if (code !== 2 && code !== 3 || fields < 2)
-    throw from.invalid("no expiry");
-  const ms = from.integer();
-  closeFields(from, fields - 2);
-  return code === 2 ? { kind: "ttl", ms } : { kind: "at", ms };
-}
-function encodeCondition(condition, into) {
-  switch (condition.kind) {
-    case "always":
-      packNil(into);
-      return;
-    case "absent":
-    case "present":
-      packArray(into, 1);
-      packInteger2(into, condition.kind === "absent" ? 1 : 2);
-      return;
-    case "version":
-      packArray(into, 2);
-      packInteger2(into, 3);
-      packWide(into, condition.version);
-      return;
-    case "value":
-      packArray(into, 2);
-      packInteger2(into, 4);
-      packBytes(into, condition.value);
-      return;
-    default:
-      unreachable(condition);
-  }
-}
-function decodeCondition(from) {
-  if (from.nil())
-    return ALWAYS;
-  const fields = from.array(FIELDS_MAX);
-  const code = fields === 0 ? 0 : from.integer();
-  if (code === 1 || code === 2) {
-    closeFields(from, fields - 1);
-    return code === 1 ? ABSENT : PRESENT;
-  }
-  if (code !== 3 && code !== 4 || fields < 2)
-    throw from.invalid("no condition");
-  const condition = code === 3 ? { kind: "version", version: from.unsigned() } : { kind: "value", value: from.bytes() };
-  closeFields(from, fields - 2);
-  return condition;
-}
-
-// src/wire/binary-request-format.ts
-var NAME_BYTES_MAX2 = 1024;
-var TOKEN_BYTES_MAX = 16 * 1024;
-var TRACE_BYTES_MAX = 16 * 1024;
-var WATCH_TOKEN_BYTES_MAX = 1024 * 1024;
-var SETTING_BYTES_MAX = 4096;
-var deadlineMs2 = count;
-var transaction = count;
-var target = count32;
-var credits = count32;
-var name2 = text3(NAME_BYTES_MAX2);
-var bucket2 = name2;
-var schemaText = text3(4 * 1024 * 1024);
-var mode = oneOf(["linearizable", "lease", "follower", "stale"]);
-var level = optional(name2);
-var stamp = optional(unsigned64);
-var once = { write: encodeOnce, read: decodeOnce };
-var operation = { write: encodeOperation, read: decodeOperation };
-var operations = listOf(operation);
-var settingText = text3(SETTING_BYTES_MAX);
-var bound = struct({ key: bytes2, isInclusive: bool });
-var point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
-var RANGE2 = { prefix: bytes2, lower: orNil(bound), upper: orNil(bound) };
-var SCAN2 = { ...RANGE2, isReverse: bool, keysOnly: bool, limit: count };
-var PAGES = { pageEntries: count32, credits };
-var requiredOnce = {
-  write: encodeOnce,
-  read(from) {
-    const value = decodeOnce(from);
-    if (value === null)
-      throw from.invalid("no session");
-    return value;
-  }
-};
-var credentials = {
-  write(into, value) {
-    const texts = value.kind === "password" ? [value.user, value.password] : [value.token];
-    packArray(into, 1 + texts.length);
-    packInteger2(into, value.kind === "password" ? 1 : 2);
-    for (const one of texts)
-      packText(into, one);
-  },
-  read(from) {
-    const fields = from.array(FIELDS_MAX);
-    const code = fields === 0 ? 0 : from.integer();
-    const known = code === 1 ? 3 : 2;
-    if (code !== 1 && code !== 2 || fields < known)
-      throw from.invalid("no credentials");
-    const value = code === 1 ? { kind: "password", user: name2.read(from), password: name2.read(from) } : { kind: "token", token: from.text(TOKEN_BYTES_MAX) };
-    closeFields(from, fields - known);
-    return value;
-  }
-};
-var names = listOf(name2, FIELDS_MAX);
-var compressions = {
-  write: names.write,
-  read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate")
-};
-var setting = {
-  write: listOf(settingText).write,
-  read(from) {
-    if (from.array(2) !== 2)
-      throw from.invalid("a setting without a name and a value");
-    return [settingText.read(from), settingText.read(from)];
-  }
-};
-var settingTexts2 = listOf(setting, FIELDS_MAX);
-var OPERATION = {
-  write(into, request) {
-    packHead(into, 6, request);
-    encodeOperation(into, request.operation);
-    packTail(into, request);
-  },
-  read(from) {
-    const extra = openFields(from, 6);
-    return closeRequest(from, extra, {
-      type: "operation",
-      deadlineMs: from.count(),
-      bucket: from.name(NAME_BYTES_MAX2),
-      mode: mode.read(from),
-      staleMs: from.count(),
-      once: decodeOnce(from),
-      operation: decodeOperation(from)
-    });
-  }
-};
-var BATCH2 = {
-  write(into, request) {
-    packHead(into, 7, request);
-    packBoolean(into, request.isAtomic);
-    operations.write(into, request.operations);
-    packTail(into, request);
-  },
-  read(from, operationsMax) {
-    const extra = openFields(from, 7);
-    return closeRequest(from, extra, {
-      type: "batch",
-      deadlineMs: from.count(),
-      bucket: from.text(NAME_BYTES_MAX2),
-      mode: mode.read(from),
-      staleMs: from.count(),
-      once: decodeOnce(from),
-      isAtomic: from.boolean(),
-      operations: readBatch(from, operationsMax)
-    });
-  }
-};
-function readBatch(from, countMax = 0) {
-  const count = from.array(from.remaining);
-  if (count > countMax)
-    throw new EnvelopeError("TOO_LARGE", `a batch has ${count} operations; the limit is ${countMax}`);
-  const batch = [];
-  while (batch.length < count)
-    batch.push(operation.read(from));
-  return batch;
-}
-function packHead(into, fieldCount, request) {
-  packArray(into, fieldCount + tailCount(request));
-  packInteger2(into, request.deadlineMs);
-  packText(into, request.bucket);
-  mode.write(into, request.mode);
-  packInteger2(into, request.staleMs);
-  encodeOnce(into, request.once);
-}
-function tailCount(tail) {
-  return tail.stamp !== undefined ? 3 : tail.level !== undefined ? 2 : Number(tail.tellsVersion === true);
-}
-function packTail(into, tail) {
-  const fieldCount = tailCount(tail);
-  if (fieldCount > 0)
-    packBoolean(into, tail.tellsVersion === true);
-  if (fieldCount > 1)
-    level.write(into, tail.level);
-  if (fieldCount > 2)
-    stamp.write(into, tail.stamp);
-}
-function closeRequest(from, extra, request) {
-  if (extra === 0)
-    return request;
-  const tail = request;
-  if (from.yes())
-    tail.tellsVersion = true;
-  else
-    from.skip();
-  const knownCount = Math.min(extra, request.type === "batch" ? 3 : 2);
-  if (knownCount > 1)
-    tail.level = level.read(from);
-  if (knownCount > 2)
-    tail.stamp = stamp.read(from);
-  closeFields(from, extra - knownCount);
-  return request;
-}
-var TRANSACTION_REQUESTS = {
-  begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count }],
-  step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
-  range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
-  lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
-  commit: [21, { deadlineMs: deadlineMs2, transaction, once }],
-  rollback: [22, { deadlineMs: deadlineMs2, transaction }],
-  settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }]
-};
-var PAST_REQUESTS = {
-  takeSnapshot: [26, { deadlineMs: deadlineMs2, leaseMs: count }],
-  renewSnapshot: [27, { deadlineMs: deadlineMs2, version: unsigned64, id: count, leaseMs: count }],
-  releaseSnapshot: [28, { deadlineMs: deadlineMs2, version: unsigned64, id: count }],
-  countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE2 }],
-  versions: [32, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, before: unsigned64, limit: count }]
-};
-var BUCKET_REQUESTS = {
-  createBucket: [8, { deadlineMs: deadlineMs2, bucket: bucket2, durability: settingText }],
-  dropBucket: [9, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-  forceDropBucket: [50, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-  emptyBucket: [10, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-  listBuckets: [11, { deadlineMs: deadlineMs2 }],
-  describeBucket: [12, { deadlineMs: deadlineMs2, bucket: bucket2, countKeys: bool }],
-  configureBucket: [
-    25,
-    { deadlineMs: deadlineMs2, bucket: bucket2, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
-  ],
-  setBucket: [42, { deadlineMs: deadlineMs2, bucket: bucket2, creates: bool, settings: settingTexts2 }],
-  addSchema: [51, { deadlineMs: deadlineMs2, bucket: bucket2, json: schemaText }],
-  disableSchema: [52, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-  listSchemas: [53, { deadlineMs: deadlineMs2, bucket: bucket2, version: orNil(count) }],
-  checkSchema: [54, { deadlineMs: deadlineMs2, bucket: bucket2, version: count, json: orNil(schemaText), cursor: schemaText }]
-};
-var CHALLENGE = { nonce: orNil(bytes2), since: count };
-var LEDGER_PAGE = { from: count, limit: count };
-var INTEGRITY_REQUESTS = {
-  trust: [43, { deadlineMs: deadlineMs2 }],
-  root: [44, { deadlineMs: deadlineMs2, bucket: bucket2, ...CHALLENGE }],
-  prove: [45, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, ...CHALLENGE }],
-  ledgerInfo: [46, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-  ledgerRecords: [47, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
-  ledgerBlocks: [48, { deadlineMs: deadlineMs2, bucket: bucket2, ...LEDGER_PAGE }],
-  ledgerWait: [49, { deadlineMs: deadlineMs2, bucket: bucket2, size: count, waitMs: count32 }]
-};
-var REQUESTS = {
-  hello: [
-    1,
-    {
-      versionMin: count,
-      versionMax: count,
-      clientName: name2,
-      clientVersion: name2,
-      credentials: orNil(credentials),
-      compression: compressions,
-      watchesTopology: bool
-    }
-  ],
-  ping: [2, { deadlineMs: deadlineMs2 }],
-  operation: [3, OPERATION],
-  batch: [4, BATCH2],
-  scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional(count) }],
-  count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE2, level }],
-  credit: [6, { target, credits }],
-  cancel: [7, { target }],
-  openSession: [13, { deadlineMs: deadlineMs2, ttlMs: count32 }],
-  closeSession: [14, { deadlineMs: deadlineMs2, session: count }],
-  topology: [15, { deadlineMs: deadlineMs2 }],
-  status: [16, { deadlineMs: deadlineMs2 }],
-  readAt: [29, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, operations }],
-  scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
-  watch: [
-    33,
-    {
-      deadlineMs: deadlineMs2,
-      bucket: bucket2,
-      key: bytes2,
-      isPrefix: bool,
-      since: orNil(text3(WATCH_TOKEN_BYTES_MAX)),
-      withPrevious: bool,
-      credits
-    }
-  ],
-  trace: [39, { target, traceparent: text3(TRACE_BYTES_MAX), tracestate: text3(TRACE_BYTES_MAX) }],
-  ...TRANSACTION_REQUESTS,
-  ...PAST_REQUESTS,
-  ...BUCKET_REQUESTS,
-  ...INTEGRITY_REQUESTS,
-  ...FIND_REQUESTS
-};
-var CODEC = messages(REQUESTS);
-var RequestType = CODEC.numbers;
-function encodeRequest(request, into) {
-  if (request.type === "operation")
-    OPERATION.write(into, request);
-  else
-    CODEC.write(into, request);
-}
-
-// src/wire/binary-reply-format.ts
-var SHARDS_MAX = 65535;
-var TEXT_BYTES_MAX = 1024 * 1024;
-var LIST_DEPTH_MAX = 8;
-var CHANGES = [null, "added", "changed", "deleted"];
-var CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVALID_ARGUMENT" };
-var words = text3(TEXT_BYTES_MAX);
-var durability = oneOf(["sync", "interval", "os"]);
-var retries = oneOf(["safe", "unknown", "never"]);
-var DONE = {
-  write(into, reply) {
-    packArray(into, reply.version === undefined ? 1 : 2);
-    durability.write(into, reply.durability);
-    if (reply.version !== undefined)
-      packWide(into, reply.version);
-  },
-  read: (from) => closeVersioned(from, openFields(from, 1), { type: "done", durability: durability.read(from) })
-};
-var INTEGER = {
-  write(into, reply) {
-    packArray(into, reply.version === undefined ? 1 : 2);
-    packWide(into, reply.value);
-    if (reply.version !== undefined)
-      packWide(into, reply.version);
-  },
-  read: (from) => closeVersioned(from, openFields(from, 1), { type: "integer", value: from.signed() })
-};
-function closeVersioned(from, extra, reply) {
-  const version = extra > 0 ? from.optionalUnsigned() : null;
-  closeFields(from, version === null ? extra : extra - 1);
-  return version === null ? reply : { ...reply, version };
-}
-var VALUE = {
-  write(into, reply) {
-    packArray(into, 3);
-    packBytes(into, reply.value);
-    packInteger2(into, reply.expiryMs);
-    packWide(into, reply.version);
-  },
-  read(from) {
-    const extra = openFields(from, 3);
-    const reply = { type: "value", value: from.bytes(), expiryMs: from.count(), version: from.unsigned() };
-    closeFields(from, extra);
-    return reply;
-  }
-};
-var errorFields = struct({ code: words, message: words, retry: retries });
-var ERROR = {
-  write: (into, { code, message, retry }) => errorFields.write(into, {
-    code,
-    message,
-    retry: retry !== "decide" ? retry : code === "DUPLICATE" ? "never" : "safe"
-  }),
-  read(from) {
-    const { code, message, retry } = errorFields.read(from);
-    if (!isErrorCode(code))
-      return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
-    const isDecide = retryOf(code) === "decide" && retry === (code === "DUPLICATE" ? "never" : "safe");
-    return { type: "error", code, message, retry: isDecide ? "decide" : retry };
-  }
-};
-function operationReplies(depth) {
-  const items = depth < LIST_DEPTH_MAX ? listOf(resultAt(depth + 1)) : TOO_DEEP;
-  return {
-    done: [131, DONE],
-    absent: [132, {}],
-    value: [133, VALUE],
-    metadata: [134, { valueBytes: count, expiryMs: count, version: unsigned64 }],
-    integer: [135, INTEGER],
-    flag: [136, { value: bool }],
-    list: [160, { items }],
-    error: [255, ERROR]
-  };
-}
-var TOO_DEEP = {
-  write: (into, items) => results.write(into, items),
-  read(from) {
-    throw from.invalid(`lists that are nested more than ${LIST_DEPTH_MAX} deep`);
-  }
-};
-function resultAt(depth) {
-  const codec = messages(operationReplies(depth));
-  return {
-    write(into, reply) {
-      packArray(into, 2);
-      packInteger2(into, ReplyType[reply.type]);
-      encodeReply(reply, into);
-    },
-    read(from) {
-      const extra = openFields(from, 2);
-      const type = from.integer();
-      const reply = codec.read(type, from);
-      if (reply === null) {
-        openFields(from, 0);
-        throw from.invalid(`a result of unknown type ${type}`);
-      }
-      closeFields(from, extra);
-      return reply;
-    }
-  };
-}
-var results = listOf(resultAt(0));
-var entries = listOf({
-  write(into, { key, expiryMs, value, version, change = null }) {
-    packArray(into, version === undefined ? 3 : 5);
-    packBytes(into, key);
-    packInteger2(into, expiryMs);
-    packBytes(into, value);
-    if (version === undefined)
-      return;
-    packWide(into, version);
-    packInteger2(into, CHANGES.indexOf(change));
-  },
-  read(from) {
-    const extra = openFields(from, 3);
-    const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
-    const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
-    closeFields(from, past === null ? extra : extra - 2);
-    return past === null ? entry : { ...entry, ...past };
-  }
-});
-var bucket3 = {
-  write(into, { name, id, seed, durability, keyCount, historyMs, changesMs = 0, more, shard }) {
-    const times = historyMs === undefined && more === undefined ? [] : [historyMs ?? 0, changesMs];
-    packArray(into, more === undefined ? 5 + times.length : shard === undefined ? 8 : 9);
-    packText(into, name);
-    packInteger2(into, id);
-    packInteger2(into, seed);
-    packText(into, durability);
-    for (const number of [keyCount, ...times])
-      packInteger2(into, number);
-    if (more === undefined)
-      return;
-    settingTexts2.write(into, more);
-    if (shard !== undefined)
-      packInteger2(into, shard);
-  },
-  read(from) {
-    const extra = openFields(from, 5);
-    const head = { name: settingText.read(from), id: from.count(U32_MAX), seed: from.count(U32_MAX) };
-    const first = { ...head, durability: settingText.read(from), keyCount: from.integer() };
-    const later = {
-      ...extra >= 2 && { historyMs: from.count(), changesMs: from.count() },
-      ...extra >= 3 && { more: settingTexts2.read(from) },
-      ...extra >= 4 && { shard: from.count(U32_MAX) }
-    };
-    closeFields(from, extra - Object.keys(later).length);
-    return { ...first, ...later };
-  }
-};
-var figureFields = struct({ name: words, value: float });
-var figure = {
-  write: (into, [name, value]) => figureFields.write(into, { name, value }),
-  read(from) {
-    const { name, value } = figureFields.read(from);
-    return [name, value];
-  }
-};
-var compression = {
-  write: packText,
-  read(from) {
-    const name = words.read(from);
-    if (name !== "zstd" && name !== "deflate")
-      throw from.invalid(`the compression '${name}'`);
-    return name;
-  }
-};
-var shardCount = {
-  write: packInteger2,
-  read(from) {
-    const value = from.count(SHARDS_MAX);
-    if (value === 0)
-      throw from.invalid("a cluster of no shards");
-    return value;
-  }
-};
-var member = struct({ name: words, clientAddress: words, rack: words, isLeaving: bool, isConnected: bool });
-var topology = struct({
-  version: count,
-  shardCount,
-  pointsPerShard: count32,
-  members: listOf(member),
-  leaders: listOf(integer2),
-  ring: optional(struct({ epoch: count, buckets: listOf(words) }))
-});
-var TOPOLOGY = {
-  write: (into, reply) => topology.write(into, reply.topology),
-  read: (from) => ({ type: "topology", topology: topology.read(from) })
-};
-var limits = struct({
-  keyBytesMax: count,
-  valueBytesMax: count,
-  frameBytesMax: count,
-  requestsInflightMax: count,
-  operationsMax: count
-});
-var change = struct({
-  type: oneOf(["put", "delete", "expire"]),
-  key: bytes2,
-  value: orNil(bytes2),
-  previous: orNil(bytes2),
-  expiryMs: count,
-  version: unsigned64,
-  token: words
-});
-var record = struct({ number: count, timeMs: count, key: bytes2, value: bytes2, valueHash: bytes2 });
-var block = struct({ number: count, first: count, count, timeMs: count, previous: bytes2, root: bytes2, hash: bytes2 });
-var INTEGRITY_REPLIES = {
-  document: [161, { json: bytes2 }],
-  ledger: [
-    162,
-    { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf(words) }
-  ],
-  records: [163, { size: count, records: listOf(record), bucketId: count }],
-  blocks: [164, { size: count, batch: count, blocks: listOf(block), bucketId: count }]
-};
-var violation = struct({ key: bytes2, path: words, rule: words, schemaPath: words, message: words });
-var index = struct({
-  name: words,
-  definition: words,
-  prefixes: listOf(bytes2),
-  state: oneOf(["building", "ready", "failed"]),
-  keysRead: count,
-  shardsReady: count,
-  shardCount: count,
-  error: orNil(words)
-});
-var FIND_REPLIES = {
-  indexes: [168, { indexes: listOf(index) }],
-  indexReport: [
-    169,
-    {
-      ...{ keys: count, documents: count, notIndexed: count, entries: count },
-      ...{ missing: count, stale: count, duplicates: count, faultyKey: orNil(bytes2) }
-    }
-  ],
-  found: [170, { entries, cursor: orNil(words), index: orNil(words) }],
-  counted: [171, { count, index: orNil(words) }],
-  neighbours: [
-    172,
-    { hits: listOf(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
-  ]
-};
-var REPLIES = {
-  welcome: [
-    129,
-    { version: count, serverVersion: words, node: words, compression: orNil(compression), limits, topology }
-  ],
-  pong: [130, {}],
-  results: [137, { results }],
-  page: [138, { isLast: bool, entries }],
-  buckets: [139, { buckets: listOf(bucket3) }],
-  session: [140, { session: count }],
-  topology: [141, TOPOLOGY],
-  status: [142, { node: words, figures: listOf(figure) }],
-  entries: [143, { isCut: bool, entries }],
-  snapshot: [148, { version: unsigned64, id: count, node: words }],
-  versions: [149, { isLast: bool, entries }],
-  changes: [153, { token: words, changes: listOf(change) }],
-  schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
-  violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
-  ...INTEGRITY_REPLIES,
-  ...FIND_REPLIES,
-  ...operationReplies(0)
-};
-var CODEC2 = messages(REPLIES);
-var ReplyType = CODEC2.numbers;
-function encodeReply(reply, into) {
-  if (reply.type === "value")
-    VALUE.write(into, reply);
-  else if (reply.type === "done")
-    DONE.write(into, reply);
-  else
-    CODEC2.write(into, reply);
-}
-function decodeReply(type, from) {
-  const reply = CODEC2.read(type, from);
-  if (reply !== null)
-    from.finish();
-  return reply;
-}
-function isLastReply(reply) {
-  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
-}
-
-// src/wire/body-compression.ts
-import * as zlib from "node:zlib";
-var WORTHWHILE_SHARE = 0.9;
-var LEVEL2 = 1;
-var COMPRESSIONS = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
-function compressedBody(name, body) {
-  if (body.length < COMPRESSED_BODY_BYTES_MIN)
-    return null;
-  const compressed = compress(name, body);
-  const isWorthwhile = compressed.length <= body.length * WORTHWHILE_SHARE;
-  return isWorthwhile && body.length <= compressed.length * EXPANSION_MAX ? compressed : null;
-}
-function compress(name, body) {
-  if (name === "deflate")
-    return zlib.deflateSync(body, { level: LEVEL2 });
-  return zlib.zstdCompressSync(body, { params: { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL2 } });
-}
-function expand(name, compressed, expandedBytes) {
-  const options = { maxOutputLength: Math.max(1, expandedBytes) };
-  let expanded;
-  try {
-    expanded = name === "deflate" ? zlib.inflateSync(compressed, options) : zlib.zstdDecompressSync(compressed, options);
-  } catch (cause) {
-    throw new EnvelopeError("PROTOCOL", `a body that cannot be expanded: ${messageOf(cause)}`);
-  }
-  if (expanded.length === expandedBytes)
-    return plainBytes(expanded);
-  throw new EnvelopeError("PROTOCOL", `a body that expands to ${expanded.length} bytes and not to ${expandedBytes}`);
-}
-function hasZstd() {
-  return typeof zlib.zstdCompressSync === "function" && typeof zlib.zstdDecompressSync === "function";
-}
-
-// src/client/transport/socket-channel.ts
-var import_crc_32 = __toESM(require_crc32(), 1);
-import * as zlib2 from "node:zlib";
-var native = zlib2.crc32;
-var portableChecksum = (bytes, start, end) => import_crc_32.buf(bytes.subarray(start, end)) >>> 0;
-var checksum = native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));
-var CLIENT_VERSION = "0.1.0";
-var REQUEST_ID_MAX = 4294967295;
-var REPLY_BYTES_MAX = 256 * 1024 * 1024;
-var WRITER_BYTES_KEPT = 256 * 1024;
-
-class SocketChannel {
-  #address;
-  #socket;
-  #events;
-  #greeting;
-  #frames = new BinaryFrameReader(checksum);
-  #pack = new PackReader;
-  #writer = new ByteWriter(4096);
-  #silenceMs;
-  #watch = null;
-  #welcome = null;
-  #sent = new Map;
-  #watches = new Set;
-  #held = new Map;
-  #lastId = 0;
-  #heardAt = performance.now();
-  #isPinged = false;
-  #isFlushDue = false;
-  #isClosed = false;
-  constructor(address, socket, events, settings, credentials, greeting) {
-    this.#address = address;
-    this.#socket = socket;
-    this.#events = events;
-    this.#greeting = greeting;
-    this.#silenceMs = settings.silenceMs;
-    socket.on("data", (chunk) => this.#receive(chunk));
-    socket.on("error", (error) => this.#end(error.message));
-    socket.on("close", () => this.#end("the node closed the connection"));
-    this.#writer.raw(BINARY_MAGIC);
-    this.#encode(1, helloOf(settings, credentials));
-    this.#lastId = 1;
-  }
-  get node() {
-    return this.#greeted.node;
-  }
-  get limits() {
-    return this.#greeted.limits;
-  }
-  get underway() {
-    return this.#sent.size + this.#held.size;
-  }
-  send(request, sink) {
-    const id = this.#freeId();
-    if (this.#isClosed)
-      queueMicrotask(() => sink.lost("the connection is closed", false));
-    else if (this.#isFull)
-      this.#held.set(id, { request, sink });
-    else
-      this.#sendNow(id, request, sink);
-    return id;
-  }
-  grant(id, credits) {
-    if (this.#sent.has(id))
-      this.#encode(this.#freeId(), { type: "credit", target: id, credits });
-  }
-  drop(id) {
-    if (this.#held.delete(id))
-      return false;
-    if (!this.#sent.delete(id))
-      return true;
-    this.#watches.delete(id);
-    this.#encode(this.#freeId(), { type: "cancel", target: id });
-    this.#sendHeld();
-    return true;
-  }
-  close(reason) {
-    this.#flush();
-    this.#end(reason);
-  }
-  get #isFull() {
-    return this.#sent.size - this.#watches.size >= this.limits.requestsInflightMax;
-  }
-  get #greeted() {
-    if (this.#welcome === null)
-      throw new ProtocolError("the node has not greeted");
-    return this.#welcome;
-  }
-  #sendNow(id, request, sink) {
-    if (this.#sent.size === 0)
-      this.#heardAt = performance.now();
-    const { traceparent } = sink;
-    if (typeof traceparent === "string" && traceparent.length <= TRACE_TEXT_LENGTH_MAX) {
-      this.#encode(this.#freeId(), { type: "trace", target: id, traceparent, tracestate: "" });
-    }
-    const frameBytes = this.#encode(id, request);
-    const { frameBytesMax } = this.limits;
-    if (frameBytes > frameBytesMax) {
-      this.#writer.length -= frameBytes;
-      const message = `a request of ${frameBytes} bytes; the node takes ${frameBytesMax}`;
-      queueMicrotask(() => sink.replied({ type: "error", code: "TOO_LARGE", message, retry: "never" }));
-      return;
-    }
-    this.#sent.set(id, sink);
-    if (request.type === "watch")
-      this.#watches.add(id);
-  }
-  #sendHeld() {
-    for (const [id, { request, sink }] of this.#held) {
-      if (this.#isFull)
-        return;
-      this.#held.delete(id);
-      this.#sendNow(id, request, sink);
-    }
-  }
-  #encode(id, request) {
-    const start = beginBinaryFrame(this.#writer, RequestType[request.type], id);
-    encodeRequest(request, this.#writer);
-    this.#compress(start);
-    endBinaryFrame(this.#writer, start, checksum);
-    if (!this.#isFlushDue) {
-      this.#isFlushDue = true;
-      queueMicrotask(() => this.#flush());
-    }
-    return this.#writer.length - start;
-  }
-  #compress(start) {
-    const name = this.#welcome?.compression ?? null;
-    if (name === null)
-      return;
-    const writer = this.#writer;
-    const compressed = compressedBody(name, writer.bytes.subarray(start + BINARY_HEADER_BYTES, writer.length));
-    if (compressed !== null)
-      replaceBody(writer, start, compressed);
-  }
-  #bodyOf({ isCompressed, body }) {
-    if (!isCompressed)
-      return body;
-    const name = this.#welcome?.compression ?? null;
-    if (name === null)
-      throw new ProtocolError("the node compresses, which was not agreed upon");
-    const { expandedBytes, compressed } = compressedParts(body, REPLY_BYTES_MAX);
-    return expand(name, compressed, expandedBytes);
-  }
-  #flush() {
-    this.#isFlushDue = false;
-    if (this.#writer.length === 0 || this.#isClosed)
-      return;
-    this.#socket.write(this.#writer.copy());
-    this.#writer.reset(WRITER_BYTES_KEPT);
-  }
-  #freeId() {
-    do
-      this.#lastId = this.#lastId === REQUEST_ID_MAX ? 1 : this.#lastId + 1;
-    while (this.#sent.has(this.#lastId) || this.#held.has(this.#lastId));
-    return this.#lastId;
-  }
-  #receive(chunk) {
-    this.#heardAt = performance.now();
-    this.#isPinged = false;
-    this.#frames.feed(chunk);
-    try {
-      for (let frame = this.#frames.next();frame !== null && !this.#isClosed; frame = this.#frames.next()) {
-        this.#take(frame);
-      }
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError))
-        throw cause;
-      this.#end(cause.message);
-    }
-  }
-  #take(frame) {
-    const reply = decodeReply(frame.type, this.#pack.over(this.#bodyOf(frame)));
-    if (reply === null)
-      return;
-    if (this.#welcome === null)
-      this.#greet(reply);
-    else if (frame.requestId === NO_REQUEST)
-      this.#hear(reply);
-    else
-      this.#answer(frame.requestId, reply);
-  }
-  #greet(reply) {
-    if (reply.type === "error") {
-      const { code, message, retry } = reply;
-      this.#abandon();
-      this.#greeting.refused(errorOf(code, `${this.#address}: ${message}`, retry));
-      return;
-    }
-    if (reply.type !== "welcome")
-      throw new ProtocolError(`the node greets with ${reply.type}`);
-    this.#welcome = reply;
-    this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / 4));
-    this.#frames.frameBytesMax = REPLY_BYTES_MAX;
-    this.#events.learned(reply.topology);
-    this.#greeting.welcomed();
-  }
-  #hear(reply) {
-    if (reply.type === "topology")
-      this.#events.learned(reply.topology);
-    else if (reply.type === "error")
-      this.#end(errorFrom(reply).message);
-  }
-  #answer(id, reply) {
-    const sink = this.#sent.get(id);
-    if (sink === undefined)
-      return;
-    if (isLastReply(reply)) {
-      this.#sent.delete(id);
-      this.#watches.delete(id);
-      this.#sendHeld();
-    }
-    sink.replied(reply);
-  }
-  #look() {
-    if (this.#sent.size === 0)
-      return;
-    const silentMs = performance.now() - this.#heardAt;
-    if (silentMs > this.#silenceMs)
-      this.#end(`nothing has come for ${this.#silenceMs} ms`);
-    else if (silentMs > this.#silenceMs / 2 && !this.#isPinged) {
-      this.#isPinged = true;
-      this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
-    }
-  }
-  #abandon() {
-    this.#isClosed = true;
-    if (this.#watch !== null)
-      clearInterval(this.#watch);
-    this.#socket.destroy();
-  }
-  #end(why) {
-    if (this.#isClosed)
-      return;
-    this.#abandon();
-    const reason = `${this.#address}: ${why}`;
-    if (this.#welcome === null) {
-      this.#greeting.refused(errorOf("UNAVAILABLE", reason));
-      return;
-    }
-    for (const sink of this.#sent.values())
-      sink.lost(reason, true);
-    for (const { sink } of this.#held.values())
-      sink.lost(reason, false);
-    this.#sent.clear();
-    this.#held.clear();
-    this.#events.closed(reason);
-  }
-}
-function helloOf(settings, credentials) {
-  return {
-    type: "hello",
-    versionMin: BINARY_VERSION_MIN,
-    versionMax: BINARY_VERSION_MAX,
-    clientName: settings.clientName,
-    clientVersion: CLIENT_VERSION,
-    credentials,
-    compression: settings.compress ? COMPRESSIONS : [],
-    watchesTopology: true
-  };
-}
-
-// src/client/target.ts
-function parseTarget(address, login = null) {
-  const match = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/.exec(address);
-  const port = Number(match?.[2] ?? 0);
-  if (match === null || port < 1 || port > 65535) {
-    throw new EnvelopeError("INVALID_ARGUMENT", `${JSON.stringify(address)} is not host:port`);
-  }
-  return { host: (match[1] ?? "").replace(/^\[|\]$/g, ""), port, address, tls: null, login };
-}
-
-// src/client/transport/open-socket.ts
-async function openSocketChannel(settings, address, events) {
-  const credentials = await inTime(credentialsOf(settings), settings.connectTimeoutMs, address);
-  return new Promise((resolve, reject) => {
-    const target = parseTarget(address);
-    const socket = dial(target, settings);
-    const fail = (error) => {
-      clearTimeout(timer);
-      socket.removeAllListeners();
-      socket.on("error", () => {
-        return;
-      });
-      socket.destroy();
-      reject(error);
-    };
-    const unavailable = (reason) => fail(new UnavailableError(`${address}: ${reason}`));
-    const { connectTimeoutMs } = settings;
-    const timer = setTimeout(() => unavailable(`no greeting within ${connectTimeoutMs} ms`), connectTimeoutMs);
-    socket.once("error", (error) => unavailable(error.message));
-    socket.once("close", () => unavailable("the node closed the connection"));
-    socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
-      socket.removeAllListeners();
-      socket.setNoDelay(true);
-      const channel = new SocketChannel(address, socket, events, settings, credentials, {
-        welcomed: () => {
-          clearTimeout(timer);
-          resolve(channel);
-        },
-        refused: fail
-      });
-    });
-  });
-}
-async function inTime(credentials, ms, address) {
-  let timer;
-  const tooLate = new Promise((_, reject) => {
-    timer = setTimeout(() => reject(new UnavailableError(`${address}: no token within ${ms} ms`)), ms);
-  });
-  try {
-    return await Promise.race([credentials, tooLate]);
-  } finally {
-    clearTimeout(timer);
-  }
-}
-async function credentialsOf({ user, password, token }) {
-  if (token === undefined) {
-    return user === undefined || password === undefined ? null : { kind: "password", user, password };
-  }
-  try {
-    return { kind: "token", token: typeof token === "string" ? token : await token() };
-  } catch (cause) {
-    throw new UnavailableError("there is no token to log in with", "safe", cause);
-  }
-}
-function dial({ host, port }, { tls }) {
-  if (tls === undefined)
-    return connectPlain({ host, port });
-  const { ca, cert, key, serverName } = tls;
-  return connectTls({
-    host,
-    port,
-    minVersion: "TLSv1.3",
-    ...serverName === undefined && isIP(host) !== 0 ? {} : { servername: serverName ?? host },
-    ...ca === undefined ? {} : { ca },
-    ...cert === undefined ? {} : { cert },
-    ...key === undefined ? {} : { key }
-  });
-}
-
 // src/client/connect.ts
+init_errors2();
 async function connect(target, more = {}) {
   const isUrl = typeof target === "string" || target instanceof URL;
   if (isUrl)
@@ -9012,11 +9243,19 @@ async function connect(target, more = {}) {
       throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
+  await Promise.resolve().then(() => init_open_socket());
   const caller = await RetryingCaller.connect(settings, (address, events) => openSocketChannel(settings, address, events));
   return new ChannelDatabase(caller);
 }
+
+// src/client.ts
+init_errors2();
+
 // src/client/structured-codec.ts
+init_bytes();
+init_errors2();
 var import_msgpack = __toESM(require_dist(), 1);
+init_errors();
 var MAP = 1;
 var SET = 2;
 var BIG_INT = 3;

@@ -127,7 +127,7 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly debtBytes?: number;
     /**
      * Values of at least this length stay in the log, and tables point to them. A length above `valueBytesMax` turns this
-     * off (default: 1 GiB).
+     * off, and is assumed in memory and with `compression` (default: 16 KiB).
      */
     readonly separateValueBytes?: number;
     /** A file of separated values is collected when less than this percentage of it is live; 0: never (default: 50). */
