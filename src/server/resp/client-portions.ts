@@ -34,7 +34,9 @@ export class ClientPortions implements Portions {
     const { bucket, ordering } = this.#client.session;
     const { bytes, starts, ends } = request;
     const keys = this.#client.coordinator.keysOf(bucket);
-    return keys.readAtOnce?.(ordering, bucket, { bytes, starts, ends, count: 1 + count }, metadataOnly, waiter) === true;
+    return (
+      keys.readAtOnce?.(ordering, bucket, { bytes, starts, ends, count: 1 + count }, metadataOnly, waiter) === true
+    );
   }
 
   /** Whether a command on so many keys is a transaction of its own. */
