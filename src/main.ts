@@ -6,11 +6,7 @@
  * reason nothing is awaited at the top level: during a top-level await, Bun prints an uncaught exception and continues
  * (oven-sh/bun#9843). It also continues after an unhandled rejection, unless that is thrown again.
  */
-import { restartWithCompilerOptions } from "./cli/compiler-options.ts";
-import { sameProcess } from "./cli/own-command.ts";
-
-// This comes before the rest of the program is loaded, which would otherwise happen twice.
-if (process.argv[2] === "node") restartWithCompilerOptions(sameProcess());
+import { runProgram } from "./cli/program.ts";
 
 process.on("unhandledRejection", (reason) => {
   throw reason;
@@ -23,8 +19,7 @@ process.stdout.on("error", (cause: NodeJS.ErrnoException) => {
   outputFailure ??= cause.code ?? cause.message;
 });
 
-const running = import("./cli/program.ts").then(({ runProgram }) => runProgram(process.argv.slice(2)));
-void running.then((exitCode) => {
+void runProgram(process.argv.slice(2)).then((exitCode) => {
   const isCutShort = outputFailure !== null && outputFailure !== "EPIPE";
   if (isCutShort) process.stderr.write(`envelopedb: standard output cannot be written: ${outputFailure}\n`);
   // Sockets and standard input may still be open, so exit as soon as the output is written.

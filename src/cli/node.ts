@@ -20,7 +20,6 @@ import {
   refuseBesideMembers,
 } from "./cluster/cluster-layout.ts";
 import { type GivenSettings, hasDatabase, settingsOf } from "./node-settings.ts";
-import { STARTS_COLD } from "./compiler-options.ts";
 import { stopSignals, whenAborted } from "./stop-signals.ts";
 import { printWarning, warnOfVariables } from "./surroundings.ts";
 import { masterKeyOf } from "../node/directory-keys.ts";
@@ -113,7 +112,10 @@ async function startWarm(settings: NodeSettings, log: Logger): Promise<RunningNo
     await warmUp(fixed, environment, mayHaveTables);
     Bun.gc(true);
   };
-  return await startNode(settings, environment, STARTS_COLD ? undefined : prepare).finally(endSpareThreads);
+  // Test runners set this variable. Their nodes serve few requests, so an early start matters more. A bundler would
+  // replace `process.env.NODE_ENV` by its value at the time of the build.
+  const { NODE_ENV } = process.env;
+  return await startNode(settings, environment, NODE_ENV === "test" ? undefined : prepare).finally(endSpareThreads);
 }
 
 /** Resolves with the node's failure, or with the reason to stop it. */

@@ -12,11 +12,6 @@ export function ownProcess(args: readonly string[]): string[] {
   return IS_COMPILED ? [process.execPath, ...args] : [process.execPath, Bun.main, ...args];
 }
 
-/** The arguments with which this process was started, including those of the runtime. */
-export function sameProcess(): string[] {
-  return [process.argv0, ...(IS_COMPILED ? [] : [...process.execArgv, Bun.main]), ...process.argv.slice(2)];
-}
-
 /** A command of this program as the user would type it. */
 export function typedCommand(line: string): string {
   if (IS_COMPILED) return `${typedProgram()} ${line}`;

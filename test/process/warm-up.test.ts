@@ -32,11 +32,10 @@ test.each([0, 2])("with %d workers all commands are answered, without disk, netw
   }
 });
 
-test("a warm node has the options of the compiler, and the files, keys, counters and log of a cold one", async () => {
+test("a warm node has the files, keys, counters and log of a cold one", async () => {
   const [cold, warm] = await Promise.all([traces("test"), traces("production")]);
-  expect([cold.hasOptions, warm.hasOptions]).toEqual([false, true]);
-  expect(warm.seen).toEqual(cold.seen);
-  expect(warm.seen).toMatchObject({ keys: "0", code: 0, filled: [], starts: ["shard recovered", "serving"] });
+  expect(warm).toEqual(cold);
+  expect(warm).toMatchObject({ keys: "0", code: 0, filled: [], starts: ["shard recovered", "serving"] });
 });
 
 test("a node can read its settings from an inherited descriptor", async () => {
@@ -64,7 +63,6 @@ async function traces(NODE_ENV: string) {
   const counters = replyText(await client.command("INFO", "all"))!.match(/^(total_co\w+:\d+|cmdstat_[gs]et)/gm);
   const keys = replyText(await client.command("DBSIZE"));
   client.close();
-  const hasOptions = readFileSync(`/proc/${node.pid}/environ`, "latin1").includes("BUN_JSC_");
   node.kill();
   const code = await node.exited;
   const starts = (await log)
@@ -73,5 +71,5 @@ async function traces(NODE_ENV: string) {
     .reverse();
   const files = readdirSync(folder.path, { recursive: true, withFileTypes: true }).filter((file) => file.isFile());
   const filled = files.filter(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes("v".repeat(100)));
-  return { hasOptions, seen: { counters, keys, code, filled, starts } };
+  return { counters, keys, code, filled, starts };
 }

@@ -8,7 +8,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
-import { CLUSTER_COMPILER } from "../compiler-options.ts";
 import { standardError } from "../../env/log-output.ts";
 import { authorityFile, certificateFlags, writeCertificates } from "../security/certs.ts";
 import { layOutCluster, type NodePlace, nodeFlags, prepareDirectory, requireFreePorts } from "./cluster-layout.ts";
@@ -96,6 +95,13 @@ function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
   return name === "config" ? "--config" : flagName(name);
 }
 
+/**
+ * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's slowest
+ * compiler, and with an earlier start of the next one, the first seconds are one and a half times as fast and later
+ * ones are no slower. Variables in this command's environment override these.
+ */
+const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0", BUN_JSC_jitPolicyScale: "0.4" };
+
 class NodeProcess {
   readonly place: NodePlace;
   readonly flags: readonly string[];
@@ -114,7 +120,7 @@ class NodeProcess {
       stdin: "pipe",
       stdout: "pipe",
       stderr: "pipe",
-      env: { ...CLUSTER_COMPILER, ...process.env },
+      env: { ...QUICK_COMPILER, ...process.env },
     });
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#ready = promise;
