@@ -232,7 +232,9 @@ function reportDeath(child: NodeProcess, stop: AbortSignal): void {
 
 function describeLeaders(leaders: readonly ShardLeader[]): string {
   const each = leaders.map(({ shard, leader, term }) => `shard ${shard} ${leader ?? "none"} (term ${term})`);
-  return each.length === 0 ? "leaders: no node answers" : `leaders: ${each.join(", ")}`;
+  return each.length === 0
+    ? "leaders: no node answers (a cluster with users needs ENVELOPEDB_USER and ENVELOPEDB_PASSWORD)"
+    : `leaders: ${each.join(", ")}`;
 }
 
 function table(
