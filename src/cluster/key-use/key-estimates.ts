@@ -1,7 +1,7 @@
 /**
- * The estimated keys of the buckets, for INFO, metrics and the console. The leaders of the shards are asked only when
- * somebody looks, and so seldom that they spend at most a twentieth of their time on it. A shard that does not answer
- * counts with its last estimate. Main thread.
+ * The estimated keys of the buckets, for INFO, metrics and the console. The node asks the leaders of the shards only
+ * for a request, and pauses between two estimates to limit their cost. A shard that does not answer counts with its
+ * last estimate. Main thread.
  */
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
