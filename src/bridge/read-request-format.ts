@@ -13,6 +13,7 @@
  *             6 stamped, watched: the same (Feature.watchedKeys)
  *             7 get with a query: u32 bucket, blob key, blob query (Feature.queries)
  *             8 estimate  the fields of ESTIMATE (Feature.keyCounts)
+ *             9 pages   the fields of PAGES (Feature.collections)
  *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
  *            30 feed    the fields of FEED (Feature.changes)
  *            40 backup  backup-read-format.ts (Feature.backups)
@@ -36,6 +37,7 @@ const READ = {
   scan: 4,
   stamped: 5,
   estimate: 8,
+  pages: 9,
   past: 20,
   feed: 30,
   backup: 40,
@@ -46,6 +48,7 @@ const READ_WATCHED = 6;
 const READ_QUERY = 7;
 const PAGE_MODES = ["keys", "count", "expiries"] as const;
 const ESTIMATE = record({ bucket: u32, buckets: list(u32, 4) });
+const PAGES = record({ bucket: u32, key: blob, id: blob, number: u64, aheadCount: u32, call: blob });
 const FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
 
 export function encodeRead(read: ReadRequest, into: ByteWriter): void {
@@ -74,6 +77,9 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
       break;
     case "estimate":
       ESTIMATE.write(read, into);
+      break;
+    case "pages":
+      PAGES.write(read, into);
       break;
     case "past":
       into.u32(read.bucket);
@@ -136,6 +142,10 @@ export function decodeRead(from: ByteReader): ReadRequest {
       };
     case READ.estimate:
       return { type: "estimate", ...ESTIMATE.read(from) };
+    case READ.pages: {
+      const { key, id, call, ...rest } = PAGES.read(from);
+      return { type: "pages", key: new Uint8Array(key), id: new Uint8Array(id), call: new Uint8Array(call), ...rest };
+    }
     case READ.past:
       return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
     case READ.integrity:

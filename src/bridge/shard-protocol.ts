@@ -45,6 +45,19 @@ export type ReadRequest =
       readonly isWatched: boolean;
     }
   /**
+   * Result: entries, the pages of a collection that an encoded `call` needs (shard/reads/page-reads.ts). `bucket` is
+   * the companion space.
+   */
+  | {
+      readonly type: "pages";
+      readonly bucket: number;
+      readonly key: Uint8Array;
+      readonly id: Uint8Array;
+      readonly number: number;
+      readonly aheadCount: number;
+      readonly call: Uint8Array;
+    }
+  /**
    * Result: page, with the visible keys of a bucket after `after` (null: from the start). Visits at most `examineMax`
    * keys and returns at most `bytesMax` bytes of keys, but at least one. `pattern` is a Redis glob, or null for all.
    */

@@ -96,6 +96,9 @@ export class ConflictError extends withCode("CONFLICT") {
   }
 }
 
+/** The key holds another type, such as a hash where a string was expected. Nothing was done. */
+export class WrongTypeError extends withCode("WRONGTYPE") {}
+
 /** The write would change, delete or expire a record of a ledger. Nothing was done. */
 export class AppendOnlyError extends withCode("APPEND_ONLY") {}
 
@@ -171,6 +174,7 @@ const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {
   CONFLICT: ConflictError,
   DUPLICATE: DuplicateError,
   NO_INDEX: NoIndexError,
+  WRONGTYPE: WrongTypeError,
   APPEND_ONLY: AppendOnlyError,
   SCHEMA_VIOLATION: SchemaViolationError,
   DEADLOCK: DeadlockError,

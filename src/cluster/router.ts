@@ -11,6 +11,7 @@ import { transactionKeys } from "../keys/command-keys.ts";
 import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
 import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
 import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
+import { onlyCall } from "../record/collections/call-format.ts";
 import type { Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
 import { encodePuts, encodeTransaction, type Transaction, type Words } from "../record/transaction-format.ts";
@@ -121,7 +122,7 @@ export class Router implements Keys {
   ): void {
     if (this.keyUse.isOn) this.keyUse.count(bucket.name, key, false);
     if (ordering.keyOrder?.holds(key) === true)
-      return this.#readLater(copyOf(key), metadataOnly, { bucket, ordering, waiter: ownWaiter, tag });
+      return this.#readLater(copyOf(key), metadataOnly, { bucket, ordering, waiter: ownWaiter, tag }, query);
     const { aheadMs } = this.#node.time;
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     const lane = this.#laneOf(bucket, key);
@@ -378,8 +379,8 @@ export class Router implements Keys {
     inKeyOrder(ordering, [copyOf(write.key)], start, true);
   }
 
-  #readLater(key: Uint8Array, metadataOnly: boolean, origin: KeyOrigin): void {
-    this.#askKey({ type: "get", bucket: origin.bucket.id, key, metadataOnly }, origin);
+  #readLater(key: Uint8Array, metadataOnly: boolean, origin: KeyOrigin, query?: Uint8Array): void {
+    this.#askKey({ type: "get", bucket: origin.bucket.id, key, metadataOnly, query: onlyCall(query) }, origin);
   }
 
   #askKey(read: Extract<ReadRequest, { type: "get" | "stamped" }>, origin: KeyOrigin): void {

@@ -6,12 +6,15 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 import { slabBytes } from "../core/bytes/slab-bytes.ts";
 import { copyBytes } from "../core/bytes/bytes.ts";
 import type { NodeId } from "../core/ids.ts";
+import type { MissingPage, Surroundings } from "../keys/loaded-keys.ts";
 import { rangeOf } from "../record/command-format.ts";
 import { type Done, NIL, OK, type Result, type StampedResult } from "../record/result.ts";
-import { VersionKind } from "../record/version.ts";
+import { isCollection, VersionKind } from "../record/version.ts";
 import { Feature } from "./api/features.ts";
 import { CallType } from "./api/operation.ts";
 import type { BucketRef } from "./api/request.ts";
+import { pagesWork, surroundingsOf } from "./commit/page-steps.ts";
+import { peekPage } from "./reads/head-reads.ts";
 import type { Admission } from "./group/admission.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
 import type { ShardLocks } from "./interactive/shard-locks.ts";
@@ -83,6 +86,16 @@ export class ScriptRoutes {
     return this.#interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;
   }
 
+  get surroundings(): Surroundings {
+    return surroundingsOf(this.#node);
+  }
+
+  /** The bytes of the result are valid only during the call. */
+  readPages(missing: MissingPage, done: Done): void {
+    const { shard, work } = pagesWork(this.#node, missing);
+    this.#router.dispatcher.submitOwn(shard, work, done);
+  }
+
   newPeeks(): Peeks {
     return new Peeks(this.#node, this.#router);
   }
@@ -148,11 +161,20 @@ export class Peeks {
     if (found.expiryMs !== 0 && found.expiryMs <= admission.readingMs())
       return found.expiryMs <= settledMs ? "absent" : null;
     const valueBytes = valueEnd - valueStart;
-    if (valueBytes > PEEKED_BYTES_MAX) return null;
+    const type = isCollection(found.kind) ? found.kind : undefined;
+    if (valueBytes > PEEKED_BYTES_MAX && type === undefined) return null;
     const value = slabBytes(valueBytes);
     copyBytes(found.valueBytes, valueStart, valueEnd, value, 0);
     const expiryMs = expiryBy(found.expiryMs, -this.#node.time.aheadMs);
-    return { kind: "stamped", stampHigh, stampLow, valueBytes, expiryMs, value };
+    return { kind: "stamped", type, stampHigh, stampLow, valueBytes, expiryMs, value };
+  }
+
+  /** A page of the key's collection, at least as new as any head that this node has read. Null: it must be read. */
+  peekPage(bucket: BucketRef, key: Uint8Array, id: string, number: number): string | null {
+    const shard = this.#shardOf(bucket, key);
+    if (shard === null || shard.group.term !== shard.term) return null;
+    const { port, commitIndex } = shard.group;
+    return port.state.readable(commitIndex) ? peekPage(port, bucket.id, id, number) : null;
   }
 
   /** Makes each peek a linearizable read: ok if this node has led their shards all the time, else nil or an error. */

@@ -7,7 +7,8 @@
  *   2³⁰ … 2³¹ − 1   change feeds
  *   2³¹ … 9·2²⁸ − 1 the records, hashes and blocks of ledgers
  *   9·2²⁸ … 13·2²⁸ − 1  the entries of indexes
- *   13·2²⁸ …        free for further kinds, up to EMPTY_BUCKET (ids.ts)
+ *   13·2²⁸ … 15·2²⁸ − 1  the pages of collections
+ *   15·2²⁸ …        free for further kinds, up to EMPTY_BUCKET (ids.ts)
  *
  * For every kind: the fence of the owner ends the space, a Raft snapshot carries it, and a command that meets damage
  * leaves it undecided until one repair has replaced it together with the owner's keys.
@@ -35,6 +36,8 @@ export const COMPANIONS = {
   ledger: { name: "ledger", firstId: 0x8000_0000, idCount: 0x1000_0000, isData: true, expiresInOrder: false },
   /** indexing/entry-format.ts */
   index: { name: "index", firstId: 0x9000_0000, idCount: 0x4000_0000, isData: false, expiresInOrder: false },
+  /** record/collections/page-format.ts. Commands write them together with their heads. */
+  pages: { name: "pages", firstId: 0xd000_0000, idCount: 0x2000_0000, isData: true, expiresInOrder: false },
 } as const satisfies Record<string, CompanionKind>;
 
 const KINDS: readonly CompanionKind[] = Object.values(COMPANIONS);

@@ -35,6 +35,7 @@ export const ERRORS = {
   BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
   CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
+  WRONGTYPE: { retry: "never", word: "WRONGTYPE", http: 409, grpc: "FailedPrecondition" },
   APPEND_ONLY: { retry: "never", word: "APPENDONLY", http: 409, grpc: "FailedPrecondition" },
   DEADLOCK: { retry: "decide", word: "DEADLOCK", http: 409, grpc: "Aborted" },
   ABORTED: { retry: "decide", word: "ABORTED", http: 409, grpc: "Aborted" },

@@ -1,6 +1,7 @@
 /** The keys that commands and transactions use, according to their rows. Any thread. */
 import { EnvelopeError } from "../core/errors.ts";
 import { decodeTransaction, type Transaction, transactionIn } from "../record/transaction-format.ts";
+import { callKeys } from "./collections/commands.ts";
 import { writeRow } from "./command-table.ts";
 import type { KeyRoles } from "./command.ts";
 import {
@@ -36,7 +37,7 @@ export function* plainCommands(command: Command, onRead?: (key: Uint8Array) => v
     if (operation.kind === "write") {
       reader.readWhole(operation.command);
       yield* plainCommands(reader.command(), onRead, depth + 1);
-    } else if (!operation.metadataOnly) onRead?.(operation.key);
+    } else if (!operation.metadataOnly && operation.query === undefined) onRead?.(operation.key);
   }
 }
 
@@ -47,7 +48,8 @@ export function* plainCommands(command: Command, onRead?: (key: Uint8Array) => v
 export function transactionKeys({ conditions, operations }: Transaction): readonly Uint8Array[] {
   const keys = conditions.map(({ key }) => key);
   for (const operation of operations) {
-    if (operation.kind === "read" || operation.type === CommandType.put) keys.push(operation.key);
+    if (operation.kind === "read") keys.push(...readKeys(operation));
+    else if (operation.type === CommandType.put) keys.push(operation.key);
     else if (operation.type === CommandType.transaction) keys.push(...outerKeys(operation.value, none));
     else keys.push(...commandKeys(operation.type, operation.key, operation.value));
   }
@@ -68,7 +70,7 @@ function outerKeys(bytes: Uint8Array, inner: (bytes: Uint8Array) => readonly Uin
   const keys = conditions.map(({ key }) => key);
   const reader = new CommandReader();
   for (const operation of operations) {
-    if (operation.kind === "read") keys.push(operation.key);
+    if (operation.kind === "read") keys.push(...readKeys(operation));
     else {
       reader.readWhole(operation.command);
       const isInner = reader.type === CommandType.transaction;
@@ -78,13 +80,17 @@ function outerKeys(bytes: Uint8Array, inner: (bytes: Uint8Array) => readonly Uin
   return keys;
 }
 
+function readKeys({ key, query }: { key: Uint8Array; query?: Uint8Array | undefined }): readonly Uint8Array[] {
+  return query === undefined ? [key] : [key, ...callKeys(rangeOf(query)).slice(1)];
+}
+
 function none(): readonly Uint8Array[] {
   return [];
 }
 
 /** The command's own key comes first. */
 function commandKeys(type: CommandType, key: Uint8Array, value: Uint8Array): readonly Uint8Array[] {
-  if (writeRow(type)?.place !== "transaction") return [key];
+  if ((writeRow(type)?.keys ?? "own") === "own") return [key];
   const own = rangeOf(key);
   const { target, sources } = rolesOf({ type, key: own, value: rangeOf(value) });
   return [key, ...[target, ...sources].filter((other) => other !== own).map(bytesIn)];

@@ -4,7 +4,8 @@
  */
 import { assert } from "../core/assert.ts";
 import type { Result } from "../record/result.ts";
-import type { KeyContext } from "./key-context.ts";
+import { COLLECTION_WRITES } from "./collections/writes.ts";
+import { type KeyContext, refused } from "./key-context.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../core/ids.ts";
 import { CommandType, isRowNumber, SessionCommand, SystemCommand } from "../record/command-format.ts";
 import { type Call, invalid, type ReadRow, type WriteRow } from "./command.ts";
@@ -30,6 +31,7 @@ const WRITES = [
   ...LEDGER_WRITES,
   ...MERGE_WRITES,
   ...JSON_WRITES,
+  ...COLLECTION_WRITES,
 ];
 const READS = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS];
 
@@ -97,11 +99,15 @@ export function answersValue(type: number, modifiers: number): boolean {
 export function isInPlace(type: number, bucket: number): boolean {
   if (bucket === SYSTEM_BUCKET) return Object.values<number>(SystemCommand).includes(type);
   if (bucket === SESSION_BUCKET) return Object.values<number>(SessionCommand).includes(type);
-  return type === CommandType.transaction || writeRow(type)?.place === "keys";
+  return type === CommandType.transaction || (writeRow(type)?.place ?? "transaction") !== "transaction";
 }
 
 /** Applies a command on one key. Null if there is no room, and then nothing was written. */
 export function applyKeyCommand(context: KeyContext): Result | null {
   const row = writeRow(context.command.type);
-  return row?.place === "keys" ? row.apply(context) : OUT_OF_PLACE;
+  try {
+    return row?.place === "keys" ? row.apply(context) : OUT_OF_PLACE;
+  } catch (cause) {
+    return refused(cause);
+  }
 }

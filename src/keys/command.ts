@@ -88,8 +88,11 @@ interface WriteFacts extends Row {
 export type WriteRow = WriteFacts &
   (
     | { readonly place: "keys"; readonly apply: (context: KeyContext) => Result | null }
-    /** The command uses several keys, so it occurs only inside a transaction. */
-    | { readonly place: "transaction"; readonly apply: (context: SeveralKeysContext) => Result }
+    /**
+     * The command writes several versions. With "transaction" it may use several keys, so it occurs only inside a
+     * transaction. With "collection" it uses one, and a shard treats it as a transaction of its own.
+     */
+    | { readonly place: "transaction" | "collection"; readonly apply: (context: SeveralKeysContext) => Result }
   );
 
 /** Computes the result of a read from the key's value, or from null if the key is absent. */

@@ -9,7 +9,8 @@
 import { unreachable } from "../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { CommandType } from "../record/command-format.ts";
+import { replyBytes } from "../record/collections/reply-format.ts";
+import { type CommandReader, CommandType, rangeOf } from "../record/command-format.ts";
 import { errorResult, NIL, type Result } from "../record/result.ts";
 import {
   type Condition,
@@ -17,13 +18,12 @@ import {
   type EncodedTransaction,
   transactionIn,
 } from "../record/transaction-format.ts";
-import { TOO_LARGE } from "./key-context.ts";
+import { INCOMPLETE } from "./collections/collection.ts";
+import { type Call, decodeCall, runCall } from "./collections/commands.ts";
+import { RESULT_VALUES_MAX, refused, TOO_LARGE, WRONG_TYPE } from "./key-context.ts";
 import { applyKeyCommand, writeRow } from "./command-table.ts";
 import { APPEND_ONLY, NO_LEDGER } from "./strings/ledger.ts";
 import { type KeyState, TransactionContext } from "./transaction-context.ts";
-
-/** Limit of all results together, as a multiple of the longest value. */
-export const RESULT_VALUES_MAX = 4;
 
 export const CONFLICT = errorResult("CONFLICT", "a condition of the transaction does not hold; nothing was done");
 const TOO_DEEP = errorResult("INVALID_ARGUMENT", "a transaction within a transaction has none in it");
@@ -36,10 +36,13 @@ export class Evaluation {
   readonly #state: KeyState;
   /** The error of a record that could not be added. The other writes must not take effect without it. */
   refusal: Result | null = null;
+  /** Whether an operation has met a page that does not match its head. */
+  isIncomplete = false;
 
-  constructor(context: KeyState) {
+  /** `command`: the reader of the one command that it is going to execute. */
+  constructor(context: KeyState, command?: CommandReader) {
     this.#state = context;
-    this.changes = new TransactionContext(context);
+    this.changes = new TransactionContext(context, command);
     this.#resultBytesMax = RESULT_VALUES_MAX * context.valueBytesMax;
   }
 
@@ -79,9 +82,17 @@ export class Evaluation {
 
   execute(operation: EncodedOperation, isInner: boolean): Result {
     const { changes } = this;
-    if (operation.kind === "read") return this.#counted(read(changes, operation.key, operation.metadataOnly));
+    if (operation.kind === "read") {
+      const { key, metadataOnly, query } = operation;
+      if (query !== undefined) return this.call(decodeCall(rangeOf(query)));
+      return this.#counted(read(changes, key, metadataOnly));
+    }
     changes.command.readWhole(operation.command);
     return this.executeCommand(isInner);
+  }
+
+  call(call: Call | null): Result {
+    return this.#counted(runCall(this.changes, call));
   }
 
   /** Executes what `changes.command` has read. Its bytes must not change afterwards. */
@@ -92,12 +103,19 @@ export class Evaluation {
     if (command.type === CommandType.addRecord && !this.#state.isLedger()) return this.#counted(NO_LEDGER);
     const row = writeRow(command.type);
     // There is always room for changes that are not written yet.
-    return this.#counted(row?.place === "transaction" ? row.apply(changes) : (applyKeyCommand(changes) ?? TOO_LARGE));
+    if (row === undefined || row.place === "keys") return this.#counted(applyKeyCommand(changes) ?? TOO_LARGE);
+    try {
+      return this.#counted(row.apply(changes));
+    } catch (cause) {
+      return this.#counted(refused(cause));
+    }
   }
 
   #counted(result: Result): Result {
     if (result.kind === "version") this.#resultBytes += result.value.length;
     else if (result.kind === "bytes") this.#resultBytes += result.bytes.length;
+    else if (result.kind === "reply") this.#resultBytes += replyBytes(result.reply);
+    else if (result === INCOMPLETE) this.isIncomplete = true;
     else if (result === APPEND_ONLY || result === NO_LEDGER) this.refusal ??= result;
     return result;
   }
@@ -114,7 +132,7 @@ function holds(changes: TransactionContext, condition: Condition): boolean {
     case "stamp":
       return isPresent && changes.hasStamp(condition.high, condition.low);
     case "value": {
-      if (!isPresent) return false;
+      if (!isPresent || changes.isCollection) return false;
       const { valueStart, valueEnd } = changes.store;
       if (valueEnd - valueStart !== condition.value.length) return false;
       return compareBytes(changes.store.valueBytes.subarray(valueStart, valueEnd), condition.value) === 0;
@@ -127,6 +145,8 @@ function holds(changes: TransactionContext, condition: Condition): boolean {
 function read(changes: TransactionContext, key: Uint8Array, metadataOnly: boolean): Result {
   if (!changes.isPresentAt(key)) return NIL;
   const { valueStart, valueEnd, expiryMs } = changes.store;
+  const described = changes.describeCollection();
+  if (described !== null) return metadataOnly ? described : WRONG_TYPE;
   const value = metadataOnly ? EMPTY_BYTES : changes.presentValue();
   return { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
 }

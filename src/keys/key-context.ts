@@ -3,7 +3,9 @@
  * progress (transaction-context.ts). A write returns false if there is no room; then nothing was written. Any thread.
  */
 import type { CommandReader } from "../record/command-format.ts";
-import { errorResult } from "../record/result.ts";
+import type { Patch } from "../record/collections/patch-format.ts";
+import type { KeyVersions } from "./collections/versions.ts";
+import { type ErrorResult, errorResult } from "../record/result.ts";
 
 /**
  * A version that was found: its value lies at [valueStart, valueEnd) of `valueBytes`, whose reading may throw
@@ -26,8 +28,10 @@ export interface KeyContext {
   readonly nowMs: number;
   /** The last result of `isPresent`: always the same object. */
   readonly store: FoundValue;
-  /** Looks the command's key up: true when it is there, and then `store` describes it. */
+  /** Looks the command's key up: true when it is there, and then `store` describes it. Refuses a collection. */
   isPresent(): boolean;
+  /** The same for a key of any type. */
+  exists(): boolean;
   /** The value that `isPresent` found, as a copy. */
   presentValue(): Uint8Array;
   /** Writes a value for the command's key. */
@@ -44,11 +48,33 @@ export interface KeyContext {
 }
 
 /** The state inside a transaction, where a command may use other keys than its own. */
-export interface SeveralKeysContext extends KeyContext {
+export interface SeveralKeysContext extends KeyContext, KeyVersions {
+  /** For a key of any type. `presentValue` refuses a collection. */
   isPresentAt(key: Uint8Array): boolean;
-  /** Writes the version that `isPresent` found under another key, too. */
-  copyTo(key: Uint8Array): void;
+  /** Writes the version of the command's key under another key, too. `isMove`: the caller then removes the first. */
+  copyTo(key: Uint8Array, isMove: boolean): void;
+  patch(patch: Patch): void;
 }
+
+/** Thrown to end a command that has written nothing. It is no Error, because a stack trace would cost more. */
+export class Refusal {
+  readonly result: ErrorResult;
+
+  constructor(result: ErrorResult) {
+    this.result = result;
+  }
+}
+
+/** The result of a refusal. Anything else is thrown again. */
+export function refused(cause: unknown): ErrorResult {
+  if (cause instanceof Refusal) return cause.result;
+  throw cause;
+}
+
+/** Limit of all results of a transaction together, as a multiple of the longest value. */
+export const RESULT_VALUES_MAX = 4;
+
+export const WRONG_TYPE = errorResult("WRONGTYPE", "Operation against a key holding the wrong kind of value");
 
 export const TOO_LARGE = errorResult(
   "TOO_LARGE",

@@ -3,7 +3,8 @@
  * the writes before the commit, which is one transaction: plain writes, on condition that the fetched versions are
  * still current. The callers decide how versions are fetched, and how much may be held. Any thread.
  */
-import { byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { bytesOfString, byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { isPatch } from "../record/collections/patch-format.ts";
 import { CommandType } from "../record/command-format.ts";
 import type { ScanEntry, StampedResult } from "../record/result.ts";
 import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
@@ -37,13 +38,21 @@ export class Overlay extends Workspace {
   /** The entry of a key that is loaded or written, with a copy of its value; null if the key is absent. */
   entryOf(bucket: string, key: Uint8Array, metadataOnly: boolean): ScanEntry | null {
     const found = this.execute(bucket, { kind: "read", key, metadataOnly });
+    if (found.kind === "error") return this.entryOf(bucket, key, true);
     return found.kind === "version" ? { key, expiryMs: found.expiryMs, value: found.value.slice() } : null;
+  }
+
+  /** The version that the commit gives a key, without its stamp. Null: it removes the key, or does not write it. */
+  writtenVersion(bucket: string, key: Uint8Array): Omit<StampedResult, "stampHigh" | "stampLow"> | null {
+    const { value: string, collection, expiryMs = 0 } = this.changesIn(bucket).get(byteString(key)) ?? {};
+    const value = collection ? bytesOfString(collection.head) : string?.toBytes();
+    return value ? { kind: "stamped", type: collection?.kind, valueBytes: value.length, expiryMs, value } : null;
   }
 
   /** The operations of the commit. */
   plainWrites(): (TransactionOperation & BucketKey)[] {
-    return Array.from(this.writes(), ({ bucket, key, value, expiryMs }) => {
-      const type = value === null ? CommandType.delete : CommandType.put;
+    return Array.from(this.writes(), ({ bucket, key, value, expiryMs, cause }) => {
+      const type = value === null ? CommandType.delete : isPatch(cause) ? CommandType.patch : CommandType.put;
       return { kind: "write", type, modifiers: 0, bucket, key, value: value ?? EMPTY_BYTES, expiryMs };
     });
   }
@@ -61,13 +70,13 @@ export function nameOf({ bucket, key }: BucketKey): string {
 }
 
 export function hasOneKey(operation: TransactionOperation): boolean {
-  return operation.kind === "read" || writeRow(operation.type)?.keys === "own";
+  return operation.kind === "read" ? operation.query === undefined : writeRow(operation.type)?.keys === "own";
 }
 
 export function keysOf(ownBucket: string, operation: TransactionOperation): readonly BucketKey[] {
   const { bucket = ownBucket, key } = operation;
-  if (operation.kind === "read" || hasOneKey(operation)) return [{ bucket, key }];
-  const { toBucket = bucket } = operation;
+  if (hasOneKey(operation)) return [{ bucket, key }];
+  const toBucket = (operation.kind === "write" ? operation.toBucket : undefined) ?? bucket;
   const keys = transactionKeys({ conditions: [], operations: [operation] });
   return keys.map((one, i) => ({ bucket: i === 0 ? bucket : toBucket, key: one }));
 }

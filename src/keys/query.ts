@@ -5,13 +5,15 @@
  *
  * The query is an offer. A node that has a long value may run it and answer `results` with the one result. Every node
  * may answer with the value instead, and then the asker runs it. So short values still fill the caches, and a node that
- * lacks the row needs no feature. Any thread.
+ * lacks the row needs no feature. A command on collections is a query too, but always runs where the collection is
+ * (collections/reading.ts). Any thread.
  */
 import { text } from "../core/bytes/bytes.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { caught } from "../core/errors.ts";
 import { isReadRow, type NamedRow, readRow } from "./command-table.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
+import { isCall } from "../record/collections/call-format.ts";
 import type { ErrorResult, Result } from "../record/result.ts";
 import type { FoundValue } from "./key-context.ts";
 import { type CommandWords, hasArity, type ReadFunction } from "./command.ts";
@@ -81,6 +83,7 @@ export function answerQuery(
   encoded: Uint8Array,
   found: Pick<FoundValue, "valueBytes" | "valueStart" | "valueEnd">,
 ): Result | null {
+  if (isCall(encoded)) return null;
   const run = found.valueEnd - found.valueStart < QUERIED_BYTES_MIN ? null : decodeQuery(encoded);
   if (run === null) return null;
   const result = run(found.valueBytes.subarray(found.valueStart, found.valueEnd));
@@ -92,7 +95,7 @@ export function answerQuery(
 
 /** The result of a query, from the result of the read that carried it. */
 export function finishQuery({ run }: Query, read: Result): Result {
-  if (read.kind === "error") return read;
+  if (read.kind === "error" || read.kind === "reply") return read;
   if (read.kind === "results") return read.results[0]!;
   return run(read.kind === "version" || read.kind === "stamped" ? read.value : null);
 }

@@ -4,13 +4,19 @@
  * A transaction may write at most `valueBytesMax` bytes. That limit is the same on every replica, and every memtable
  * has room for it. Any thread.
  */
-import { byteString } from "../core/bytes/bytes.ts";
-import { CommandReader, copyOf } from "../record/command-format.ts";
+import { bytesOfString, byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { collectionBytes } from "../record/collections/head-format.ts";
+import type { Patch } from "../record/collections/patch-format.ts";
+import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
-import { isVisible, VersionKind } from "../record/version.ts";
+import type { VersionResult } from "../record/result.ts";
+import { isCollection, isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import { writeRow } from "./command-table.ts";
-import type { FoundValue, KeyContext, SeveralKeysContext } from "./key-context.ts";
+import { Collection, countedBytes } from "./collections/collection.ts";
+import { Keyspace } from "./collections/keyspace.ts";
+import type { KeyVersion, StoredCollection } from "./collections/versions.ts";
+import { type FoundValue, type KeyContext, Refusal, type SeveralKeysContext, WRONG_TYPE } from "./key-context.ts";
 
 /** Bytes counted for a changed key besides key and value. A memtable needs less. */
 export const KEY_OVERHEAD_BYTES = 256;
@@ -19,20 +25,35 @@ export const KEY_OVERHEAD_BYTES = 256;
 export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "presentValue"> {
   /** The version that `isPresentAt` has found. */
   readonly store: FoundValue & {
+    readonly kind: VersionKind;
     readonly stampHigh: number;
     readonly stampLow: number;
     changingValue(): ChangingValue;
   };
   isPresentAt(key: Uint8Array): boolean;
   /** The same by the bytes of the key as a string, which saves a view. */
-  isPresentAs?(name: string): boolean;
+  isPresentAs(name: string): boolean;
   isLedger(): boolean;
+  /** A stored page of the key's collection, with its revision. */
+  page(key: string, id: string, number: number): string | null;
+  /** Whether two keys lie in one shard, so that a collection can change its name without being copied. */
+  areTogether(key: Uint8Array, other: Uint8Array): boolean;
+  /** Two u32 that no other transaction on these keys gets: the stamp of its command, or random ones. */
+  seed(): readonly [number, number];
+  /** The time for commands on collections, if keys expire by another. */
+  readonly clockMs?: number | undefined;
 }
 
-interface PendingVersion {
+/** The events of one key in one transaction. Further ones are not reported. */
+const EVENTS_MAX = 4096;
+
+export interface PendingVersion {
   readonly key: Uint8Array;
-  /** Null: the key is removed. */
+  /** The value of a string. Both are null if the key is removed. */
   readonly value: ChangingValue | null;
+  readonly collection: StoredCollection | null;
+  /** The keyspace events of the commands on collections that have changed it. */
+  readonly events: string;
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
   /** Names the write in keyspace notifications: see `Cause`. */
@@ -43,7 +64,7 @@ interface PendingVersion {
 
 export class TransactionContext implements SeveralKeysContext, FoundValue {
   /** The operation that is being executed. */
-  readonly command = new CommandReader();
+  readonly command: CommandReader;
   readonly #outer: KeyState;
   /** The pending versions, by the bytes of their keys as a string. */
   readonly versions = new Map<string, PendingVersion>();
@@ -52,7 +73,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   /** Bytes counted towards the limit. */
   byteCount = 0;
 
-  constructor(outer: KeyState) {
+  #seedCount = 0;
+
+  constructor(outer: KeyState, command = new CommandReader()) {
+    this.command = command;
     this.#outer = outer;
   }
 
@@ -90,9 +114,19 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     return this.byteCount > this.valueBytesMax;
   }
 
+  /** Whether the version that was found last is a collection. */
+  get isCollection(): boolean {
+    return this.#found === null ? isCollection(this.#outer.store.kind) : this.#found.collection !== null;
+  }
+
   isPresent(): boolean {
-    const name = this.#commandName();
-    return this.#findPending(name) ?? this.#outer.isPresentAs?.(name) ?? this.#outer.isPresentAt(this.command.key());
+    const isPresent = this.exists();
+    if (isPresent && this.isCollection) throw new Refusal(WRONG_TYPE);
+    return isPresent;
+  }
+
+  exists(): boolean {
+    return this.#has(this.#commandName());
   }
 
   /** The same for any key. */
@@ -109,6 +143,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   }
 
   presentValue(): Uint8Array {
+    if (this.isCollection) throw new Refusal(WRONG_TYPE);
     return this.#found?.value?.toBytes() ?? this.#outer.presentValue();
   }
 
@@ -136,23 +171,87 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   rewrite(expiryMs: number): boolean {
     this.#change(
       null,
-      this.#foundValue(),
+      this.#foundCollection() ?? this.#foundValue(),
       expiryMs,
       this.#found === null ? undefined : this.#found.cause | Cause.withExpiry,
     );
     return true;
   }
 
-  copyTo(key: Uint8Array): void {
-    const value = this.#found === null ? this.#foundValue() : this.#foundValue().share();
-    this.#change(key, value, this.expiryMs);
+  copyTo(key: Uint8Array, isMove: boolean): void {
+    const keepsPages = isMove && this.#outer.areTogether(this.command.key(), key);
+    const { value, expiryMs } = this.valueFor(this.#commandName(), byteString(key), keepsPages)!;
+    this.#change(key, value, expiryMs);
   }
 
-  /** Names the pending version of a key by another cause than its command. */
-  setCause(key: Uint8Array, cause: number): void {
-    const name = byteString(key);
-    const version = this.versions.get(name);
-    if (version !== undefined) this.versions.set(name, { ...version, cause });
+  /** The value of a key of any type, as another key is to get it. Null if the key is absent. */
+  valueFor(name: string, newName: string, keepsPages: boolean) {
+    if (!this.#has(name)) return null;
+    const { expiryMs } = this;
+    const stored = this.#foundCollection();
+    if (stored === null) return { value: this.#found?.value?.share() ?? this.#foundValue(), expiryMs };
+    const collection = new Collection(name, stored.kind, stored, new Keyspace(this));
+    return { value: keepsPages ? collection.renamed(newName) : collection.copied(newName), expiryMs };
+  }
+
+  set(key: Uint8Array, value: ChangingValue | StoredCollection | null, expiryMs: number, cause: number): void {
+    this.#change(key, value, expiryMs, cause);
+  }
+
+  /** The metadata of the version that was found last; null for a string. */
+  describeCollection(): VersionResult | null {
+    const collection = this.#foundCollection();
+    if (collection === null) return null;
+    const valueBytes = collectionBytes(bytesOfString(collection.head));
+    return { kind: "version", type: collection.kind, valueBytes, expiryMs: this.expiryMs, value: EMPTY_BYTES };
+  }
+
+  patch({ kind, cause, events, value, pages }: Patch): void {
+    let pageBytes = 0;
+    for (const page of pages?.values() ?? []) pageBytes += countedBytes(page);
+    const string = kind === VersionKind.value ? ChangingValue.of(bytesOfString(value), 0, value.length) : null;
+    const version = isCollection(kind) ? { kind, head: value, pages, pageBytes } : string;
+    this.#change(null, version, this.command.expiryMs, cause, events);
+  }
+
+  // ── for commands on collections: see KeyVersions ──
+
+  get clockMs(): number {
+    return this.#outer.clockMs ?? this.nowMs;
+  }
+
+  nextSeed(): readonly [number, number, number] {
+    return [...this.#outer.seed(), this.#seedCount++];
+  }
+
+  versionOf(key: string): KeyVersion | null {
+    return this.#has(key) ? { expiryMs: this.expiryMs, collection: this.#foundCollection() } : null;
+  }
+
+  stringOf(key: string): Uint8Array {
+    this.#has(key);
+    return this.presentValue();
+  }
+
+  page(key: string, id: string, number: number): string | null {
+    return this.#outer.page(key, id, number);
+  }
+
+  change(key: string, value: StoredCollection | Uint8Array | null, expiryMs: number, events: string): void {
+    const version = value instanceof Uint8Array ? ChangingValue.of(value, 0, value.length) : value;
+    this.#change(key, version, expiryMs, CommandType.patch, events);
+  }
+
+  #has(name: string): boolean {
+    return this.#findPending(name) ?? this.#outer.isPresentAs(name);
+  }
+
+  #foundCollection(): StoredCollection | null {
+    if (this.#found !== null) return this.#found.collection;
+    const { store } = this.#outer;
+    if (!isCollection(store.kind)) return null;
+    const head = byteString(store.valueBytes, store.valueStart, store.valueEnd);
+    return { kind: store.kind, head, pages: null, pageBytes: 0 };
   }
 
   remove(): boolean {
@@ -174,7 +273,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     const change = this.versions.get(name);
     this.#found = change ?? null;
     if (change === undefined) return null;
-    return change.value !== null && isVisible(VersionKind.value, change.expiryMs, this.nowMs);
+    return (change.value ?? change.collection) !== null && isVisible(VersionKind.value, change.expiryMs, this.nowMs);
   }
 
   #commandName(): string {
@@ -184,25 +283,42 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
 
   /** Without `otherKey` it changes the command's key. */
   #change(
-    otherKey: Uint8Array | null,
-    value: ChangingValue | null,
+    otherKey: Uint8Array | string | null,
+    given: ChangingValue | StoredCollection | null,
     expiryMs: number,
     cause: number = this.command.type,
+    newEvents = "",
   ): void {
-    const name = otherKey === null ? this.#commandName() : byteString(otherKey);
+    const name =
+      otherKey === null ? this.#commandName() : typeof otherKey === "string" ? otherKey : byteString(otherKey);
     const earlier = this.versions.get(name);
-    const key = earlier?.key ?? otherKey ?? this.command.key();
-    const byteCount = key.length + (value?.byteCount ?? 0) + KEY_OVERHEAD_BYTES;
+    const key = earlier?.key ?? (typeof otherKey === "string" ? bytesOfString(name) : (otherKey ?? this.command.key()));
+    const value = given instanceof ChangingValue ? given : null;
+    const collection = given instanceof ChangingValue ? null : given;
+    const events = earlier === undefined ? newEvents : (earlier.events + newEvents).slice(0, EVENTS_MAX);
+    const valueBytes = collection === null ? (value?.byteCount ?? 0) : collection.head.length + collection.pageBytes;
+    const byteCount = key.length + valueBytes + events.length + KEY_OVERHEAD_BYTES;
     this.byteCount += byteCount - (earlier?.byteCount ?? 0);
-    const keepsNewExpiry = value !== null && earlier?.expiryMs === expiryMs && changesExpiry(earlier);
+    const keepsNewExpiry = given !== null && earlier?.expiryMs === expiryMs && changesExpiry(earlier);
     this.versions.set(name, {
       key,
       value,
+      collection,
+      events,
       expiryMs,
       cause: cause | (keepsNewExpiry ? Cause.withExpiry : 0),
       byteCount,
     });
   }
+}
+
+/** Null if a plain put or delete expresses the version. */
+export function patchOf({ value, collection, events, cause }: PendingVersion): Patch | null {
+  if (collection !== null)
+    return { kind: collection.kind, cause, events, value: collection.head, pages: collection.pages };
+  if (events === "") return null;
+  const kind = value === null ? VersionKind.tombstone : VersionKind.value;
+  return { kind, cause, events, value: value === null ? "" : byteString(value.peek()), pages: null };
 }
 
 /** Whether the transaction has set or removed the expiry of this version. */

@@ -3,23 +3,41 @@
  * code as a shard. Each operation sees the effects of earlier ones. The outcome is one plain write for each changed
  * key. Any thread.
  */
-import { assert } from "../core/assert.ts";
 import { byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
-import { slabBytes } from "../core/bytes/slab-bytes.ts";
-import { type CommandReader, CommandType, encodeCommand, encodedBytes, rangeOf } from "../record/command-format.ts";
+import { Random } from "../core/random.ts";
+import { slabBytes, slabCopy } from "../core/bytes/slab-bytes.ts";
+import {
+  CommandReader,
+  CommandType,
+  encodeCommand,
+  encodedBytes,
+  MODIFIER_NX,
+  rangeOf,
+} from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import { integerResult, type Result, type StampedResult } from "../record/result.ts";
-import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
-import { isVisible, VersionKind } from "../record/version.ts";
-import { ChangingValue } from "./changing-value.ts";
+import { encodeArgs, isCall } from "../record/collections/call-format.ts";
+import { idOf } from "../record/collections/head-format.ts";
+import { type Pages, u40Text } from "../record/collections/page-format.ts";
+import { encodePatch } from "../record/collections/patch-format.ts";
+import type { Call } from "./collections/commands.ts";
+import { isCollectionWrite } from "./collections/writes.ts";
+import { type Condition, transactionIn, type TransactionOperation } from "../record/transaction-format.ts";
 import { Evaluation } from "./evaluation.ts";
-import { TOO_LARGE } from "./key-context.ts";
-import type { KeyState } from "./transaction-context.ts";
+import { RESULT_VALUES_MAX, refused, TOO_LARGE } from "./key-context.ts";
+import { LoadedKeys, type LoadedTerms, MissingPage, type Surroundings } from "./loaded-keys.ts";
+import { type PendingVersion, patchOf } from "./transaction-context.ts";
+
+/** Each miss of one operation guesses so many times more pages than the one before. */
+const AHEAD_GROWTH = 4;
+const AHEAD_PAGES_MAX = 4096;
+/** For a workspace that gets no commands on collections. */
+const NOWHERE: Surroundings = { random: new Random(1), areTogether: () => false };
 
 interface PlainWrite {
   readonly bucket: string;
   readonly key: Uint8Array;
-  /** Null: the key is removed. */
+  /** Null: the key is removed. With the cause CommandType.patch it is an encoded patch. */
   readonly value: Uint8Array | null;
   readonly expiryMs: number;
   readonly cause: number;
@@ -37,16 +55,20 @@ interface Space {
 export class Workspace {
   readonly nowMs: number;
   readonly #valueBytesMax: number;
-  readonly #isLedger: (bucket: string) => boolean;
+  readonly #terms: LoadedTerms;
+  /** The bytes of the pages that were read. */
+  pageBytes = 0;
+  #aheadCount = 0;
+  #readFailure: Result | null = null;
   readonly #buckets = new Map<string, Space>();
   /** The same as a list, and the one that was used last. Every call of a script needs both. */
   readonly #spaces: Space[] = [];
   #last: Space | null = null;
 
   /** Keys expire by `nowMs`. `isLedger` is asked only about a bucket from which a key was loaded. */
-  constructor(nowMs: number, valueBytesMax: number, isLedger: (bucket: string) => boolean) {
+  constructor(nowMs: number, valueBytesMax: number, isLedger: (bucket: string) => boolean, surroundings = NOWHERE) {
     this.nowMs = nowMs;
-    this.#isLedger = isLedger;
+    this.#terms = { nowMs, valueBytesMax, isLedger, surroundings };
     this.#valueBytesMax = valueBytesMax;
   }
 
@@ -62,8 +84,48 @@ export class Workspace {
     return loaded.versions.has(name) || evaluation.changes.versions.has(name);
   }
 
+  /** Null if the key is absent or has expired. */
+  loadedVersion(bucket: string, key: Uint8Array): StampedResult | null {
+    const { loaded } = this.#of(bucket);
+    return loaded.isPresentAt(key) ? loaded.versions.get(byteString(key))! : null;
+  }
+
   holds(bucket: string, condition: Condition): boolean {
     return this.#of(condition.bucket ?? bucket).evaluation.hold([condition]);
+  }
+
+  /** Like `execute`, for an operation that may use a collection, or for a command on collections. */
+  attempt(bucket: string, work: TransactionOperation | Call): Result | MissingPage {
+    try {
+      const result = "row" in work ? this.#of(bucket).evaluation.call(work) : this.execute(bucket, work);
+      this.#aheadCount = 0;
+      return result;
+    } catch (cause) {
+      if (!(cause instanceof MissingPage)) throw cause;
+      cause.call = "row" in work ? encodeArgs(work.row.number, work.args) : callIn(work);
+      cause.aheadCount = this.#aheadCount;
+      this.#aheadCount = Math.min(AHEAD_PAGES_MAX, AHEAD_GROWTH * Math.max(1, this.#aheadCount));
+      return cause;
+    }
+  }
+
+  /** Takes the answer to the read of a missing page. Returns null, or the error that fails the whole transaction. */
+  loadPages({ bucket, id, number }: MissingPage, answer: Result): Result | null {
+    const { pages } = this.#of(bucket).loaded;
+    pages.set(id + u40Text(number), null);
+    for (const { key, value } of answer.kind === "entries" ? answer.entries : []) {
+      const name = byteString(key);
+      if (!pages.get(name)) this.pageBytes += value.length;
+      pages.set(name, byteString(value));
+    }
+    if (this.pageBytes > RESULT_VALUES_MAX * this.#valueBytesMax) this.#readFailure ??= TOO_LARGE;
+    if (answer.kind === "error") this.#readFailure ??= answer;
+    return this.#readFailure;
+  }
+
+  /** Whether a page did not match its head, which has probably changed since it was loaded. */
+  get isIncomplete(): boolean {
+    return this.#spaces.some(({ evaluation }) => evaluation.isIncomplete);
   }
 
   /** The bytes of the operation may be reused afterwards. */
@@ -78,6 +140,7 @@ export class Workspace {
 
   /** The error that fails the whole transaction, such as TOO_LARGE, or null. */
   get excess(): Result | null {
+    if (this.#readFailure !== null) return this.#readFailure;
     let byteCount = 0;
     for (const { evaluation } of this.#spaces) {
       byteCount += evaluation.changes.byteCount;
@@ -86,10 +149,10 @@ export class Workspace {
     return null;
   }
 
-  /** The error of a record that could not be added to a ledger, or null. */
+  /** The error of a record that could not be added to a ledger, or of a read of pages, or null. */
   get refusal(): Result | null {
     for (const { evaluation } of this.#spaces) if (evaluation.refusal !== null) return evaluation.refusal;
-    return null;
+    return this.#readFailure;
   }
 
   /** The bytes that count towards the limit of a transaction. */
@@ -106,45 +169,57 @@ export class Workspace {
     return count;
   }
 
+  /** The keys of `writes`, without encoding their values. */
+  *writtenNames(): Generator<Pick<PlainWrite, "bucket" | "key">> {
+    for (const { bucket, evaluation } of this.#spaces)
+      for (const { key } of evaluation.changes.versions.values()) yield { bucket, key };
+  }
+
   *writes(): Generator<PlainWrite> {
     for (const { bucket, evaluation } of this.#spaces) {
-      for (const { key, value, expiryMs, cause } of evaluation.changes.versions.values())
-        yield { bucket, key, value: value?.toBytes() ?? null, expiryMs, cause };
+      for (const version of evaluation.changes.versions.values()) {
+        const { key, value, expiryMs, cause } = version;
+        const patch = patchOf(version);
+        if (patch === null) yield { bucket, key, value: value?.toBytes() ?? null, expiryMs, cause };
+        else yield { bucket, key, value: encodePatch(patch), expiryMs, cause: CommandType.patch };
+      }
     }
   }
 
-  protected changesIn(bucket: string): ReadonlyMap<string, { readonly key: Uint8Array }> {
+  /** The changed pages of all collections, by their ids. */
+  changedPages(): ReadonlyMap<string, Pages> {
+    const byId = new Map<string, Pages>();
+    for (const { evaluation } of this.#spaces)
+      for (const { collection } of evaluation.changes.versions.values())
+        if (collection?.pages) byId.set(idOf(collection.head), collection.pages);
+    return byId;
+  }
+
+  protected changesIn(bucket: string): ReadonlyMap<string, PendingVersion> {
     return this.#of(bucket).evaluation.changes.versions;
   }
 
   /** A rename or copy into another bucket. */
   #transfer(from: string, to: string, { type, modifiers, key, value: newKey }: Writing): Result {
-    const found = this.execute(from, { kind: "read", key, metadataOnly: false });
-    if (found.kind !== "version") return integerResult(0);
-    const { value, expiryMs } = found;
-    const put = { kind: "write", type: CommandType.conditionalPut, modifiers, key: newKey, value, expiryMs } as const;
-    if (this.execute(to, put).kind !== "ok") return integerResult(0);
-    const isMove = type === CommandType.rename;
-    this.#of(to).evaluation.changes.setCause(newKey, isMove ? Cause.move : Cause.copyToBucket);
-    if (isMove) {
-      this.execute(from, {
-        kind: "write",
-        type: CommandType.delete,
-        modifiers: 0,
-        key,
-        value: EMPTY_BYTES,
-        expiryMs: 0,
-      });
-      this.#of(from).evaluation.changes.setCause(key, Cause.move);
+    const [source, target] = [this.#of(from).evaluation.changes, this.#of(to).evaluation.changes];
+    if ((modifiers & MODIFIER_NX) !== 0 && target.isPresentAt(newKey)) return integerResult(0);
+    try {
+      const found = source.valueFor(byteString(key), byteString(newKey), false);
+      if (found === null) return integerResult(0);
+      const isMove = type === CommandType.rename;
+      target.set(slabCopy(newKey), found.value, found.expiryMs, isMove ? Cause.move : Cause.copyToBucket);
+      if (isMove) source.set(slabCopy(key), null, 0, Cause.move);
+      return integerResult(1);
+    } catch (cause) {
+      return refused(cause);
     }
-    return integerResult(1);
   }
 
   #of(bucket: string): Space {
     if (this.#last?.bucket === bucket) return this.#last;
     let found = this.#buckets.get(bucket);
     if (found === undefined) {
-      const loaded = new LoadedKeys(this.nowMs, this.#valueBytesMax, () => this.#isLedger(bucket));
+      const loaded = new LoadedKeys(bucket, this.#terms);
       found = { bucket, loaded, evaluation: new Evaluation(loaded) };
       this.#buckets.set(bucket, found);
       this.#spaces.push(found);
@@ -152,6 +227,17 @@ export class Workspace {
     this.#last = found;
     return found;
   }
+}
+
+/** The encoded command on collections in an operation, which may be the only one of an inner transaction. */
+function callIn(operation: TransactionOperation): Uint8Array | undefined {
+  if (operation.kind === "read") return operation.query;
+  if (isCollectionWrite(operation.type)) return operation.value;
+  const inner = operation.type === CommandType.transaction ? transactionIn(operation.value) : null;
+  const only = inner !== null && "operations" in inner ? inner.operations[0] : undefined;
+  if (only?.kind !== "write") return only?.query;
+  const reader = new CommandReader();
+  return reader.readWhole(only.command) && isCall(reader.value()) ? reader.value() : undefined;
 }
 
 /** Commands share arrays, because a view and a DataView for each would cost more than executing it. */
@@ -169,53 +255,4 @@ function encodeFor(reader: CommandReader, { type, modifiers, key, value, expiryM
   reader.read(chunkEnd, encodeCommand(chunk, reader.over(chunk).view, chunkEnd, command));
   chunkEnd += byteCount;
   if (byteCount > CHUNK_BYTES) chunk = EMPTY_BYTES;
-}
-
-/** The loaded versions of one bucket. Its fields describe the version that was found last. */
-class LoadedKeys implements KeyState {
-  readonly versions = new Map<string, StampedResult | null>();
-  readonly nowMs: number;
-  readonly valueBytesMax: number;
-  readonly isLedger: () => boolean;
-  readonly store: KeyState["store"] = this;
-  valueBytes: Uint8Array = EMPTY_BYTES;
-  readonly valueStart = 0;
-  valueEnd = 0;
-  expiryMs = 0;
-  stampHigh = 0;
-  stampLow = 0;
-
-  constructor(nowMs: number, valueBytesMax: number, isLedger: () => boolean) {
-    this.nowMs = nowMs;
-    this.isLedger = isLedger;
-    this.valueBytesMax = valueBytesMax;
-  }
-
-  isPresentAt(key: Uint8Array): boolean {
-    return this.isPresentAs(byteString(key));
-  }
-
-  isPresentAs(name: string): boolean {
-    const version = this.versions.get(name);
-    assert(version !== undefined, "a key is loaded before it is read");
-    if (version === null) return false;
-    this.valueBytes = version.value;
-    this.valueEnd = version.valueBytes;
-    this.expiryMs = version.expiryMs;
-    this.stampHigh = version.stampHigh;
-    this.stampLow = version.stampLow;
-    return isVisible(VersionKind.value, version.expiryMs, this.nowMs);
-  }
-
-  presentValue(): Uint8Array {
-    return this.valueBytes;
-  }
-
-  byteAt(offset: number): number {
-    return this.valueBytes[offset]!;
-  }
-
-  changingValue(): ChangingValue {
-    return ChangingValue.of(this.valueBytes, 0, this.valueEnd);
-  }
 }

@@ -19,8 +19,21 @@ export const NoticeKind = { key: 1, change: 2, emptied: 3 } as const;
 const KEY_EVENTS = [
   ...(["set", "del", "expire", "persist", "expired", "incrby", "incrbyfloat", "append", "setrange", "setbit"] as const),
   ...(["rename_from", "rename_to", "copy_to"] as const),
+  ...(["hset", "hdel", "hincrby", "hincrbyfloat", "lpush", "rpush", "lpop", "rpop", "linsert", "lset"] as const),
+  ...(["lrem", "ltrim", "sortstore", "sadd", "srem", "spop", "sinterstore", "sunionstore", "sdiffstore"] as const),
+  ...(["zadd", "zincr", "zrem", "zremrangebyscore", "zremrangebyrank", "zremrangebylex", "zpopmin"] as const),
+  ...(["zpopmax", "zinterstore", "zunionstore", "zdiffstore", "zrangestore", "georadiusstore"] as const),
+  ...(["geosearchstore", "xadd", "xtrim", "xdel", "xsetid", "xgroup-create", "xgroup-setid"] as const),
+  ...(["xgroup-destroy", "xgroup-createconsumer", "xgroup-delconsumer", "pfadd", "restore"] as const),
 ];
 export type KeyEvent = (typeof KEY_EVENTS)[number];
+
+const EVENT_CODES = new Map(KEY_EVENTS.map((event, i) => [event, String.fromCharCode(i + 1)]));
+
+/** Commands on collections name their events themselves. A list of events is a string of these characters. */
+export function eventCode(event: KeyEvent): string {
+  return EVENT_CODES.get(event)!;
+}
 
 /** The key had no value. Set only with `Want.newKeys`. */
 export const IS_NEW = 1;

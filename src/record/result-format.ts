@@ -18,6 +18,8 @@
  *                 metadata was asked for)
  *    13 written   stamp high u32, stamp low u32, the result of the write
  *    14 page      as 6, then keys with an expiry u32, their mean time to live u64
+ *    15 reply     collections/reply-format.ts
+ *    16 typed     u8 kind of a collection, then its version or stamped
  *
  * Little-endian. An error's code is sent as text: nodes of different versions agree on names, not on numbers.
  */
@@ -25,6 +27,7 @@ import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { isErrorCode } from "../core/errors.ts";
+import { decodeReply, encodeReply } from "./collections/reply-format.ts";
 import {
   type EntriesResult,
   NIL,
@@ -37,6 +40,7 @@ import {
   type ScanEntry,
   type StampedResult,
 } from "./result.ts";
+import { isCollection } from "./version.ts";
 
 const KIND_OK = 1;
 const KIND_NIL = 2;
@@ -53,6 +57,8 @@ const KIND_RESULTS = 11;
 const KIND_STAMPED = 12;
 const KIND_WRITTEN = 13;
 const KIND_PAGE_WITH_EXPIRIES = 14;
+const KIND_REPLY = 15;
+const KIND_TYPED = 16;
 /**
  * Nesting of results: `written` may contain those of a transaction, and these may contain those of an inner
  * transaction.
@@ -77,7 +83,12 @@ export function encodeResult(result: Result, into: ByteWriter): void {
       into.u8(KIND_BYTES);
       into.blob(result.bytes);
       return;
+    case "reply":
+      into.u8(KIND_REPLY);
+      encodeReply(result.reply, into);
+      return;
     case "version":
+      encodeType(result.type, into);
       into.u8(KIND_VERSION);
       into.u32(result.valueBytes);
       into.u64(result.expiryMs);
@@ -97,6 +108,7 @@ export function encodeResult(result: Result, into: ByteWriter): void {
       for (const inner of result.results) encodeResult(inner, into);
       return;
     case "stamped":
+      encodeType(result.type, into);
       into.u8(KIND_STAMPED);
       into.u32(result.stampHigh);
       into.u32(result.stampLow);
@@ -138,6 +150,10 @@ export function decodeResult(from: ByteReader, depth = 0): Result {
       return { kind: "bytes", bytes: from.blob() };
     case KIND_VERSION:
       return { kind: "version", valueBytes: from.u32(), expiryMs: from.u64(), value: from.blob() };
+    case KIND_REPLY:
+      return { kind: "reply", reply: decodeReply(from) };
+    case KIND_TYPED:
+      return decodeTyped(from);
     case KIND_PAGE:
       return decodePage(from);
     case KIND_PAGE_WITH_EXPIRIES:
@@ -157,6 +173,17 @@ export function decodeResult(from: ByteReader, depth = 0): Result {
     default:
       throw from.invalid(`a result of unknown kind ${kind}`);
   }
+}
+
+function encodeType(type: number | undefined, into: ByteWriter): void {
+  if (type !== undefined) into.u16(KIND_TYPED | (type << 8));
+}
+
+function decodeTyped(from: ByteReader): Result {
+  const [type, kind] = [from.u8(), from.u8()];
+  if (!isCollection(type) || (kind !== KIND_STAMPED && kind !== KIND_VERSION)) throw from.invalid("a misplaced type");
+  if (kind === KIND_STAMPED) return { ...decodeStamped(from), type };
+  return { kind: "version", type, valueBytes: from.u32(), expiryMs: from.u64(), value: from.blob() };
 }
 
 function encodePage(page: PageResult, into: ByteWriter): void {

@@ -6,13 +6,16 @@ import type { ErrorCode } from "../core/errors.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { type DurabilityLevel, durabilityLevel, SYNC } from "../core/durability.ts";
 import type { KeyCount } from "./key-count.ts";
-import type { FoundVersion } from "./version.ts";
+import type { Reply } from "./collections/reply-format.ts";
+import type { CollectionKind, FoundVersion } from "./version.ts";
 
 export type Result =
   | OkResult
   | { readonly kind: "nil" }
   | { readonly kind: "integer"; readonly value: bigint }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array }
+  /** The result of a command on collections. */
+  | { readonly kind: "reply"; readonly reply: Reply }
   | VersionResult
   | PageResult
   | EntriesResult
@@ -39,6 +42,8 @@ export interface OkResult {
 /** An existing key. `value` is empty if only the metadata was requested. */
 export interface VersionResult {
   readonly kind: "version";
+  /** Only for a collection. `valueBytes` is then the size of the whole, and `value` at most its head. */
+  readonly type?: CollectionKind | undefined;
   readonly valueBytes: number;
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
@@ -117,6 +122,8 @@ export interface ResultsResult {
 /** An existing key, with the stamp of the command that wrote it. No other version of the key has the same stamp. */
 export interface StampedResult {
   readonly kind: "stamped";
+  /** As in `VersionResult`. */
+  readonly type?: CollectionKind | undefined;
   readonly stampHigh: number;
   readonly stampLow: number;
   readonly valueBytes: number;

@@ -14,6 +14,7 @@
  *                   2 read of the metadata blob key
  *                   3 write                blob: a command (command-format.ts) whose checksum, origin, stamp and
  *                                          bucket are 0: those of the transaction apply
+ *                   4 read of collections  blob key, blob call (collections/call-format.ts)
  *
  * A blob is a u32 length and its bytes; little-endian. Numbers are persisted: never reuse one. A write may itself be a
  * transaction, whose conditions apply only to its own operations. An inner transaction cannot contain another.
@@ -48,10 +49,12 @@ export type Condition = KeyIn &
     | { readonly kind: "untouched"; readonly mark: bigint }
   );
 
-/** Result: version or nil. */
+/** Result: version or nil; with a query, reply. */
 interface ReadOperation extends KeyIn {
   readonly kind: "read";
   readonly metadataOnly: boolean;
+  /** A reading command on collections, which may use further keys. */
+  readonly query?: Uint8Array | undefined;
 }
 
 /** A command on one key, or `rename`, `copy`, or a `transaction` whose value is an encoded one. `expiryMs` 0: none. */
@@ -101,6 +104,7 @@ const CONDITION_KINDS = { absent: 1, present: 2, stamp: 3, value: 4, untouched: 
 const OPERATION_READ = 1;
 const OPERATION_READ_METADATA = 2;
 const OPERATION_WRITE = 3;
+const OPERATION_QUERY = 4;
 /** A kind and an empty blob. */
 const ITEM_BYTES_MIN = 5;
 const KEPT_BYTES = 64 * 1024;
@@ -240,8 +244,10 @@ function decodeCondition(from: ByteReader): Condition {
 
 function encodeOperation(operation: TransactionOperation, into: ByteWriter): void {
   if (operation.kind === "read") {
-    into.u8(operation.metadataOnly ? OPERATION_READ_METADATA : OPERATION_READ);
-    into.blob(operation.key);
+    const { key, metadataOnly, query } = operation;
+    into.u8(query !== undefined ? OPERATION_QUERY : metadataOnly ? OPERATION_READ_METADATA : OPERATION_READ);
+    into.blob(key);
+    if (query !== undefined) into.blob(query);
     return;
   }
   const { type, modifiers, key, value, expiryMs } = operation;
@@ -255,6 +261,8 @@ function decodeOperation(from: ByteReader): EncodedOperation {
     case OPERATION_READ:
     case OPERATION_READ_METADATA:
       return { kind: "read", key: from.blob(), metadataOnly: kind === OPERATION_READ_METADATA };
+    case OPERATION_QUERY:
+      return { kind: "read", key: from.blob(), metadataOnly: false, query: from.blob() };
     case OPERATION_WRITE:
       return { kind: "write", command: checkedCommand(from) };
     default:

@@ -10,9 +10,26 @@ import { compareStamps, type Stamp } from "../core/stamp.ts";
 
 /**
  * A `pointer` occurs only in tables: its value is the place of the real value (storage/values/value-pointer-format.ts).
+ * The value of a collection is its head (collections/head-format.ts). Tables use bits 2 to 4 for their own flags.
  */
-export const VersionKind = { value: 1, tombstone: 2, pointer: 3 } as const;
+const COLLECTION_KINDS = { hash: 0x21, list: 0x41, set: 0x61, zset: 0x81, stream: 0xa1 } as const;
+export const VersionKind = { value: 1, tombstone: 2, pointer: 3, ...COLLECTION_KINDS } as const;
 export type VersionKind = (typeof VersionKind)[keyof typeof VersionKind];
+export type CollectionKind = (typeof COLLECTION_KINDS)[keyof typeof COLLECTION_KINDS];
+/** The names of Redis's TYPE. */
+export type TypeName = "string" | keyof typeof COLLECTION_KINDS;
+
+const TYPE_NAMES = new Map<number, TypeName>(
+  Object.entries(COLLECTION_KINDS).map(([name, kind]) => [kind, name as TypeName]),
+);
+
+export function isCollection(kind: number): kind is CollectionKind {
+  return kind > VersionKind.pointer;
+}
+
+export function typeName(kind: number | undefined): TypeName {
+  return TYPE_NAMES.get(kind ?? 0) ?? "string";
+}
 
 /**
  * A cursor over versions in internal-key order. Fields describe the current version and stay valid until the next

@@ -7,7 +7,7 @@
  * writes may be staged (companion-writes.ts). Shard thread.
  */
 import { assert } from "../core/assert.ts";
-import { copyBytes } from "../core/bytes/bytes.ts";
+import { copyBytes, writeLatin1 } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { type BucketId, SYSTEM_BUCKET } from "../core/ids.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
@@ -16,12 +16,17 @@ import { NewVersion } from "../bridge/memtable/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { CommandReader } from "../record/command-format.ts";
 import type { KeyPlace, WritePlace } from "../record/system/commit-lists-format.ts";
-import { FOREIGN_ORIGIN, isVisible } from "../record/version.ts";
+import { decodePatch, isPatch, type Patch } from "../record/collections/patch-format.ts";
+import { FOREIGN_ORIGIN, isCollection, isVisible } from "../record/version.ts";
 import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./store/fences.ts";
-import type { KeyContext } from "../keys/key-context.ts";
+import { type KeyContext, Refusal, WRONG_TYPE } from "../keys/key-context.ts";
+import { storedPage, writePatch } from "./collection-versions.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
+
+/** One for the thread. */
+const NAME = new Uint8Array(1024);
 
 export class CommandContext implements KeyContext {
   readonly command = new CommandReader();
@@ -59,13 +64,37 @@ export class CommandContext implements KeyContext {
   }
 
   isPresent(): boolean {
+    const isPresent = this.exists();
+    if (isPresent && isCollection(this.store.kind)) throw new Refusal(WRONG_TYPE);
+    return isPresent;
+  }
+
+  exists(): boolean {
     const { bucket, bytes, keyStart, keyEnd } = this.command;
     return this.#find(bucket, bytes, keyStart, keyEnd);
   }
 
-  /** Like `isPresent`, for any key. */
+  /** Like `exists`, for any key. */
   isPresentAt(key: Uint8Array, bucket = this.command.bucket): boolean {
     return this.#find(bucket, key, 0, key.length);
+  }
+
+  isPresentAs(name: string): boolean {
+    const bytes = name.length > NAME.length ? new Uint8Array(name.length) : NAME;
+    writeLatin1(name, bytes, 0);
+    return this.#find(this.command.bucket, bytes, 0, name.length);
+  }
+
+  page(_key: string, id: string, number: number): string | null {
+    return storedPage(this.store, this.command.bucket, id, number);
+  }
+
+  areTogether(): boolean {
+    return true;
+  }
+
+  seed(): readonly [number, number] {
+    return [this.command.stampHigh, this.command.stampLow];
   }
 
   isLedger(): boolean {
@@ -113,7 +142,11 @@ export class CommandContext implements KeyContext {
   rewrite(expiryMs: number): boolean {
     const { store, command } = this;
     const byteCount = store.valueEnd - store.valueStart;
-    if (byteCount < store.longBytes) return this.put(store.valueBytes, store.valueStart, store.valueEnd, expiryMs);
+    if (byteCount < store.longBytes || isCollection(store.kind)) {
+      const version = this.#versionOfKey().setValue(store.valueBytes, store.valueStart, store.valueEnd, expiryMs);
+      version.kind = store.kind;
+      return store.write(version);
+    }
     if (!store.hasRoomInstead(true, command.keyEnd - command.keyStart + byteCount)) return false;
     this.set(command.bucket, command.key(), store.changingValue(), expiryMs);
     return true;
@@ -158,11 +191,19 @@ export class CommandContext implements KeyContext {
     assert(this.store.write(version), "the caller has checked that there is room");
   }
 
+  /** Writes a version with its pages. The caller has asked `hasRoom`. */
+  setPatch(key: Uint8Array, patch: Patch, expiryMs: number): void {
+    const { bucket } = this.command;
+    const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
+    writePatch(this.store, version, patch, expiryMs);
+  }
+
   /** Like `set`, with the stamp that another shard has given to a transaction. */
   setAt(stamp: Stamp, key: KeyPlace, keyHash: number, { value, expiryMs, cause }: WritePlace): void {
     const version = this.#versionOf(key.bucket, key.bytes, key.start, key.end, keyHash);
     this.store.readPoints.noteCommitted(stamp, key.bucket, key);
     version.setStamp(stamp.high, stamp.low, FOREIGN_ORIGIN);
+    if (value !== null && isPatch(cause)) return writePatch(this.store, version, decodePatch(value), expiryMs);
     version.cause = cause;
     if (value === null) version.setTombstone();
     else version.setValue(value.bytes, value.start, value.end, expiryMs);

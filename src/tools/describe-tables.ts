@@ -33,11 +33,7 @@ import { ownerFields } from "./describe-log.ts";
 
 type Position = Pick<ManifestEdit, "nextFileNumber" | "flushed">;
 
-const KIND_NAMES = {
-  [VersionKind.value]: "value",
-  [VersionKind.tombstone]: "tombstone",
-  [VersionKind.pointer]: "pointer",
-};
+const KIND_NAMES = Object.fromEntries(Object.entries(VersionKind).map(([name, kind]) => [kind, name]));
 const FRAME_NAMES = ["", "snapshot", "edit", "proof"] as const;
 
 /** `withEntries` adds the versions in its blocks. */
@@ -85,7 +81,7 @@ function versionFields(cursor: BlockCursor): FilePart["fields"] {
   const { bucket, key, value } = cursor;
   const companion = companionKindOf(bucket);
   return {
-    kind: KIND_NAMES[kind],
+    kind: KIND_NAMES[kind] ?? String(kind),
     bucket,
     ...(companion === undefined ? {} : { companion: `${companion.name} of ${owningBucket(bucket)}` }),
     key: escapeBytes(key),

@@ -8,7 +8,7 @@
  *   set         *<n>             ~<n>
  *   verbatim    $…               =<n> txt:…
  */
-import { concatBytes, copyBytes, EMPTY_BYTES, utf8 } from "../core/bytes/bytes.ts";
+import { concatBytes, copyBytes, EMPTY_BYTES, utf8, writeLatin1 } from "../core/bytes/bytes.ts";
 import type { BufferPool } from "./buffer-pool.ts";
 
 export type RespVersion = 2 | 3;
@@ -16,6 +16,7 @@ export type RespVersion = 2 | 3;
 const CR = 0x0d;
 const LF = 0x0a;
 const PLUS = 0x2b;
+const COMMA = 0x2c;
 const MINUS = 0x2d;
 const COLON = 0x3a;
 const DOLLAR = 0x24;
@@ -145,6 +146,20 @@ export class RespWriter {
     copyBytes(bytes, start, end, this.bytes, this.length);
     this.length += byteCount;
     this.#lineEnd();
+  }
+
+  /** A string with one character for each byte. */
+  bulkLatin1(characters: string): void {
+    this.#number(DOLLAR, characters.length, characters.length + 2);
+    writeLatin1(characters, this.bytes, this.length);
+    this.length += characters.length;
+    this.#lineEnd();
+  }
+
+  /** `text` is the number as Redis prints it. */
+  double(text: string): void {
+    if (this.version === 2) this.bulkLatin1(text);
+    else this.#line(COMMA, text);
   }
 
   bulkText(text: string): void {

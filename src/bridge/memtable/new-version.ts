@@ -25,6 +25,8 @@ export class NewVersion<Pages extends ValuePages = ValuePages> {
   origin = 0;
   /** The CommandType of the operation that has made it, for observers. It is not stored. */
   cause = 0;
+  /** The keyspace events of commands on collections (`eventCode`), for observers too. */
+  events = "";
   kind: VersionKind = VersionKind.value;
   expiryMs = 0;
   valueBytes: Uint8Array = EMPTY_BYTES;
@@ -52,6 +54,7 @@ export class NewVersion<Pages extends ValuePages = ValuePages> {
     copy.setStamp(this.stampHigh, this.stampLow, this.origin).setValue(value, 0, value.length, this.expiryMs);
     copy.kind = this.kind;
     copy.cause = this.cause;
+    copy.events = this.events;
     return copy;
   }
 
@@ -86,6 +89,7 @@ export class NewVersion<Pages extends ValuePages = ValuePages> {
 
   setValue(bytes: Uint8Array, start: number, end: number, expiryMs: number): this {
     this.kind = VersionKind.value;
+    this.events = "";
     this.expiryMs = expiryMs;
     this.valueBytes = bytes;
     this.valueStart = start;

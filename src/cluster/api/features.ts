@@ -13,6 +13,7 @@ import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { JSON_FEATURE } from "../../keys/json/documents.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
+import { COLLECTIONS_FEATURE } from "../../record/collections/call-format.ts";
 
 /** Persisted and sent to peers; a number is never reused. */
 export const Feature = {
@@ -72,6 +73,8 @@ export const Feature = {
   keyCounts: 30,
   /** A follower sends the scripts of a bucket in one shard to its leader. */
   leaderScripts: 31,
+  /** Hashes, lists, sets, sorted sets and streams: their commands, reads, results, events and tables. */
+  collections: COLLECTIONS_FEATURE,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

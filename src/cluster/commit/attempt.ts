@@ -70,10 +70,11 @@ const OUTLIVED = errorResult("UNAVAILABLE", "the transaction could not keep its 
 
 /**
  * `again`: nothing was done, and another attempt may succeed. `fencedIn`: a shard that has refused the id of a bucket.
+ * `needsLocks`: holds are not enough for these reads.
  */
 export type Ending =
   | { readonly kind: "done"; readonly result: Result }
-  | { readonly kind: "again"; readonly cause: Result; readonly fencedIn?: number };
+  | { readonly kind: "again"; readonly cause: Result; readonly fencedIn?: number; readonly needsLocks?: boolean };
 
 export interface AttemptTerms {
   readonly node: RoutingParts;

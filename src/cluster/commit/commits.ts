@@ -179,7 +179,7 @@ export class Commits {
   ): Steps<Result> {
     const node = this.#node;
     const deadlineMs = node.time.monotonicMs() + timeoutMs;
-    const { isUnlogged } = task;
+    let { isUnlogged } = task;
     const once = task.options?.once;
     const growths = new Map<string, Map<string, number>>();
     for (let tries = 0, fencedIn: number | undefined; ordering?.hasEnded !== true; tries++) {
@@ -207,6 +207,7 @@ export class Commits {
       if (ending.kind === "done") return ending.result;
       if (node.time.monotonicMs() >= deadlineMs) return ending.cause;
       fencedIn = ending.fencedIn;
+      if (ending.needsLocks === true) isUnlogged = false;
       this.#counts.transactions_repeated += 1;
       if (tries > 0) yield (resume) => node.time.after(PAUSE_MS, resume);
     }

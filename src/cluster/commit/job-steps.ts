@@ -3,16 +3,18 @@
  */
 import { assert } from "../../core/assert.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
 import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
-import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
+import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
 import { isLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
+import { executeWithPages, surroundingsOf } from "./page-steps.ts";
 import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
@@ -44,7 +46,9 @@ export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => S
   const refusal = (yield* attempt.lock(parts)) ?? (attempt.isUnlogged ? yield* attempt.release() : null);
   if (refusal !== null) return refusal;
   const result = yield* evaluate();
-  if (attempt.isUnlogged) return done(result);
+  // Holds end before the pages are read, so a collection may have changed meanwhile.
+  if (attempt.isUnlogged)
+    return result === INCOMPLETE ? { kind: "again", cause: result, needsLocks: true } : done(result);
   if (!attempt.fits(parts)) return done(TOO_LARGE);
   if (outgrowsLocks(attempt, parts)) return AGAIN;
   const byteCount = parts.reduce((sum, part) => sum + partBytes(part), 0);
@@ -75,14 +79,19 @@ export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob
  * client.
  */
 export function* evaluateJob(
-  { node, nowMs, valueBytesMax }: Attempt,
+  { node, nowMs, valueBytesMax, isUnlogged }: Attempt,
   plan: Plan,
   job: CommitJob,
   keys: readonly PlannedKey[] = plan.keys,
 ): Steps<Result> {
   if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
   const { aheadMs } = node.time;
-  const workspace = new Workspace(nowMs - aheadMs, valueBytesMax, (name) => isLedger(node.catalog.ref(name)));
+  const workspace = new Workspace(
+    nowMs - aheadMs,
+    valueBytesMax,
+    (name) => isLedger(node.catalog.ref(name)),
+    surroundingsOf(node),
+  );
   const nextTurn = (resume: () => void): void => node.later(resume);
   let count = 0;
   for (const { ref, key, wanted, part, position } of keys) {
@@ -92,7 +101,11 @@ export function* evaluateJob(
   }
   const evaluation = job.evaluate(workspace);
   let step = evaluation.next();
-  for (; step.done !== true; step = evaluation.next()) if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+  while (step.done !== true) {
+    step = evaluation.next(step.value === null ? NIL : yield* executeWithPages(node, workspace, ...step.value));
+    if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+  }
+  if (isUnlogged && workspace.isIncomplete) return INCOMPLETE;
   const earlierCounts = plan.parts.map(({ writes }) => writes.length);
   for (const { bucket, key, value, expiryMs, cause } of step.value.kind === "error" ? [] : workspace.writes()) {
     const planned = plan.find(bucket, key);
@@ -141,10 +154,10 @@ function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
 /** The stamp is 0 unless it was wanted. */
 function versionIn(found: Result, aheadMs: number): StampedResult | null {
   if (found.kind !== "stamped" && found.kind !== "version") return null;
-  const { valueBytes, value } = found;
+  const { type, valueBytes, value } = found;
   const stampHigh = found.kind === "stamped" ? found.stampHigh : 0;
   const stampLow = found.kind === "stamped" ? found.stampLow : 0;
-  return { kind: "stamped", stampHigh, stampLow, valueBytes, expiryMs: expiryBy(found.expiryMs, aheadMs), value };
+  return { kind: "stamped", type, stampHigh, stampLow, valueBytes, expiryMs: expiryBy(found.expiryMs, aheadMs), value };
 }
 
 /** The keys in a range, over all shards. */

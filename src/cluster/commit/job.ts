@@ -4,6 +4,7 @@
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { answersValue, writeRow } from "../../keys/command-table.ts";
 import { transactionKeys } from "../../keys/command-keys.ts";
+import { callKeys } from "../../keys/collections/commands.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
@@ -23,6 +24,8 @@ import type { WriteOptions } from "../api/write.ts";
 /** One use of a key. The bucket is a name. */
 export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };
 
+type BucketOperation = readonly [bucket: string, operation: TransactionOperation];
+
 export interface CommitJob {
   /** The first key determines the home shard. A key may occur several times. */
   uses(): Iterable<KeyUse>;
@@ -36,8 +39,11 @@ export interface CommitJob {
   readonly options: WriteOptions | undefined;
   /** Whether it may share a commit with others (merge-queue.ts). */
   readonly isMergeable: boolean;
-  /** Yields after each operation, so that a long one can be interrupted. After an error nothing is written. */
-  evaluate(workspace: Workspace): Iterator<void, Result>;
+  /**
+   * Yields each operation for the caller to execute, and gets its result. So a long job can be interrupted, and an
+   * operation can wait for pages. After an error nothing is written.
+   */
+  evaluate(workspace: Workspace): Iterator<BucketOperation | null, Result, Result>;
 }
 
 /** Work that runs with its keys locked. The bytes of the keys must not change until it is answered. */
@@ -123,7 +129,7 @@ export function lockedJob(work: LockedWork): CommitJob {
     options: undefined,
     isMergeable: false,
     *evaluate(workspace) {
-      yield;
+      yield null;
       const result = work.run(workspace);
       return workspace.excess ?? result;
     },
@@ -134,14 +140,13 @@ function* evaluate(
   workspace: Workspace,
   bucket: string,
   { conditions, operations, isBulk }: Transaction,
-): Generator<void, Result> {
+): Generator<BucketOperation, Result, Result> {
   if (!conditions.every((condition) => workspace.holds(bucket, condition))) return CONFLICT;
   const results: Result[] = [];
   for (const operation of operations) {
-    results.push(workspace.execute(bucket, operation));
+    results.push(yield [bucket, operation]);
     const excess = isBulk === true ? null : workspace.excess;
     if (excess !== null) return excess;
-    yield;
   }
   return { kind: "results", results };
 }
@@ -165,7 +170,9 @@ function* usesOf(ownBucket: string, { conditions, operations }: Transaction): Ge
   for (const operation of operations) {
     const bucket = operation.bucket ?? ownBucket;
     if (operation.kind === "read") {
-      yield sharedUse(bucket, operation.key, operation.metadataOnly ? Wanted.metadata : Wanted.value);
+      const wanted = operation.metadataOnly ? Wanted.metadata : Wanted.value;
+      if (operation.query === undefined) yield sharedUse(bucket, operation.key, wanted);
+      else for (const key of callKeys(rangeOf(operation.query))) yield sharedUse(bucket, key, wanted);
       continue;
     }
     const { type, modifiers, key, value, expiryMs, toBucket = bucket } = operation;

@@ -4,6 +4,8 @@
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { isPatch, measurePatch, PATCHED_PAGE_BYTES } from "../../record/collections/patch-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import type { EncodedList, LockedKey, LockedRange, PartWrite } from "../../record/system/commit-lists-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -152,6 +154,9 @@ export function partBytes({ keys, ranges, writes }: Part): number {
   let byteCount = -(keys[0]?.key.length ?? 0);
   for (const { key } of keys) byteCount += key.length + KEY_OVERHEAD_BYTES;
   for (const { low, high } of ranges) byteCount += low.length + (high?.length ?? 0) + KEY_OVERHEAD_BYTES;
-  for (const { value } of writes) byteCount += value?.length ?? 0;
+  for (const { value, cause } of writes) {
+    byteCount += value?.length ?? 0;
+    if (value !== null && isPatch(cause)) byteCount += measurePatch(rangeOf(value)).pageCount * PATCHED_PAGE_BYTES;
+  }
   return byteCount;
 }

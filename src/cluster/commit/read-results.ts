@@ -42,7 +42,7 @@ export function ownedResult(result: Result): Result {
     return result.result.kind === "results" ? { ...result, result: ownedResult(result.result) } : result;
   if (result.kind === "bytes") return { kind: "bytes", bytes: slabCopy(result.bytes) };
   if (result.kind === "stamped") return { ...result, value: slabCopy(result.value) };
-  if (result.kind !== "version") return result;
+  if (result.kind !== "version" || result.type !== undefined) return result;
   const value =
     result instanceof ValueInPlace
       ? copyOf({ bytes: result.source, start: result.start, end: result.end })

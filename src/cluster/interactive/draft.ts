@@ -1,10 +1,14 @@
 /** Runs the operations of one attempt of a transaction in its overlay, within its limits. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
 import { type BucketKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
+import { replyBytes } from "../../record/collections/reply-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { isLedger } from "../api/request.ts";
+import { executeWithPages, surroundingsOf } from "../commit/page-steps.ts";
+import type { Steps } from "../commit/steps.ts";
+import { conflict } from "./read-set.ts";
 import { type Host, KEY_COST_BYTES } from "./host.ts";
 
 const BUCKETS_MAX = 256;
@@ -23,13 +27,16 @@ export class Draft {
   constructor(host: Host) {
     this.#host = host;
     // The shards judge the expiry of stored keys, and `#run` that of new ones.
-    this.overlay = new Overlay(LONG_AGO_MS, host.node.commonValueBytesMax, (name) =>
-      isLedger(host.coordinator.buckets.ref(name)),
+    this.overlay = new Overlay(
+      LONG_AGO_MS,
+      host.node.commonValueBytesMax,
+      (name) => isLedger(host.coordinator.buckets.ref(name)),
+      { ...surroundingsOf(host.node), clockMs: () => host.coordinator.wallMs() },
     );
   }
 
   get heldBytes(): number {
-    return this.#loadedBytes + this.overlay.writtenBytes;
+    return this.#loadedBytes + this.overlay.pageBytes + this.overlay.writtenBytes;
   }
 
   /**
@@ -56,17 +63,17 @@ export class Draft {
   }
 
   load({ bucket, key }: BucketKey, version: StampedResult | null): void {
-    this.#loadedBytes += KEY_COST_BYTES + key.length + (version?.valueBytes ?? 0);
+    this.#loadedBytes += KEY_COST_BYTES + key.length + (version?.value.length ?? 0);
     this.overlay.load(bucket, key, version);
   }
 
   /** As `InteractiveTransaction.execute`. `onWrite` gets each key that may change. Throws TOO_LARGE. */
-  execute(
+  *execute(
     bucket: string,
     groups: readonly Transaction[],
     resultBytesMax: number,
     onWrite: (key: BucketKey) => void,
-  ): readonly Result[] {
+  ): Steps<readonly Result[]> {
     const valueBytesMax = this.#host.node.commonValueBytesMax;
     const all: Result[] = [];
     let byteCount = 0;
@@ -76,10 +83,12 @@ export class Draft {
       const results: Result[] = [];
       byteCount += RESULT_BYTES;
       for (const operation of isMet ? operations : []) {
-        const result = this.#run(bucket, operation, onWrite);
+        const result = yield* this.#run(bucket, operation, onWrite);
+        if (this.overlay.isIncomplete) throw conflict();
         results.push(result);
         if (result.kind === "version") byteCount += result.value.length;
         else if (result.kind === "bytes") byteCount += result.bytes.length;
+        else if (result.kind === "reply") byteCount += replyBytes(result.reply);
         if (byteCount > resultBytesMax + RESULT_BYTES + 4 * valueBytesMax)
           throw new EnvelopeError("TOO_LARGE", "a command reads more than four of the longest values");
       }
@@ -88,14 +97,19 @@ export class Draft {
     return all;
   }
 
-  #run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Result {
-    if (operation.kind === "read") return this.overlay.execute(bucket, operation);
+  *#run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Steps<Result> {
     const { coordinator, node } = this.#host;
+    if (operation.kind === "read") return yield* executeWithPages(node, this.overlay, bucket, operation);
     for (const key of keysOf(bucket, operation)) onWrite(key);
     const { expiryMs, key } = operation;
     const ref = coordinator.buckets.ref(bucket);
     const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
-    const result = this.overlay.execute(bucket, isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation);
+    const result = yield* executeWithPages(
+      node,
+      this.overlay,
+      bucket,
+      isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation,
+    );
     if (this.overlay.writtenBytes <= node.commonValueBytesMax) return result;
     throw new EnvelopeError(
       "TOO_LARGE",

@@ -177,7 +177,7 @@ export class OpenTransaction implements InteractiveTransaction {
       raftBucket(this.#host, bucket);
       for (const [i, key] of keys.entries()) this.#openDraft().load(key, found[i]!);
     }
-    const results = this.#openDraft().execute(bucket, groups, resultBytesMax, (key) =>
+    const results = yield* this.#openDraft().execute(bucket, groups, resultBytesMax, (key) =>
       this.#locks.want({ ...key, isExclusive: true }),
     );
     return { kind: "results", results };

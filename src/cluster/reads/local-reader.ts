@@ -21,12 +21,13 @@ import type { Clock } from "../../env/clock.ts";
 import { answerQuery } from "../../keys/query.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { NIL, type Result, stampedResult, ValueInPlace } from "../../record/result.ts";
-import { VersionKind } from "../../record/version.ts";
+import { isCollection, VersionKind } from "../../record/version.ts";
 import type { Proof, Waiter } from "../api/request.ts";
 import type { DiskRequests } from "../link/disk-requests.ts";
 import { PendingReads, type ReadGate } from "./pending-reads.ts";
 import type { Proposer } from "../writes/proposer.ts";
 import { type GatheredRead, type KeyRead, ReadBatch, type ReadTerms } from "./read-batch.ts";
+import { HeadReads } from "./head-reads.ts";
 import { ReadOrder } from "./read-order.ts";
 import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
@@ -59,6 +60,7 @@ export class LocalReader {
   readonly #reads = new PendingReads();
   readonly #order = new ReadOrder(this.#reads);
   readonly #rows: RowCache;
+  readonly #heads: HeadReads;
   /** Statistics: reads of single keys answered from memory, and by the shard. */
   memoryCount = 0;
   shardCount = 0;
@@ -84,6 +86,7 @@ export class LocalReader {
     this.#raft = raft;
     this.#port = port;
     this.#rows = new RowCache(port, port.rowCacheBytes ?? 0);
+    this.#heads = new HeadReads(port);
     this.#clock = clock;
     this.#proposer = proposer;
     this.#disk = disk;
@@ -200,11 +203,18 @@ export class LocalReader {
       // A key that expired after the read's limit is left to the shard, which knows the last applied stamp.
       const isClear = !hasExpired || expiryMs <= this.#limitMs(read, hash);
       if (isClear && (found !== null || row !== null || state.missIsFinal)) {
-        this.memoryCount += 1;
-        if (onLease) gate = this.#gateAfterLease();
-        if (row === null || hasExpired) this.#answer(read, hasExpired ? null : found, gate);
-        else this.#answerRow(read, row, gate);
-        return gate === null;
+        const isHead = found !== null && !hasExpired && isCollection(found.kind);
+        const ofCollection = isHead
+          ? this.#heads.read(found, read, this.#proposer.readingMs(this.#clock.wallMs()))
+          : NIL;
+        if (ofCollection !== null) {
+          this.memoryCount += 1;
+          if (onLease) gate = this.#gateAfterLease();
+          if (isHead) this.#deliver(read, ofCollection, gate);
+          else if (row === null || hasExpired) this.#answer(read, hasExpired ? null : found, gate);
+          else this.#answerRow(read, row, gate);
+          return gate === null;
+        }
       }
     }
     this.shardCount += 1;
@@ -288,11 +298,8 @@ export class LocalReader {
     return gate;
   }
 
-  #answer(
-    { metadataOnly, isStamped, query, asker, waiter, tag }: GatheredRead,
-    found: MemtableReader | null,
-    gate: ReadGate | null,
-  ): void {
+  #answer(read: GatheredRead, found: MemtableReader | null, gate: ReadGate | null): void {
+    const { metadataOnly, isStamped, query, asker, waiter, tag } = read;
     let result: Result = NIL;
     const isPresent = found !== null && found.kind !== VersionKind.tombstone;
     const answer = isPresent && query !== undefined ? answerQuery(query, found) : null;
@@ -312,19 +319,23 @@ export class LocalReader {
         ? stampedResult(found, value)
         : { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
     }
+    this.#deliver(read, result, gate);
+  }
+
+  #deliver({ waiter, tag }: GatheredRead, result: Result, gate: ReadGate | null): void {
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);
   }
 
-  #answerRow({ metadataOnly, waiter, tag }: GatheredRead, row: ValueInPlace, gate: ReadGate | null): void {
+  #answerRow(read: GatheredRead, row: ValueInPlace, gate: ReadGate | null): void {
+    const { metadataOnly } = read;
     const { source, start, end, valueBytes, expiryMs } = row;
     let result: Result = row;
     if (metadataOnly || gate !== null) {
       const value = metadataOnly ? EMPTY_BYTES : this.#reads.copyOf(source, start, end, gate);
       result = { kind: "version", valueBytes, expiryMs, value };
     }
-    if (gate === null) waiter.resolve(tag, result);
-    else this.#reads.evaluated(waiter, tag, gate, result);
+    this.#deliver(read, result, gate);
   }
 
   #ask(read: ReadRequest, asked: Asked, gate: ReadGate | null, onLease: boolean): void {

@@ -77,5 +77,5 @@ function versionBy(result: VersionResult, aheadMs: number): VersionResult {
   if (result.expiryMs === 0) return result;
   const expiryMs = expiryBy(result.expiryMs, aheadMs);
   if (result instanceof ValueInPlace) return new ValueInPlace(result.source, result.start, result.end, expiryMs);
-  return { kind: "version", valueBytes: result.valueBytes, expiryMs, value: result.value };
+  return { ...result, expiryMs };
 }

@@ -52,6 +52,10 @@ export class ByteReader {
     return this.#view.getUint32(this.skip(4), true);
   }
 
+  f64(): number {
+    return this.#view.getFloat64(this.skip(8), true);
+  }
+
   /** A safe integer of eight bytes; a larger one is refused. */
   u64(): number {
     const value = getU64(this.#view, this.skip(8));

@@ -4,7 +4,7 @@
  * Formats with fixed offsets write through a DataView instead. Any thread, one at a time.
  */
 import { assert } from "../assert.ts";
-import { setU64, utf8 } from "./bytes.ts";
+import { setU64, utf8, writeLatin1 } from "./bytes.ts";
 
 export class ByteWriter {
   /** Replaced when it grows. Only the first `length` bytes are valid. */
@@ -77,6 +77,13 @@ export class ByteWriter {
     const offset = this.reserve(4 + bytes.length);
     this.view.setUint32(offset, bytes.length, true);
     this.bytes.set(bytes, offset + 4);
+  }
+
+  /** The blob of a string with one character for each byte. */
+  latin1(value: string): void {
+    const offset = this.reserve(4 + value.length);
+    this.view.setUint32(offset, value.length, true);
+    writeLatin1(value, this.bytes, offset + 4);
   }
 
   /** u32 count, then each as a blob. */

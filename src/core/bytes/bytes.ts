@@ -44,8 +44,14 @@ function newByteString(bytes: Uint8Array, start: number, end: number): string {
 /** The reverse of `byteString`. */
 export function bytesOfString(characters: string): Uint8Array {
   const bytes = new Uint8Array(characters.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
+  writeLatin1(characters, bytes, 0);
   return bytes;
+}
+
+/** Writes a string with one character for each byte; the caller has made room. */
+export function writeLatin1(characters: string, target: Uint8Array, offset: number): void {
+  if (characters.length > LOOP_BYTES_MAX) Buffer.prototype.latin1Write.call(target, characters, offset);
+  else for (let i = 0; i < characters.length; i++) target[offset + i] = characters.charCodeAt(i);
 }
 
 /** The same bytes as a plain Uint8Array, whose `slice` copies. The `slice` of a Buffer would be a view. */

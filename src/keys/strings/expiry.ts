@@ -39,14 +39,14 @@ export const EXPIRY_WRITES: readonly WriteRow[] = [
 ];
 
 function applyExpire(context: KeyContext): Result | null {
-  if (!context.isPresent()) return integerResult(0);
+  if (!context.exists()) return integerResult(0);
   const { modifiers, expiryMs } = context.command;
   if (!isAllowed(modifiers, context.store.expiryMs, expiryMs)) return integerResult(0);
   return setExpiry(context, expiryMs) ? integerResult(1) : null;
 }
 
 function applyPersist(context: KeyContext): Result | null {
-  if (!context.isPresent() || context.store.expiryMs === 0) return integerResult(0);
+  if (!context.exists() || context.store.expiryMs === 0) return integerResult(0);
   return context.rewrite(0) ? integerResult(1) : null;
 }
 

@@ -45,10 +45,10 @@ function rename(changes: SeveralKeysContext): Result {
   const to = command.value();
   const isGuarded = (command.modifiers & MODIFIER_NX) !== 0;
   if (to.length > KEY_BYTES_LIMIT) return LONG_KEY;
-  if (!changes.isPresent()) return NO_SUCH_KEY;
+  if (!changes.exists()) return NO_SUCH_KEY;
   if (isGuarded && changes.isPresentAt(to)) return integerResult(0);
   if (compareBytes(command.key(), to) !== 0) {
-    copyTo(changes, to);
+    changes.copyTo(to, true);
     changes.remove();
   }
   return isGuarded ? integerResult(1) : OK;
@@ -58,8 +58,8 @@ function copy(changes: SeveralKeysContext): Result {
   const to = changes.command.value();
   const isGuarded = (changes.command.modifiers & MODIFIER_NX) !== 0;
   if (to.length > KEY_BYTES_LIMIT) return LONG_KEY;
-  if (!changes.isPresent() || (isGuarded && changes.isPresentAt(to))) return integerResult(0);
-  copyTo(changes, to);
+  if (!changes.exists() || (isGuarded && changes.isPresentAt(to))) return integerResult(0);
+  changes.copyTo(to, false);
   return integerResult(1);
 }
 
@@ -69,12 +69,6 @@ function combineBits(changes: SeveralKeysContext): Result {
   const result = combinedBits(combination, values);
   if (result.length > changes.valueBytesMax) return TOO_LARGE;
   if (result.length > 0) changes.put(result, 0, result.length, 0);
-  else if (changes.isPresent()) changes.remove();
+  else if (changes.exists()) changes.remove();
   return integerResult(result.length);
-}
-
-/** The command's key exists. */
-function copyTo(changes: SeveralKeysContext, to: Uint8Array): void {
-  changes.isPresent();
-  changes.copyTo(to);
 }

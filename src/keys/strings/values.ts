@@ -60,8 +60,8 @@ function applyPut(context: KeyContext): Result | null {
 
 function applyConditionalPut(context: KeyContext): Result | null {
   const { modifiers, bytes, valueStart, valueEnd } = context.command;
-  const isPresent = context.isPresent();
   const wantsOld = (modifiers & MODIFIER_GET) !== 0;
+  const isPresent = wantsOld ? context.isPresent() : context.exists();
   const old = wantsOld && isPresent ? ({ kind: "bytes", bytes: context.presentValue() } as const) : NIL;
   const forbidden = isPresent ? MODIFIER_NX : MODIFIER_XX;
   if ((modifiers & forbidden) !== 0) return old;
@@ -83,7 +83,7 @@ function applyAppend(context: KeyContext): Result | null {
 }
 
 function applyDelete(context: KeyContext): Result | null {
-  if (!context.isPresent()) return integerResult(0);
+  if (!context.exists()) return integerResult(0);
   return context.remove() ? integerResult(1) : null;
 }
 

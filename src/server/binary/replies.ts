@@ -3,9 +3,11 @@
  * needed for that. It is kept while the operation is under way; the request's bytes are not. Main thread only.
  */
 import { unreachable } from "../../core/assert.ts";
-import { utf8 } from "../../core/bytes/bytes.ts";
+import { bytesOfString, utf8 } from "../../core/bytes/bytes.ts";
 import { type ErrorCode, type Retry, retryOf } from "../../core/errors.ts";
 import { isReadRow } from "../../keys/command-table.ts";
+import { WRONG_TYPE } from "../../keys/key-context.ts";
+import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
 import { finishQuery, type Query } from "../../keys/query.ts";
 import { NIL, type Result, type StampedResult, type VersionResult, type WrittenResult } from "../../record/result.ts";
 import type { ErrorReply, KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
@@ -134,6 +136,8 @@ export function operationReply(form: ReplyForm, result: Result): OperationReply 
       if (form.shape === "call") return { type: "list", items: result.results.map((one) => operationReply(form, one)) };
       // A transaction with only this operation.
       return operationReply(form, result.results[0] ?? NIL);
+    case "reply":
+      return callReply(result.reply);
     case "page":
     case "entries":
       return failure("IO", `unexpected result of an operation on a key: ${result.kind}`);
@@ -163,9 +167,20 @@ export function readRetry(code: ErrorCode): Retry {
 
 function versionReply(form: ReplyForm, found: VersionResult | StampedResult, version: bigint): OperationReply {
   if (form.valueIsConflict) return CONFLICT;
+  if (found.type !== undefined && form.shape !== "metadata") return failure(WRONG_TYPE.code, WRONG_TYPE.message);
   if (form.shape === "field") return fieldReply(found.value, form.path);
   if (form.shape !== "metadata") return valueReply(found.value, found.expiryMs, version);
   return { type: "metadata", valueBytes: found.valueBytes, expiryMs: found.expiryMs, version };
+}
+
+/** The reply of a command on collections, in the shape of RESP2. */
+function callReply(reply: Reply): OperationReply {
+  if (typeof reply === "string") return valueReply(bytesOfString(reply), 0, 0n);
+  if (reply === null) return ABSENT;
+  if (typeof reply !== "object") return { type: "integer", value: BigInt(reply) };
+  if (!isFormed(reply)) return { type: "list", items: reply.map(callReply) };
+  if (reply.form === "status" || reply.form === "double") return callReply(reply.items[0]!);
+  return reply.form === "nullArray" ? ABSENT : callReply(reply.items);
 }
 
 function fieldReply(document: Uint8Array, path: readonly PathStep[]): OperationReply {

@@ -62,8 +62,8 @@ export interface CommandClient {
   timeOf(request: RequestArguments, keyIndex: number): number;
   /** Reads a key; the result in this shape is the reply. */
   read(request: RequestArguments, keyIndex: number, shape: ReplyShape): void;
-  /** Runs a read command on the key in the first argument; its result is the reply. */
-  query(request: RequestArguments, query: Query): void;
+  /** Runs a read command on one key, by default the first argument; its result is the reply. */
+  query(request: RequestArguments, query: Query, keyIndex?: number): void;
   /** Writes a key; the result in this shape is the reply. `valueIndex` 0: the command has no value. */
   write(
     type: CommandType,

@@ -2,6 +2,7 @@
  * The row of a RESP command, apart from its handler. Rights, the audit log, COMMAND, HELP and the checks before a
  * command runs all read this row. command-table.ts has the functions that build rows.
  */
+import type { CollectionCommand } from "../../keys/collections/command.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { Audit } from "../access/act-details.ts";
 
@@ -17,8 +18,8 @@ export type Need =
   | { readonly kind: "some" }
   /** Read, on the declared keys. Each command of the script is checked when it is called. */
   | { readonly kind: "script" }
-  /** On every key among the arguments. */
-  | { readonly kind: "keys"; readonly rights: number }
+  /** On every key among the arguments. The key at `target` needs only the right to write instead. */
+  | { readonly kind: "keys"; readonly rights: number; readonly target?: number | undefined }
   /** On the source in the selected bucket, and on the target in the bucket that has the given number. */
   | { readonly kind: "copy" | "move" }
   /** On the names of channels as keys of the selected bucket: write to publish, read to subscribe. */
@@ -43,6 +44,10 @@ export interface CommandFacts {
   readonly flags: string;
   readonly audit?: Audit;
   readonly keys?: CommandKeys;
+  /** The positions of the keys, if they depend on the arguments. It then replaces `keys`. */
+  readonly findKeys?: (request: RequestArguments) => readonly number[];
+  /** The row of a command on collections. */
+  readonly collection?: CollectionCommand;
   /** Redis's group, first version and complexity: "string 1.0.0 O(1)". Absent for a command that Redis lacks. */
   readonly docs?: string;
   /**
@@ -125,13 +130,19 @@ export function lastKeyOf([, last]: CommandKeys, count: number): number {
 
 /** Length of the first key that is too long, or 0. */
 export function longKey(entry: CommandInfo, request: RequestArguments, keyBytesMax: number): number {
-  const [first, , step] = entry.keys;
-  const last = lastKeyOf(entry.keys, request.count);
-  for (let i = first; i <= last; i += step) {
-    const byteCount = request.byteCount(i);
-    if (byteCount > keyBytesMax) return byteCount;
-  }
-  return 0;
+  const long = keysIn(entry, request).find((at) => request.byteCount(at) > keyBytesMax);
+  return long === undefined ? 0 : request.byteCount(long);
+}
+
+/** The positions of the keys in a request. */
+export function keysIn(
+  { keys, findKeys }: Pick<CommandInfo, "keys" | "findKeys">,
+  request: RequestArguments,
+): readonly number[] {
+  if (findKeys !== undefined) return findKeys(request);
+  const positions: number[] = [];
+  for (let at = keys[0], last = lastKeyOf(keys, request.count); at > 0 && at <= last; at += keys[2]) positions.push(at);
+  return positions;
 }
 
 /** The keys that a script declares. An invalid count gives an empty range. */

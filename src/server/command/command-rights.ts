@@ -17,6 +17,7 @@ import {
   scriptKeys,
   type SubcommandInfo,
   type CommandKeys,
+  keysIn,
   lastKeyOf,
 } from "./command-info.ts";
 import {
@@ -80,6 +81,8 @@ export function judge(
       if (!principal.isLoggedIn) return "command";
       return deniedIndex(principal, Right.read, bucket, scriptKeys(request), request) === 0 ? "allowed" : "key";
     case "keys":
+      if (entry.findKeys !== undefined || need.target !== undefined)
+        return deniedAmong(principal, need, bucket, entry, request) === 0 && principal.sees(bucket) ? "allowed" : "key";
       return mayKeys(principal, need.rights, bucket, entry.keys, request) ? "allowed" : "key";
     case "copy":
       return mayCopy(principal, bucket, request, numbers) ? "allowed" : "key";
@@ -121,7 +124,7 @@ export function deniedKey(
   request: RequestArguments,
 ): string | null {
   const need = needOf(entry, request);
-  const index = need.kind === "keys" ? deniedIndex(principal, need.rights, bucket, entry.keys, request) : 0;
+  const index = need.kind === "keys" ? deniedAmong(principal, need, bucket, entry, request) : 0;
   return index === 0 ? null : request.text(index);
 }
 
@@ -202,6 +205,18 @@ function deniedIndex(
   const last = lastKeyOf(keys, request.count);
   for (let i = first; i <= last; i += step) if (!principal.may(rights, bucket, KEY.point(request, i))) return i;
   return 0;
+}
+
+/** The same for a command whose keys have no fixed places, or need different rights. */
+function deniedAmong(
+  principal: Principal,
+  { rights, target }: Extract<Need, { kind: "keys" }>,
+  bucket: string,
+  entry: CommandInfo,
+  request: RequestArguments,
+): number {
+  const isDenied = (at: number) => !principal.may(at === target ? Right.write : rights, bucket, KEY.point(request, at));
+  return keysIn(entry, request).find(isDenied) ?? 0;
 }
 
 /** The bucket that has the number in this argument. */

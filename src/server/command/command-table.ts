@@ -39,6 +39,7 @@ export const ALL_KEYS: CommandKeys = [1, -1, 1];
 const ABSENT_FACTS: object = Object.fromEntries([
   "rights", "flags", "audit", "keys", "docs", "keySpecs", "tips", "exclusive", "ordered", "immediate", "afterBegin",
   "whileSubscribed", "selectsBucket", "isScript", "takesList", "timedAs", "hasNoSecrets", "hidden", "forms",
+  "findKeys", "collection",
 ].map((fact) => [fact, undefined]));
 
 /** `syntax` is the name and the usage, as in "expire <key> <seconds>". */
@@ -97,7 +98,7 @@ const FNV_OFFSET = 0x811c9dc5 | 0;
 const FNV_PRIME = 0x01000193;
 /** Each byte in lower case. */
 const LOWER = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte));
-const CAPACITY = 512;
+const CAPACITY = 1024;
 const NAME_BYTES_MAX = 64;
 
 export class CommandTable implements CommandList {

@@ -5,6 +5,9 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
+import { WRONG_TYPE } from "../../keys/key-context.ts";
+import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
+import { typeName } from "../../record/version.ts";
 import { type Result, ValueInPlace, type VersionResult } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "./texts.ts";
@@ -44,6 +47,8 @@ export function writeResult(reply: RespWriter, shape: number, result: Result, no
       return reply.integer(result.value);
     case "bytes":
       return reply.bulk(result.bytes);
+    case "reply":
+      return writeReply(reply, result.reply);
     case "error":
       return isNoError(shape, result.code) ? reply.integer(0) : reply.error(errorReply(result.code, result.message));
     case "page":
@@ -79,8 +84,30 @@ function writeResults(reply: RespWriter, shape: number, results: readonly Result
   for (const result of results) writeResult(reply, ReplyShape.plain, result, nowMs);
 }
 
+/** record/collections/reply-format.ts shows the forms. */
+export function writeReply(into: RespWriter, reply: Reply): void {
+  if (typeof reply === "string") return into.bulkLatin1(reply);
+  if (reply === null) return into.nil();
+  if (typeof reply !== "object") return into.integer(reply);
+  const items = isFormed(reply) ? reply.items : reply;
+  const form = isFormed(reply) ? reply.form : "array";
+  const isNested = form === (into.version === 2 ? "streams" : "pairs");
+  if (form === "status") return into.simple(items[0] as string);
+  if (form === "double") return into.double(items[0] as string);
+  if (form === "nullArray") return into.nullArray();
+  if (isNested) into.array(items.length / 2);
+  else if (form === "map" || form === "streams") into.map(items.length / 2);
+  else if (form === "set") into.set(items.length);
+  else into.array(items.length);
+  for (let i = 0; i < items.length; i++) {
+    if (isNested && i % 2 === 0) into.array(2);
+    writeReply(into, items[i]!);
+  }
+}
+
 function writeField(reply: RespWriter, shape: number, version: VersionResult, nowMs: number): void {
-  if (shape === ReplyShape.type) reply.simple("string");
+  if (shape === ReplyShape.type) reply.simple(typeName(version.type));
+  else if (shape === ReplyShape.length && version.type !== undefined) writeResult(reply, shape, WRONG_TYPE, nowMs);
   else reply.integer(fieldOf(shape, version, nowMs));
 }
 

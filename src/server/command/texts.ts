@@ -94,7 +94,8 @@ function cut(request: RequestArguments, index: number, byteCount: number): strin
 // The reply for an error code is its word (core/errors.ts), then the message.
 
 export function errorReply(code: ErrorCode, message: string): string {
-  return `${ERRORS[code].word} ${message}`;
+  const hasWord = code === "INVALID_ARGUMENT" && /^(NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|UNBLOCKED) /.test(message);
+  return hasWord ? message : `${ERRORS[code].word} ${message}`;
 }
 
 /** The text for a client; null if it is no error. */

@@ -21,7 +21,7 @@ import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 
 type Event = KeyEvent | "new" | "move_from" | "move_to";
 
-const CLASS_OF: Readonly<Record<Event, string>> = {
+const CLASS_OF: Readonly<Partial<Record<Event, string>>> = {
   ...{ set: "$", incrby: "$", incrbyfloat: "$", append: "$", setrange: "$", setbit: "$" },
   ...{ del: "g", expire: "g", persist: "g", rename_from: "g", rename_to: "g", copy_to: "g" },
   ...{ move_from: "g", move_to: "g", expired: "x", new: "n" },
@@ -61,7 +61,7 @@ export class KeyspaceNotifications implements KeyEventSink {
   }
 
   #notify(bucket: string, key: Uint8Array, event: Event): void {
-    if (!this.#flags.includes(CLASS_OF[event])) return;
+    if (!this.#flags.includes(CLASS_OF[event] ?? "A")) return;
     const label = this.#numbered.find(({ selects }) => selects === bucket)?.name ?? bucket;
     const send = (channel: Uint8Array, payload: Uint8Array): void =>
       void this.#channels.deliver({ bucket, channel, payload, isSharded: false }, key);

@@ -3,6 +3,7 @@
  * at once and falls slowly. A connection takes no more requests while the estimate exceeds what may wait for a slow
  * reader.
  */
+import { replyBytes } from "../../record/collections/reply-format.ts";
 import type { Result } from "../../record/result.ts";
 
 /** Assumed size of a value before the first one. */
@@ -12,7 +13,8 @@ const BYTES_AT_FIRST = 128 * 1024;
 export function valueBytesOf(result: Result): number {
   if (result.kind === "written") return valueBytesOf(result.result);
   if (result.kind === "results") return result.results.reduce((total, one) => total + valueBytesOf(one), 0);
-  if (result.kind === "version" || result.kind === "stamped") return result.valueBytes;
+  if (result.kind === "version" || result.kind === "stamped") return result.type === undefined ? result.valueBytes : 0;
+  if (result.kind === "reply") return replyBytes(result.reply);
   return result.kind === "bytes" ? result.bytes.length : 0;
 }
 

@@ -16,6 +16,7 @@ import type { Connection } from "../../env/network.ts";
 import { answersValue } from "../../keys/command-table.ts";
 import type { Query } from "../../keys/query.ts";
 import { type ByteRange, CommandType, copyOf } from "../../record/command-format.ts";
+import { onlyCall } from "../../record/collections/call-format.ts";
 import { type Result, ValueInPlace } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
@@ -188,7 +189,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   resolve(tag: number, result: Result): void {
     if (this.isGone) return;
-    if (result.kind === "version") {
+    if (result.kind === "version" && result.type === undefined) {
       this.share.hasRead(result.valueBytes);
       const isLong = result.valueBytes > LONG_REPLY_BYTES && result.value.length > 0;
       if (isLong && !this.reserves(result.valueBytes)) return;
@@ -300,10 +301,10 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
   }
 
-  query(request: RequestArguments, query: Query): void {
+  query(request: RequestArguments, query: Query, keyIndex = 1): void {
     const tag = this.#open(ReplyShape.plain, true);
     this.share.willRead();
-    this.readFor(request, 1, false, new ValueReply(this, query), tag, query.encoded);
+    this.readFor(request, keyIndex, false, new ValueReply(this, query), tag, query.encoded);
     if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
   }
 
@@ -337,7 +338,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const { bucket, ordering } = this.session;
     this.touch();
     if (this.transactions.isInside)
-      this.transactions.add({ kind: "read", key: request.copy(at), metadataOnly }, waiter, tag);
+      this.transactions.add({ kind: "read", key: request.copy(at), metadataOnly, query: onlyCall(query) }, waiter, tag);
     else
       this.coordinator.keysOf(bucket).read(ordering, bucket, KEY.point(request, at), metadataOnly, waiter, tag, query);
   }

@@ -81,7 +81,7 @@ export class Batch implements Stage {
         results.push(
           step.kind === "script"
             ? yield* this.#script(new ScriptRun(this, step, job.caller))
-            : this.#operation(job, step),
+            : yield* this.#operation(job, step),
         );
       }
       if (job.caller.guest?.isGone === true) view.failure ??= NOT_AT_HOME;
@@ -96,11 +96,15 @@ export class Batch implements Stage {
   }
 
   /** The keys of an operation were declared, so only a locked batch can miss one. */
-  #operation({ bucket }: Job, operation: TransactionOperation): Result {
+  *#operation(job: Job, operation: TransactionOperation): Waiting<Result> {
     const { view, scheduler } = this;
     scheduler.start();
-    const result = view.execute(bucket, operation);
+    const result = view.execute(job.bucket, operation);
     this.#spentMs += scheduler.stop();
+    if (result === null && view.missing.length === 0) {
+      yield* view.fetchMissing();
+      if (view.failure === null) return yield* this.#operation(job, operation);
+    }
     view.failure ??= result === null ? CONFLICT : view.workspace.excess;
     return result ?? CONFLICT;
   }

@@ -6,6 +6,7 @@ import { allocate, STRING_BYTES, spend } from "../../lua/meter.ts";
 import { numberText, toInt64 } from "../../lua/numbers.ts";
 import { LuaTable } from "../../lua/table.ts";
 import type { StringBuilder, Value } from "../../lua/values.ts";
+import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 import { slabBytes } from "../../core/bytes/slab-bytes.ts";
 
@@ -29,6 +30,33 @@ export function statusTable(text: string): LuaTable {
 export function luaString(bytes: Uint8Array, start = 0, end = bytes.length): string {
   allocate(STRING_BYTES + end - start);
   return byteString(bytes, start, end);
+}
+
+/** The reply of a command on collections as Redis gives it to a script that speaks this version. */
+export function luaValue(reply: Reply, version: RespVersion): Value {
+  if (typeof reply === "string") {
+    allocate(STRING_BYTES + reply.length);
+    return reply;
+  }
+  if (reply === null || (typeof reply === "object" && isFormed(reply) && reply.form === "nullArray"))
+    return version === 2 ? false : undefined;
+  if (typeof reply !== "object") return Number(reply);
+  const form = isFormed(reply) ? reply.form : "array";
+  const items = (isFormed(reply) ? reply.items : reply).map((item) => luaValue(item, version));
+  if (form === "status") return statusTable(items[0] as string);
+  if (form === "double") return version === 2 ? items[0] : LuaTable.with("double", doubleOf(items[0] as string));
+  const table = new LuaTable();
+  if (form === (version === 2 ? "streams" : "pairs"))
+    for (let i = 0; i < items.length; i += 2) table.set(i / 2 + 1, new LuaTable(items.slice(i, i + 2)));
+  else if (version === 2 || form === "array") for (let i = 0; i < items.length; i++) table.set(i + 1, items[i]);
+  else if (form === "set") for (const item of items) table.set(item, true);
+  else for (let i = 0; i < items.length; i += 2) table.set(items[i], items[i + 1]);
+  const isWrapped = version === 3 && form !== "array" && form !== "pairs";
+  return isWrapped ? LuaTable.with(form === "set" ? "set" : "map", table) : table;
+}
+
+function doubleOf(text: string): number {
+  return Number(text.replace("inf", "Infinity"));
 }
 
 /** Decodes a reply of a command on keys. */

@@ -10,25 +10,26 @@ import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { isLedger, type Ordering } from "../../cluster/api/request.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { Peeks } from "../../cluster/script-routes.ts";
-import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { keyBounds } from "../../core/key-bounds.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { type Waiting, awaited } from "../../core/waiting.ts";
-import { CONFLICT, RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
+import type { Call } from "../../keys/collections/commands.ts";
+import { CONFLICT } from "../../keys/evaluation.ts";
+import { RESULT_VALUES_MAX } from "../../keys/key-context.ts";
+import { MissingPage } from "../../keys/loaded-keys.ts";
 import { type BucketKey, conditionOn, hasOneKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import { errorResult, NIL, type PageResult, type Result, type StampedResult } from "../../record/result.ts";
+import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
 import {
   type Condition,
-  type RangeCondition,
   type Transaction,
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
 } from "../../record/transaction-format.ts";
-import { type KeyWalk, walkKeys } from "../scan/key-walk.ts";
 import { bytesOf } from "./conversions.ts";
+import { KEYS_MAX, Listings, TOO_MUCH } from "./listings.ts";
 import type { Predecessor } from "./predecessor.ts";
 import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
 
@@ -41,13 +42,6 @@ const FULL_KEYS = (3 / 4) * TRANSACTION_OPERATIONS_MAX;
 const FIRST_LENGTHS = 32;
 /** Longer values are reserved in the memory of all scripts. */
 const SHORT_VALUE_BYTES = 64 * 1024;
-const KEYS_MAX = 50_000;
-const LISTINGS_MAX = 64;
-const TOO_MUCH = errorResult(
-  "TOO_LARGE",
-  `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; nothing was done`,
-);
-
 export const NO_MEMORY = errorResult(
   "OVERLOADED",
   "the running scripts need too much memory together; nothing was done",
@@ -73,10 +67,12 @@ export class KeyView {
   readonly missing: BucketKey[] = [];
   /** Keys that were guessed to be absent, and exist. */
   readonly coldKeys: BucketKey[] = [];
+  readonly listings: Listings;
   readonly #guessed: BucketKey[] = [];
   /** Set before the first use if the view begins while another is committed. */
   predecessor: Predecessor | null = null;
   readonly #peeks: Peeks | null;
+  #missingPage: MissingPage | null = null;
   #mayGuess: boolean;
   #hasPeeked = false;
   readonly #scheduler: ScriptScheduler;
@@ -85,10 +81,6 @@ export class KeyView {
   /** By bucket and key. */
   readonly #fetched = new Map<string, Map<string, Fetched>>();
   readonly #conditions: (Condition & BucketKey)[] = [];
-  readonly #listings = new Map<string, readonly string[]>();
-  readonly #ranges: (RangeCondition & { readonly bucket: string })[] = [];
-  /** The listings that were given up, by bucket and prefix. */
-  readonly #tooLong = new Set<string>();
   #keyCount = 0;
   #longBytes = 0;
   #reservedBytes = 0;
@@ -100,6 +92,7 @@ export class KeyView {
     this.#scheduler = scheduler;
     this.#host = scheduler.host;
     this.#ordering = ordering;
+    this.listings = new Listings(this, scheduler.host.coordinator);
     this.#peeks = haste === "none" ? null : scheduler.host.coordinator.scripts.newPeeks();
     this.#mayGuess = haste === "guesses";
   }
@@ -111,6 +104,13 @@ export class KeyView {
       Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs, this.#peeks?.timeMs ?? 0), this.#firstExpiryMs - 1),
       settings.valueBytesMax,
       (name) => isLedger(coordinator.buckets.ref(name)),
+      {
+        ...coordinator.scripts.surroundings,
+        peekPage: (bucket, key, id, number) =>
+          this.predecessor?.page(id, number) ??
+          this.#peeks?.peekPage(coordinator.buckets.ref(bucket), bytesOf(key), id, number) ??
+          null,
+      },
     );
     return this.#workspace;
   }
@@ -132,11 +132,34 @@ export class KeyView {
     return true;
   }
 
-  /** Null: keys are missing, and nothing was done. */
+  /** Null: keys or a page are missing, and nothing was done. */
   execute(bucket: string, operation: TransactionOperation): Result | null {
     if (!hasOneKey(operation)) for (const needed of keysOf(bucket, operation)) this.has(needed.bucket, needed.key);
     else if (!isBlind(operation)) this.has(operation.bucket ?? bucket, operation.key);
-    return this.missing.length > 0 ? null : this.workspace.execute(bucket, operation);
+    return this.attempt(bucket, operation);
+  }
+
+  /** The same after `has` was asked about all keys. */
+  attempt(bucket: string, work: TransactionOperation | Call): Result | null {
+    const outcome = this.isMissing ? null : this.workspace.attempt(bucket, work);
+    if (!(outcome instanceof MissingPage)) return outcome;
+    this.#missingPage = outcome;
+    return null;
+  }
+
+  get isMissing(): boolean {
+    return this.missing.length > 0 || this.#missingPage !== null;
+  }
+
+  *fetchMissing(): Waiting {
+    const page = this.#missingPage;
+    this.#missingPage = null;
+    if (page === null) return yield* this.fetch(distinctKeys(this.missing.splice(0)));
+    const { workspace } = this;
+    const failure = yield* awaited<Result | null>((done) =>
+      this.#host.coordinator.scripts.readPages(page, (result) => done(workspace.loadPages(page, result))),
+    );
+    this.failure ??= failure;
   }
 
   /** The bytes of the keys must not change afterwards. */
@@ -185,7 +208,7 @@ export class KeyView {
 
   /** Whether a further job might make the commit too long for one command. */
   get isFull(): boolean {
-    const keyCount = Math.max(this.#conditions.length, this.workspace.writtenCount);
+    const keyCount = Math.max(this.#conditions.length + this.listings.conditions.length, this.workspace.writtenCount);
     return keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX;
   }
 
@@ -194,7 +217,7 @@ export class KeyView {
     let byteCount = 0;
     const take = (_: BucketKey, result: Result): void => {
       if (result.kind === "error") this.failure ??= result;
-      else if (result.kind === "stamped") byteCount += result.valueBytes;
+      else if (result.kind === "stamped" && result.type === undefined) byteCount += result.valueBytes;
     };
     for (let first = 0; first < keys.length && this.failure === null; ) {
       if (first > 0) yield (resume) => this.#host.clock.soon(resume);
@@ -203,7 +226,7 @@ export class KeyView {
       const portion = keys.slice(first, first + (areShort ? READS_AT_ONCE : FIRST_LENGTHS));
       yield (resume) => this.#read(portion, true, take, resume);
       first += portion.length;
-      if (!this.#fits(0, byteCount)) this.failure ??= TOO_MUCH;
+      if (!this.fits(0, byteCount)) this.failure ??= TOO_MUCH;
     }
     if (byteCount > keys.length * SHORT_VALUE_BYTES) this.#reserve(this.#longBytes + byteCount);
   }
@@ -250,83 +273,12 @@ export class KeyView {
   adopt(locked: Workspace, keys: readonly BucketKey[]): void {
     this.#shardTimeMs = locked.nowMs;
     for (const { bucket, key } of keys) {
-      const found = locked.execute(bucket, { kind: "read", key, metadataOnly: false });
-      this.#take(
-        bucket,
-        key,
-        found.kind === "version" ? { ...found, kind: "stamped", stampHigh: 0, stampLow: 0 } : found,
-      );
+      this.#take(bucket, key, locked.loadedVersion(bucket, key) ?? NIL);
     }
   }
 
   get hasListed(): boolean {
-    return this.#ranges.length > 0;
-  }
-
-  /** The keys with this prefix; null until `fetchListing` has got them. */
-  listing(bucket: string, prefix: string): ReadonlySet<string> | null {
-    const stored = this.#listings.get(`${bucket}/${prefix}`);
-    if (stored === undefined) return null;
-    return this.#withOwnWrites(bucket, bytesOf(prefix), new Set(stored));
-  }
-
-  /**
-   * A page of stored keys without those that the batch has removed. The last page also gets the keys that the batch has
-   * written.
-   */
-  page(bucket: string, stored: readonly Uint8Array[], isLast: boolean): ReadonlySet<string> {
-    const { workspace } = this;
-    const left = stored.filter((key) => !workspace.has(bucket, key) || workspace.entryOf(bucket, key, true) !== null);
-    const keys = new Set(left.map((key) => byteString(key)));
-    return isLast ? this.#withOwnWrites(bucket, EMPTY_BYTES, keys) : keys;
-  }
-
-  #withOwnWrites(bucket: string, prefix: Uint8Array, keys: Set<string>): ReadonlySet<string> {
-    for (const key of this.workspace.writtenKeys(bucket, keyBounds(prefix, null, null))) {
-      if (this.workspace.entryOf(bucket, key, true) === null) keys.delete(byteString(key));
-      else keys.add(byteString(key));
-    }
-    return keys;
-  }
-
-  /**
-   * The commit checks that each listed key exists and that the range has no more. A listing beyond the limits fails the
-   * batch, unless it `isOptional`: then it is left out.
-   */
-  *fetchListing(bucket: string, prefix: string, isOptional: boolean): Waiting {
-    const name = `${bucket}/${prefix}`;
-    const keys =
-      this.#tooLong.has(name) || this.#ranges.length === LISTINGS_MAX ? null : yield* this.#list(bucket, prefix);
-    if (keys === null) {
-      this.#tooLong.add(name);
-      if (!isOptional) this.failure ??= TOO_MUCH;
-      return;
-    }
-    for (const key of keys) {
-      this.#conditions.push({ kind: "present", bucket, key: bytesOf(key) });
-      this.#count(key.length);
-    }
-    this.#listings.set(name, keys);
-    this.#ranges.push({ bucket, ...keyBounds(bytesOf(prefix), null, null), count: keys.length });
-  }
-
-  /** Null if they do not fit. */
-  *#list(bucket: string, prefix: string): Waiting<readonly string[] | null> {
-    const { coordinator } = this.#host;
-    const keys: string[] = [];
-    let byteCount = 0;
-    const onPage = (page: PageResult): boolean => {
-      for (const key of page.keys) {
-        keys.push(byteString(key));
-        byteCount += KEY_OVERHEAD_BYTES + key.length;
-      }
-      return this.failure === null && this.#fits(keys.length, byteCount);
-    };
-    const pattern = bytesOf(`${prefix.replace(/[*?[\\]/g, "\\$&")}*`);
-    const walk: KeyWalk = { coordinator, bucket: coordinator.buckets.ref(bucket), pattern, mode: "keys", pace: null };
-    const error = yield* awaited<Result | null>((done) => walkKeys(walk, onPage, done));
-    this.failure ??= error;
-    return this.#fits(keys.length, byteCount) ? keys : null;
+    return this.listings.ranges.length > 0;
   }
 
   /** The transaction to commit. Null if the batch read one moment and wrote nothing: then `confirm` it. */
@@ -334,10 +286,14 @@ export class KeyView {
     const operations = this.workspace.plainWrites();
     const isUnchanged = this.#peeks?.isOneMoment === true && this.#firstExpiryMs > this.#host.coordinator.wallMs();
     const isOneMoment = this.#conditions.length <= 1 || isUnchanged;
-    const needsCheck = !isOneMoment || this.predecessor?.isRead === true;
-    if (operations.length + watched.length + this.#ranges.length === 0 && !needsCheck) return null;
-    const conditions = [...watched, ...this.#conditions];
-    return { conditions: this.predecessor?.stamped(conditions) ?? conditions, operations, ranges: this.#ranges };
+    const needsCheck = !isOneMoment || this.predecessor?.isRead === true || this.workspace.isIncomplete;
+    if (operations.length + watched.length + this.listings.ranges.length === 0 && !needsCheck) return null;
+    const conditions = [...watched, ...this.#conditions, ...this.listings.conditions];
+    return {
+      conditions: this.predecessor?.stamped(conditions) ?? conditions,
+      operations,
+      ranges: this.listings.ranges,
+    };
   }
 
   /** The keys that were read, then those that were only written. */
@@ -345,13 +301,13 @@ export class KeyView {
     const used = new Map<string, WantedLock>();
     const note = ({ bucket, key }: BucketKey, isExclusive: boolean) =>
       used.set(nameOf({ bucket, key }), { bucket, key, isExclusive });
-    for (const condition of this.#conditions) if (condition.kind !== "present") note(condition, false);
-    for (const write of this.workspace.writes()) note(write, true);
+    for (const condition of this.#conditions) note(condition, false);
+    for (const write of this.workspace.writtenNames()) note(write, true);
     return [...used.values()];
   }
 
   usedBuckets(): ReadonlySet<string> {
-    return new Set([...this.#ranges, ...this.usedKeys()].map(({ bucket }) => bucket));
+    return new Set([...this.listings.ranges, ...this.usedKeys()].map(({ bucket }) => bucket));
   }
 
   /** The result owns its bytes. Returns undefined if the view has failed. */
@@ -360,8 +316,8 @@ export class KeyView {
     const name = byteString(key);
     const ofBucket = this.#fetched.get(bucket) ?? new Map<string, Fetched>();
     if (this.failure !== null || ofBucket.has(name)) return ofBucket.get(name);
-    const valueBytes = result.kind === "stamped" ? result.valueBytes : 0;
-    this.#count(name.length + valueBytes);
+    const valueBytes = result.kind === "stamped" ? result.value.length : 0;
+    this.count(name.length + valueBytes);
     if (valueBytes > SHORT_VALUE_BYTES) {
       this.#longBytes += valueBytes;
       this.#reserve(this.#longBytes);
@@ -375,14 +331,14 @@ export class KeyView {
     return fetched;
   }
 
-  #count(byteCount: number): void {
+  count(byteCount: number): void {
     this.byteCount += KEY_OVERHEAD_BYTES + byteCount;
     this.#keyCount += 1;
-    if (!this.#fits(0, 0)) this.failure ??= TOO_MUCH;
+    if (!this.fits(0, 0)) this.failure ??= TOO_MUCH;
   }
 
   /** Whether so many more keys and bytes are within the limits. */
-  #fits(keyCount: number, byteCount: number): boolean {
+  fits(keyCount: number, byteCount: number): boolean {
     const bytesMax = RESULT_VALUES_MAX * this.#host.settings.valueBytesMax;
     return this.#keyCount + keyCount <= KEYS_MAX && this.byteCount + byteCount <= bytesMax;
   }

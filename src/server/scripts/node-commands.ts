@@ -85,9 +85,9 @@ function* listed(program: ScriptProgram, pattern: Uint8Array, isOptional: boolea
   requireOwnNode(program);
   const { view, bucketName } = program.client;
   const prefix = byteString(globPrefix(pattern));
-  const known = view.listing(bucketName, prefix);
-  if (known === null) yield program.waitFor(view.fetchListing(bucketName, prefix, isOptional));
-  return known ?? view.listing(bucketName, prefix);
+  const known = view.listings.of(bucketName, prefix);
+  if (known === null) yield program.waitFor(view.listings.fetch(bucketName, prefix, isOptional));
+  return known ?? view.listings.of(bucketName, prefix);
 }
 
 function* matching(program: ScriptProgram, pattern: Uint8Array): Task<LuaTable> {
@@ -133,7 +133,7 @@ function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
   allocate(page.keys.reduce((sum, { length }) => sum + length, 0));
   return new LuaTable([
     String(page.next),
-    yield* matchesAmong(view.page(bucketName, page.keys, page.next === 0), pattern),
+    yield* matchesAmong(view.listings.page(bucketName, page.keys, page.next === 0), pattern),
   ]);
 }
 

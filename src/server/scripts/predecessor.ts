@@ -4,6 +4,7 @@
  * batch. Main thread only.
  */
 import type { Overlay } from "../../keys/overlay.ts";
+import type { Pages } from "../../record/collections/page-format.ts";
 import type { Result, StampedResult, WrittenResult } from "../../record/result.ts";
 import type { Condition } from "../../record/transaction-format.ts";
 
@@ -16,6 +17,7 @@ export class Predecessor {
   /** Whether the next batch has got one of the writes. */
   isRead = false;
   readonly #workspace: Overlay;
+  #pages: ReadonlyMap<string, Pages> | null = null;
 
   constructor(workspace: Overlay) {
     this.#workspace = workspace;
@@ -25,10 +27,15 @@ export class Predecessor {
   find(bucket: string, key: Uint8Array, clock: { wallMs(): number }): StampedResult | "absent" | null {
     if (!this.#workspace.hasWritten(bucket, key)) return null;
     this.isRead = true;
-    const entry = this.#workspace.entryOf(bucket, key, false);
-    if (entry === null || (entry.expiryMs !== 0 && entry.expiryMs <= clock.wallMs())) return "absent";
-    const { value, expiryMs } = entry;
-    return { kind: "stamped", stampHigh: UNSTAMPED, stampLow: 0, valueBytes: value.length, expiryMs, value };
+    const version = this.#workspace.writtenVersion(bucket, key);
+    if (version === null || (version.expiryMs !== 0 && version.expiryMs <= clock.wallMs())) return "absent";
+    return { ...version, stampHigh: UNSTAMPED, stampLow: 0 };
+  }
+
+  /** A page that the commit writes, or null. */
+  page(id: string, number: number): string | null {
+    this.#pages ??= this.#workspace.changedPages();
+    return this.#pages.get(id)?.get(number) ?? null;
   }
 
   /** Call it only after the outcome `written`. */

@@ -18,7 +18,6 @@ import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../command/texts.ts";
 import { errorTable, EXACT_DIGITS, writeString } from "./conversions.ts";
-import { distinctKeys } from "./key-view.ts";
 import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
 import type { ScriptProgram } from "./script-client.ts";
 import { hasArity } from "../../keys/command.ts";
@@ -27,6 +26,7 @@ const ARGUMENT_STEPS = 40;
 const KEY_HANDLERS = new Map(COMMANDS_ON_KEYS.map(({ name, handler }) => [name, handler]));
 /** One for the thread. */
 const REQUEST = new RequestArguments();
+const TEXTS: string[] = [];
 const REQUEST_BYTES = new Uint8Array(16 * 1024);
 /** A script may try without end, so only its first refusal is recorded. */
 const newRefusals = () => ({ count: 0 });
@@ -66,19 +66,20 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
   const { view } = client;
   // DEL must not remove its first key before it misses the second. Commands with values between their keys need no such
   // care.
-  if (takesManyKeys(entry) && entry.keys[2] === 1) {
+  if (entry.collection !== undefined) client.call(entry.collection, REQUEST, TEXTS);
+  else if (takesManyKeys(entry) && entry.keys[2] === 1) {
     for (let i = entry.keys[0]; i < REQUEST.count; i++) view.has(client.bucketName, REQUEST.view(i));
   }
-  if (view.missing.length === 0) handler(client, REQUEST);
+  if (entry.collection === undefined && !view.isMissing) handler(client, REQUEST);
   const { excess, refusal } = view.workspace;
   view.failure ??= refusal;
   if (excess !== null) throw new Halt("it writes more than the longest value, or reads more than four of them");
-  return view.missing.length === 0 ? client.reply : () => fetchAndRepeat(program, args);
+  return view.isMissing ? () => fetchAndRepeat(program, args) : client.reply;
 }
 
 function* fetchAndRepeat(program: ScriptProgram, args: Args): Task<Value> {
   const { view } = program.client;
-  yield program.waitFor(view.fetch(distinctKeys(view.missing.splice(0))));
+  yield program.waitFor(view.fetchMissing());
   const reply = attempt(program, args);
   return typeof reply === "function" ? yield* reply() : reply;
 }
@@ -100,7 +101,8 @@ function commandIn({ client }: ScriptProgram, args: Args): CommandEntry | string
   if (args.length === 0) return "ERR Please specify at least one argument for this redis lib call";
   if (args.length > 2 * RESULTS_MAX) return `ERR a command of a script has at most ${2 * RESULTS_MAX} arguments`;
   spend(ARGUMENT_STEPS * args.length);
-  const texts = new Array<string>(args.length);
+  const texts = TEXTS;
+  texts.length = args.length;
   let byteCount = 0;
   REQUEST.count = 0;
   for (let i = 0; i < args.length; i++) {
@@ -137,7 +139,7 @@ function problemWith(program: ScriptProgram, entry: CommandEntry): string | null
     return "ERR Write commands are not allowed from read-only scripts.";
   }
   if (host.maxMemoryBytes !== 0 && addsData(entry)) return OUT_OF_MEMORY;
-  if (REQUEST.count > ARGUMENTS_AT_ONCE && !takesManyKeys(entry))
+  if (REQUEST.count > ARGUMENTS_AT_ONCE && !takesManyKeys(entry) && entry.takesList !== true)
     return manyArguments(entry.name, REQUEST.count, ARGUMENTS_AT_ONCE);
   const { keyBytesMax } = host.settings;
   const byteCount = entry.keys[0] === 0 ? 0 : longKey(entry, REQUEST, keyBytesMax);

@@ -7,7 +7,7 @@ import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { Wait } from "../../core/waiting.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
-import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
+import { RESULT_VALUES_MAX } from "../../keys/key-context.ts";
 import type { Principal } from "../access/principal.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";

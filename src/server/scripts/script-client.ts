@@ -11,6 +11,10 @@ import { finishQuery, type Query } from "../../keys/query.ts";
 import { allocate, spendOnBytes } from "../../lua/meter.ts";
 import type { Value } from "../../lua/values.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
+import { type CollectionCommand, keyPositions } from "../../keys/collections/command.ts";
+import { nameOf } from "../../keys/collections/commands.ts";
+import { NOT_UPGRADED_FOR_COMMAND } from "../../keys/command-table.ts";
+import { COLLECTIONS_FEATURE, onlyCall } from "../../record/collections/call-format.ts";
 import type { Result } from "../../record/result.ts";
 import { encodeTransaction, type Transaction } from "../../record/transaction-format.ts";
 import { BufferPool } from "../../wire/buffer-pool.ts";
@@ -18,7 +22,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
 import type { CommandClient, Portions } from "../command/command-client.ts";
 import { fieldOf, ReplyShape, writeResult } from "../command/reply-shape.ts";
-import { luaString, statusTable, valueOfReply } from "./conversions.ts";
+import { luaString, luaValue, statusTable, valueOfReply } from "./conversions.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import type { KeyView } from "./key-view.ts";
 import type { Waiting } from "../../core/waiting.ts";
@@ -102,9 +106,17 @@ export class ScriptClient implements CommandClient {
     this.#reply(shape, this.#read(request, keyIndex, shape !== ReplyShape.plain));
   }
 
-  query(request: RequestArguments, query: Query): void {
-    const read = this.#read(request, 1, false);
+  query(request: RequestArguments, query: Query, keyIndex = 1): void {
+    const read = this.#read(request, keyIndex, false, onlyCall(query.encoded));
     if (read !== null) this.#reply(ReplyShape.plain, finishQuery(query, read));
+  }
+
+  /** Runs a command on collections without encoding it. `texts` are the words of the request. */
+  call(row: CollectionCommand, request: RequestArguments, texts: readonly string[]): void {
+    if (!this.isAgreed(COLLECTIONS_FEATURE)) return this.#reply(ReplyShape.plain, NOT_UPGRADED_FOR_COMMAND);
+    const args = texts.with(0, nameOf(row));
+    for (const at of keyPositions(row, args)) this.view.has(this.bucketName, keyAt(request, at));
+    this.#reply(ReplyShape.plain, this.view.attempt(this.bucketName, { row, args }));
   }
 
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {
@@ -140,8 +152,9 @@ export class ScriptClient implements CommandClient {
     this.#reply(shape, this.#write(CommandType.transaction, EMPTY_BYTES, encodeTransaction(transaction)));
   }
 
-  #read(request: RequestArguments, keyIndex: number, metadataOnly: boolean): Result | null {
-    const result = this.view.execute(this.bucketName, { kind: "read", key: keyAt(request, keyIndex), metadataOnly });
+  #read(request: RequestArguments, keyIndex: number, metadataOnly: boolean, query?: Uint8Array): Result | null {
+    const key = keyAt(request, keyIndex);
+    const result = this.view.execute(this.bucketName, { kind: "read", key, metadataOnly, query });
     if (result?.kind === "version") spendOnBytes(result.value.length);
     return result;
   }
@@ -152,10 +165,12 @@ export class ScriptClient implements CommandClient {
 
   #reply(shape: ReplyShape, result: Result | null): void {
     if (result === null) return;
-    if (result.kind === "integer") this.reply = Number(result.value);
+    if (result.kind === "reply") this.reply = luaValue(result.reply, this.version);
+    else if (result.kind === "integer") this.reply = Number(result.value);
     else if (result.kind === "version" && shape === ReplyShape.plain) this.reply = luaString(result.value);
     else if (result.kind === "nil" && shape === ReplyShape.plain) this.reply = this.version === 2 ? false : undefined;
-    else if (result.kind === "version" && shape !== ReplyShape.type) this.reply = fieldOf(shape, result, this.timeOf());
+    else if (result.kind === "version" && shape !== ReplyShape.type && result.type === undefined)
+      this.reply = fieldOf(shape, result, this.timeOf());
     else if (result.kind === "ok" && shape === ReplyShape.plain) this.replyOk();
     else this.answer(0, (reply) => writeResult(reply, shape, result, this.timeOf()));
   }

@@ -15,6 +15,8 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { MAX_STAMP, type Stamp, stampOf } from "../../core/stamp.ts";
+import { PAGE_KEY_BYTES } from "../../record/collections/page-format.ts";
+import { isPatch, measurePatch } from "../../record/collections/patch-format.ts";
 import { type ByteRange, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import {
   decodeDecision,
@@ -168,8 +170,13 @@ function writePart(
     );
   });
   let byteCount = recordKey.length + (record?.length ?? 0) + OUTCOME_BYTES_MAX;
-  for (const { position, value } of writes) byteCount += lengthOf(lock.keys[position]!) + lengthOf(value);
-  if (!context.hasRoom(byteCount, writes.length + 1 + OUTCOME_VERSIONS_MAX)) return false;
+  let pageCount = 0;
+  for (const { position, value, cause } of writes) {
+    byteCount += lengthOf(lock.keys[position]!) + lengthOf(value);
+    if (value !== null && isPatch(cause)) pageCount += measurePatch(value).pageCount;
+  }
+  const versionCount = writes.length + pageCount + 1 + OUTCOME_VERSIONS_MAX;
+  if (!context.hasRoom(byteCount + pageCount * PAGE_KEY_BYTES, versionCount)) return false;
   for (let first = 0; first < writes.length; first += KEYS_AHEAD_MAX) {
     AHEAD.count = Math.min(KEYS_AHEAD_MAX, writes.length - first);
     AHEAD.valueBytes = lengthOf(writes[first]!.value);

@@ -112,7 +112,7 @@ function longestValue(context: CommandContext): number {
   if (typeof copied === "number") return Math.max(SHORT_VALUE_BYTES, Math.min(valueBytesMax, copied));
   if (copied === "given") return command.valueEnd - command.valueStart;
   // The present value is written again, and may exceed a limit that was lowered.
-  return Math.max(valueBytesMax, context.isPresent() ? context.store.valueEnd - context.store.valueStart : 0);
+  return Math.max(valueBytesMax, context.exists() ? context.store.valueEnd - context.store.valueStart : 0);
 }
 
 /** The open session of the command, or null. */

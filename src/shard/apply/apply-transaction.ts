@@ -7,7 +7,10 @@ import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { CONFLICT, Evaluation } from "../../keys/evaluation.ts";
-import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { TOO_LARGE } from "../../keys/key-context.ts";
+import { KEY_OVERHEAD_BYTES, patchOf } from "../../keys/transaction-context.ts";
+import { PAGE_KEY_BYTES } from "../../record/collections/page-format.ts";
+import { PAGE_OVERHEAD_BYTES } from "../../record/collections/patch-format.ts";
 import { type ByteRange, CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import { type EncodedTransaction, transactionIn } from "../../record/transaction-format.ts";
@@ -43,12 +46,29 @@ export function applyTransaction(context: CommandContext): Result | null {
 
 function applyOperations(context: CommandContext, transaction: EncodedTransaction): Result | null {
   const run = new Evaluation(context);
-  const result = run.outer(transaction);
+  return writeChanges(context, run, run.outer(transaction));
+}
+
+/** A command on one collection writes its head and pages as a transaction does. */
+export function applyOnCollection(context: CommandContext): Result | null {
+  const run = new Evaluation(context, context.command);
+  const result = run.executeCommand(false);
+  return writeChanges(context, run, run.changes.isTooLarge ? TOO_LARGE : result);
+}
+
+function writeChanges(context: CommandContext, { changes }: Evaluation, result: Result): Result | null {
   if (result.kind === "error") return result;
-  const { versions, byteCount } = run.changes;
-  const { bucket } = context.command;
-  const isWritten = writeTogether(context, byteCount, versions.size, () => {
-    for (const { key, value, expiryMs, cause } of versions.values()) context.set(bucket, key, value, expiryMs, cause);
+  const { versions } = changes;
+  let pageCount = 0;
+  for (const { collection } of versions.values()) pageCount += collection?.pages?.size ?? 0;
+  const byteCount = changes.byteCount + pageCount * (KEY_OVERHEAD_BYTES - PAGE_OVERHEAD_BYTES + PAGE_KEY_BYTES);
+  const isWritten = writeTogether(context, byteCount, versions.size + pageCount, () => {
+    for (const version of versions.values()) {
+      const { key, value, expiryMs, cause } = version;
+      const patch = patchOf(version);
+      if (patch === null) context.set(context.command.bucket, key, value, expiryMs, cause);
+      else context.setPatch(key, patch, expiryMs);
+    }
   });
   return isWritten ? result : null;
 }

@@ -65,7 +65,7 @@ import {
 } from "./apply-session.ts";
 import { applyCommitStep, locksOfAttempt } from "./apply-commit.ts";
 import { applySetBucket, applySetLimits } from "./apply-settings.ts";
-import { applyTransaction } from "./apply-transaction.ts";
+import { applyOnCollection, applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { FENCED } from "../store/fences.ts";
@@ -316,7 +316,8 @@ const FUNCTION_OF = new Map<number, Apply>(
 
 function applyCommand(context: CommandContext): Result | null {
   const { type } = context.command;
-  if (writeRow(type) !== undefined) return applyKeyCommand(context);
+  const place = writeRow(type)?.place;
+  if (place !== undefined) return place === "collection" ? applyOnCollection(context) : applyKeyCommand(context);
   // A replica that skipped a command of a newer build would differ from the others without notice.
   assert(type < ROW_NUMBERS.first, "this build knows every command in its log");
   return (FUNCTION_OF.get(type) ?? applyKeyCommand)(context);

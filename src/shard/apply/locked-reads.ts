@@ -1,12 +1,12 @@
 /** Reads the keys and counts the ranges of a lock that has just been applied. Only the leader does. Shard thread. */
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
-import { TOO_LARGE } from "../../keys/key-context.ts";
+import { describe } from "../../keys/collections/reading.ts";
+import { RESULT_VALUES_MAX, TOO_LARGE } from "../../keys/key-context.ts";
 import { type Lock, Wanted } from "../../record/system/commit-format.ts";
 import type { LockedKey, LockedRange } from "../../record/system/commit-lists-format.ts";
 import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
-import { isVisible } from "../../record/version.ts";
+import { isCollection, isVisible } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
 import { skipKey } from "../reads/reads.ts";
 
@@ -35,6 +35,10 @@ function readKeys(context: CommandContext, keys: readonly LockedKey[]): readonly
   for (const { bucket, key, wanted } of keys) {
     if (wanted === Wanted.nothing || !context.isPresentAt(key, bucket)) {
       found.push(NIL);
+      continue;
+    }
+    if (isCollection(context.store.kind)) {
+      found.push(describe(context.store, false));
       continue;
     }
     const { stampHigh, stampLow, valueStart, valueEnd, expiryMs } = context.store;

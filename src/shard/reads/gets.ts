@@ -8,8 +8,10 @@ import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Clock } from "../../env/clock.ts";
+import { describe } from "../../keys/collections/reading.ts";
+import { WRONG_TYPE } from "../../keys/key-context.ts";
 import { NIL, type Result, stampedResult } from "../../record/result.ts";
-import { isVisible, VersionKind } from "../../record/version.ts";
+import { isCollection, isVisible, VersionKind } from "../../record/version.ts";
 import { type BatchedKey, LookUpBatch } from "../../storage/look-up-batch.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
@@ -93,6 +95,8 @@ export class Gets {
     const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
     let answer: Result;
     if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) answer = NIL;
+    else if (isCollection(found.kind))
+      answer = metadataOnly || isStamped ? describe(found, metadataOnly, isStamped) : WRONG_TYPE;
     else if (isStamped) {
       const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
       answer = stampedResult(found, value);

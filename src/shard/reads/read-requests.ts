@@ -115,7 +115,7 @@ export class ReadRequests {
       const walk: Walk = { step: () => steps.next().value ?? null };
       return walk.step() ?? walk;
     }
-    if (read.type !== "past") return answerRead(store, read, nowMs);
+    if (read.type !== "past") return answerRead(store, read, nowMs, context.valueBytesMax);
     return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }
 

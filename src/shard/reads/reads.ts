@@ -9,13 +9,16 @@ import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { Random } from "../../core/random.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
-import { answerQuery } from "../../keys/query.ts";
+import { readCollection } from "../../keys/collections/reading.ts";
+import { ANY_VALUE_BYTES, answerQuery } from "../../keys/query.ts";
 import { meanMs } from "../../record/key-count.ts";
 import { NIL, type PageResult, type Result, stampedResult } from "../../record/result.ts";
-import { isVisible, type VersionCursor } from "../../record/version.ts";
+import { isCollection, isVisible, type VersionCursor } from "../../record/version.ts";
 import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
+import { pageReader } from "../collection-versions.ts";
 import { answerBackupRead } from "./backup-reads.ts";
+import { readPages } from "./page-reads.ts";
 import { successorOf } from "../store/key-range.ts";
 import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -28,24 +31,26 @@ const SAMPLE_BYTES_MAX = 1024 * 1024;
 /** Bytes of a key that are chosen at random for a sample. */
 const SAMPLE_DEPTH_MAX = 48;
 
-type GetRequest = Omit<Extract<ReadRequest, { type: "get" }>, "type">;
+type GetRequest = Omit<Extract<ReadRequest, { type: "get" }>, "type"> & { readonly isStamped: boolean };
 type PageRequest = Extract<ReadRequest, { type: "page" }>;
 
 export function answerRead(
   store: VersionStore,
   read: Exclude<ReadRequest, { type: "past" | "integrity" | "index" | "estimate" }>,
   nowMs: number,
+  valueBytesMax = ANY_VALUE_BYTES,
 ): Result | ScanWalk {
   switch (read.type) {
     case "get":
-      return get(store, read, nowMs);
     case "stamped":
-      return stamped(store, read, nowMs);
+      return get(store, { ...read, isStamped: read.type === "stamped" }, nowMs, valueBytesMax);
     case "page": {
       store.undecided.checkBucket(read.bucket);
       using cursor = store.cursor();
       return page(cursor, read, nowMs);
     }
+    case "pages":
+      return readPages(store, read, nowMs);
     case "feed":
       return readFeed(store, read, nowMs);
     case "sample": {
@@ -61,22 +66,16 @@ export function answerRead(
   }
 }
 
-function get(store: VersionStore, { bucket, key, metadataOnly, query }: GetRequest, nowMs: number): Result {
+function get(store: VersionStore, read: GetRequest, nowMs: number, valueBytesMax: number): Result {
+  const { bucket, key, metadataOnly, query, isStamped } = read;
   if (!store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket))) return NIL;
   if (!isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
+  if (isCollection(store.kind)) return readCollection(store, read, pageReader(store, bucket, nowMs, valueBytesMax));
   const answer = query === undefined ? null : answerQuery(query, store);
   if (answer !== null) return answer;
-  return {
-    kind: "version",
-    valueBytes: store.valueEnd - store.valueStart,
-    expiryMs: store.expiryMs,
-    value: metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(store.valueStart, store.valueEnd),
-  };
-}
-
-function stamped(store: VersionStore, read: GetRequest, nowMs: number): Result {
-  const result = get(store, read, nowMs);
-  return result.kind === "version" ? stampedResult(store, result.value) : result;
+  const value = metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(store.valueStart, store.valueEnd);
+  if (isStamped) return stampedResult(store, value);
+  return { kind: "version", valueBytes: store.valueEnd - store.valueStart, expiryMs: store.expiryMs, value };
 }
 
 /** Allocates nothing for a key that it only counts. */

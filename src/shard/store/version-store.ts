@@ -77,6 +77,7 @@ export class VersionStore implements FoundValue {
   readonly #open = new OpenVersions();
   /** Whether a version was opened since the last `writeOpen`, even if it has been replaced. */
   #wasOpened = false;
+  #isInserting = false;
   readonly #observers = new Map<number, WriteObserver[]>();
   /** Bit `bucket % 32` is set for each observed bucket, so that other writes skip the map. */
   #observedBits = 0;
@@ -274,8 +275,11 @@ export class VersionStore implements FoundValue {
 
   /** Main sees all writes of `insert` or none. */
   insertTogether(insert: () => void): void {
+    if (this.#isInserting) return insert();
     this.#state.setHalfWritten(true);
+    this.#isInserting = true;
     insert();
+    this.#isInserting = false;
     if (this.#open.count === 0) this.#state.setHalfWritten(false);
   }
 

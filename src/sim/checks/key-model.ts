@@ -202,6 +202,7 @@ export function describeResult(result: Result): string {
       return describeResult(result.result);
     case "bytes":
     case "entries":
+    case "reply":
       return result.kind;
     default:
       return unreachable(result);

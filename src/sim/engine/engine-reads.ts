@@ -38,6 +38,7 @@ export function judgeRead(
     case "index":
     case "feed":
     case "estimate":
+    case "pages":
     case "stamped":
       return `a ${read.type} was answered, and nobody here asks for one`;
   }

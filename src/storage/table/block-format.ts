@@ -8,7 +8,7 @@
  *
  * This is the *body*. stored-block-format.ts describes how it is compressed and checksummed.
  *
- *   entry:   1     flags: kind in bits 0–1, then FLAG_*
+ *   entry:   1     flags: kind in bits 0–1 and 5–7, FLAG_* in bits 2–4
  *            1–5   shared key bytes    varint (LEB128)
  *            1–5   own key bytes       varint
  *            1–5   value bytes         varint
@@ -38,7 +38,7 @@ const COUNT_BYTES = 4;
 const CHECKSUM_BYTES = 4;
 const BLOCK_TRAILER_BYTES = COUNT_BYTES + CHECKSUM_BYTES;
 
-const KIND_MASK = 3;
+const KIND_MASK = 0xe3;
 const FLAG_EXPIRY = 4;
 const FLAG_ORIGIN = 8;
 const FLAG_STAMP_HIGH = 16;

@@ -6,7 +6,7 @@ import { readU32 } from "../../core/bytes/bytes.ts";
 import { corruption } from "../../core/errors.ts";
 import { type BlockPlace, blockChecksum } from "./block-format.ts";
 import { CHECKSUM_BYTES, STORED_BYTES_MIN, storedType, TYPE_BYTES, unpackBody } from "./stored-block-format.ts";
-import { blockSeed, type TableFooter, type TableHeader } from "./table-format.ts";
+import { blockSeed, isPlainVersion, type TableFooter, type TableHeader } from "./table-format.ts";
 
 /** The properties of a table that are needed to read its blocks. */
 export interface StoredTable {
@@ -32,7 +32,7 @@ export function storedTable(
 ): StoredTable {
   const { blockCount, blockOffsets } = header;
   const blocksEnd = footer.headerBytes + footer.blocksBytes;
-  return { path, fileBytes, blocksEnd, isPlain: footer.version === 1, seed, blockCount, blockOffsets };
+  return { path, fileBytes, blocksEnd, isPlain: isPlainVersion(footer.version), seed, blockCount, blockOffsets };
 }
 
 /** Throws CORRUPTION if a block cannot have this range. */

@@ -8,7 +8,7 @@
  *   footer          smallest key · largest key · 128 bytes
  *
  *   prologue:  0   8   magic "EDB.sst\x01"
- *              8   4   format version: 1, or 2 with what is marked so
+ *              8   4   format version: 1, or 2 with what is marked so; see `tableVersion` for 3 and 4
  *             12   4   header bytes, the whole region
  *             16   4   filter lines L of 64 bytes (bloom.ts)
  *             20   4   filter probes
@@ -64,7 +64,17 @@ import type { Stamp } from "../../core/stamp.ts";
 import { BLOOM_LINE_BYTES } from "./bloom.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 
-export type TableVersion = 1 | 2;
+export type TableVersion = 1 | 2 | 3 | 4;
+
+/** Versions 3 and 4 are 1 and 2 with the kinds of collections, which earlier releases would take for strings. */
+export function tableVersion(isPlain: boolean, hasCollections: boolean): TableVersion {
+  return ((isPlain ? 1 : 2) + (hasCollections ? 2 : 0)) as TableVersion;
+}
+
+export function isPlainVersion(version: TableVersion): boolean {
+  return version % 2 === 1;
+}
+
 export const PROLOGUE_BYTES = 64;
 export const FOOTER_FIXED_BYTES = 128;
 const REGION_ALIGNMENT = 64;
@@ -278,7 +288,7 @@ export function decodeTableFooter(
   const view = new DataView(bytes.buffer, bytes.byteOffset + keyBytes, FOOTER_FIXED_BYTES);
   if (!hasMagic(bytes, keyBytes + 116, FOOTER_MAGIC)) return corruption(file, offset, "no footer of a table");
   const version = view.getUint32(80, true);
-  if (version !== 1 && version !== 2) {
+  if (version !== 1 && version !== 2 && version !== 3 && version !== 4) {
     return new EnvelopeError("NEWER_FORMAT", `${file} has table format ${version}: it needs a newer release`);
   }
   if (identity !== null && !sameIdentity(bytes, keyBytes, view, identity)) {

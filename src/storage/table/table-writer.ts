@@ -9,7 +9,7 @@ import type { FileNumber, ValueFileId } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
-import { VersionKind } from "../../record/version.ts";
+import { isCollection, VersionKind } from "../../record/version.ts";
 import { BlockBuilder, BUCKET_BYTES, tableKeyBucket } from "./block-format.ts";
 import { bloomAdd, bloomLines, bloomProbes } from "./bloom.ts";
 import type { TableRecord, ValueReference } from "../manifest-format.ts";
@@ -22,6 +22,7 @@ import {
   footerChecksum,
   type TableFilters,
   tableSeed,
+  tableVersion,
 } from "./table-format.ts";
 import type { TreeIdentity, TreeOptions } from "../tree-options.ts";
 import { ValuePointer } from "../values/value-pointer-format.ts";
@@ -72,6 +73,7 @@ export class TableWriter {
   #prefixCount = 0;
   #keyCount = 0;
   #tombstoneCount = 0;
+  #hasCollections = false;
   /** Bytes to which the table points in each value file. */
   readonly #references = new Map<ValueFileId, number>();
   readonly #pointer = new ValuePointer();
@@ -124,6 +126,7 @@ export class TableWriter {
     this.#block.add(this.#key, kind, stampHigh, stampLow, origin, expiryMs, value);
     this.entryCount += 1;
     if (kind === VersionKind.tombstone) this.#tombstoneCount += 1;
+    if (isCollection(kind)) this.#hasCollections = true;
     if (kind === VersionKind.pointer) this.#noteReference(value);
     if (compareStamps(stampHigh, stampLow, this.#minStamp.high, this.#minStamp.low) < 0)
       this.#minStamp = { high: stampHigh, low: stampLow };
@@ -136,7 +139,7 @@ export class TableWriter {
     assert(this.entryCount > 0 && this.#file === null, "a table is sealed once and is not empty");
     this.#endBlock();
     this.#blockOffsets.push(this.blocksBytes);
-    const version = this.#packer === null ? 1 : 2;
+    const version = tableVersion(this.#packer === null, this.#hasCollections);
     const header = encodeTableHeader(version, this.number, this.#filters(), this.#blockOffsets, this.#anchors);
     const footer = encodeTableFooter(
       {

@@ -36,6 +36,7 @@ import {
   type TableFooter,
   type TableHeader,
   tableSeed,
+  isPlainVersion,
 } from "./table-format.ts";
 import { readRange } from "./table-file.ts";
 import type { TreeIdentity } from "../tree-options.ts";
@@ -138,7 +139,7 @@ export class Table {
     this.#filterCounts = filterCounts;
     this.#blocks = blocks;
     this.isDirect = blocks.isDirect;
-    this.isReadInPlace = !blocks.isDirect && footer.version === 1;
+    this.isReadInPlace = !blocks.isDirect && isPlainVersion(footer.version);
     this.path = path;
     this.record = record;
     this.footer = footer;

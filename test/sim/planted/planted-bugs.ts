@@ -553,8 +553,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/shard/apply/apply-transaction.ts",
-        text: "of versions.values())",
-        replacement: "of versions.values().take(1))",
+        text: "version of versions.values())",
+        replacement: "version of versions.values().take(1))",
       },
     ],
     seedCount: 20,

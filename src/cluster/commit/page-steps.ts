@@ -1,0 +1,41 @@
+/** Gives a workspace the pages of collections that its operations miss. Main thread only. */
+import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { COMPANIONS, companionId } from "../../core/companions.ts";
+import { MissingPage, type Surroundings } from "../../keys/loaded-keys.ts";
+import type { Workspace } from "../../keys/workspace.ts";
+import { NIL, type Result } from "../../record/result.ts";
+import type { TransactionOperation } from "../../record/transaction-format.ts";
+import type { RoutingParts } from "../routing/dispatcher.ts";
+import type { ShardWork, Steps } from "./steps.ts";
+
+type Node = Pick<RoutingParts, "catalog" | "tokens" | "random">;
+
+export function surroundingsOf({ catalog, tokens, random }: Node): Surroundings {
+  const shardOf = (bucket: string, key: Uint8Array): number => tokens.shardOf(catalog.ref(bucket), key, 0, key.length);
+  return { random, areTogether: (bucket, key, other) => shardOf(bucket, key) === shardOf(bucket, other) };
+}
+
+/** The read names the companion space, so it passes every lock, also that of its own transaction. */
+export function pagesWork({ catalog, tokens }: Node, missing: MissingPage): ShardWork {
+  const { id, number, aheadCount, call = EMPTY_BYTES } = missing;
+  const [bucket, key] = [catalog.ref(missing.bucket), bytesOfString(missing.key)];
+  const space = companionId(COMPANIONS.pages, bucket.id);
+  const read = { type: "pages", bucket: space, key, id: bytesOfString(id), number, aheadCount, call } as const;
+  return { shard: tokens.shardOf(bucket, key, 0, key.length), work: { kind: "read", read } };
+}
+
+/** Like `Workspace.execute`, with the reads of missing pages. If one fails, the workspace has a `refusal`. */
+export function* executeWithPages(
+  node: Node,
+  workspace: Workspace,
+  bucket: string,
+  operation: TransactionOperation,
+): Steps<Result> {
+  for (;;) {
+    const outcome = workspace.attempt(bucket, operation);
+    if (!(outcome instanceof MissingPage)) return outcome;
+    const [pages = NIL] = yield [pagesWork(node, outcome)];
+    const error = workspace.loadPages(outcome, pages);
+    if (error !== null) return error;
+  }
+}

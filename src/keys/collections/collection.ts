@@ -1,0 +1,174 @@
+/**
+ * A collection as one command sees it: its two trees and its meta data. Changes stay in this object until `finish`, so
+ * a command that is refused, or that misses a page, has no effect. Any thread.
+ */
+import { decodeHead, EMPTY_HEAD, encodeHead, type Head } from "../../record/collections/head-format.ts";
+import {
+  contentOf,
+  encodePage,
+  encodeTrash,
+  OWNER_PAGE,
+  type Pages,
+  revisionOf,
+  TRASH_FIRST,
+} from "../../record/collections/page-format.ts";
+import { PAGE_OVERHEAD_BYTES } from "../../record/collections/patch-format.ts";
+import { errorResult } from "../../record/result.ts";
+import { type CollectionKind, VersionKind } from "../../record/version.ts";
+import { Refusal } from "../key-context.ts";
+import type { Order, PageStore } from "./balance.ts";
+import { BTree } from "./tree.ts";
+import type { KeyVersions, StoredCollection } from "./versions.ts";
+
+/** The orders of the first and the second tree. */
+const ORDERS: Record<CollectionKind, readonly [Order, Order]> = {
+  [VersionKind.hash]: ["hashed", "sorted"],
+  [VersionKind.list]: ["positional", "sorted"],
+  [VersionKind.set]: ["hashed", "sorted"],
+  [VersionKind.zset]: ["hashed", "sorted"],
+  [VersionKind.stream]: ["sorted", "sorted"],
+};
+
+/** In a shard it means that a restore has not finished. Elsewhere the head has changed since it was read. */
+export const INCOMPLETE = errorResult(
+  "UNAVAILABLE",
+  "the pages of the collection do not match its head, as during a restore; nothing was done",
+);
+
+/** The running command, as a collection needs it. */
+export interface CollectionHost extends Pick<KeyVersions, "page"> {
+  newId(key: string): string;
+  /** These four refuse the command beyond its limits. */
+  spend(readBytes: number): void;
+  willRead(byteCount: number): void;
+  spendOnWrite(byteCount: number): void;
+  willWrite(byteCount: number): void;
+}
+
+export class Collection implements PageStore {
+  readonly kind: CollectionKind;
+  readonly first: BTree;
+  readonly second: BTree;
+  /** A short text that belongs to the type, such as the last id of a stream. */
+  meta: string;
+  #id: string;
+  #nextPage: number;
+  #isChanged = false;
+  #trash = "";
+  /** The contents of the pages that this command has read, and of those that it has written or deleted. */
+  #read: Map<number, string> | null = null;
+  #written: Pages | null = null;
+  readonly #head: Head;
+  readonly #key: string;
+  readonly #stored: StoredCollection | null;
+  readonly #host: CollectionHost;
+
+  /** Without `stored` it is new and empty. */
+  constructor(key: string, kind: CollectionKind, stored: StoredCollection | null, host: CollectionHost) {
+    const head = stored === null ? EMPTY_HEAD : decodeHead(stored.head);
+    if (head === null) throw new Refusal(errorResult("NEWER_FORMAT", "this version cannot read the collection"));
+    this.kind = kind;
+    this.first = new BTree(ORDERS[kind][0], head.first, this);
+    this.second = new BTree(ORDERS[kind][1], head.second, this);
+    this.meta = head.meta;
+    this.#id = head.id;
+    this.#nextPage = head.nextPage;
+    this.#head = head;
+    this.#key = key;
+    this.#stored = stored;
+    this.#host = host;
+  }
+
+  get isChanged(): boolean {
+    return this.#isChanged || this.meta !== this.#head.meta;
+  }
+
+  /** Only a stream exists without members. */
+  get isGone(): boolean {
+    return this.first.count === 0 && this.kind !== VersionKind.stream;
+  }
+
+  read(number: number): string {
+    const known = this.#written?.get(number) ?? this.#read?.get(number);
+    if (known !== undefined) return known;
+    const page = this.#stored?.pages?.get(number) ?? this.#host.page(this.#key, this.#id, number);
+    if (page === null || revisionOf(page) > this.#head.revision) throw new Refusal(INCOMPLETE);
+    this.#host.spend(page.length);
+    const content = contentOf(page);
+    this.#read ??= new Map();
+    this.#read.set(number, content);
+    return content;
+  }
+
+  write(number: number, content: string | null): void {
+    this.#written ??= new Map();
+    this.#host.spendOnWrite(countedBytes(content) - countedBytes(this.#written.get(number)));
+    this.#written.set(number, content);
+    this.#isChanged = true;
+  }
+
+  allocate(): number {
+    if (this.#id === "") {
+      this.#id = this.#host.newId(this.#key);
+      this.write(OWNER_PAGE, this.#key);
+    }
+    return this.#nextPage++;
+  }
+
+  discard(number: number, height: number): void {
+    if (height > 0) this.#trash += encodeTrash(number, height);
+    else this.write(number, null);
+  }
+
+  changed(): void {
+    this.#isChanged = true;
+  }
+
+  willRead(byteCount: number): void {
+    this.#host.willRead(byteCount);
+  }
+
+  /** The collection under another key of the same shard. Only the page that names the owner changes. */
+  renamed(key: string): StoredCollection {
+    if (this.#id !== "") this.write(OWNER_PAGE, key);
+    return this.finish();
+  }
+
+  /** A copy for another key, with pages of its own. */
+  copied(key: string): StoredCollection {
+    const copy = new Collection(key, this.kind, null, this.#host);
+    copy.meta = this.meta;
+    this.#host.willWrite(this.first.byteCount + this.second.byteCount);
+    if (this.first.height + this.second.height > 0) copy.allocate();
+    copy.#nextPage = this.#nextPage;
+    for (const name of ["first", "second"] as const) {
+      const { height, count, byteCount, root } = this[name];
+      Object.assign(copy[name], { height, count, byteCount, root });
+      for (const number of this[name].pageNumbers()) copy.write(number, this.read(number));
+    }
+    return copy.finish();
+  }
+
+  /** Ends the command. The result takes over the pages of the stored collection, which is invalid afterwards. */
+  finish(): StoredCollection {
+    const revision = this.#head.revision + 1;
+    let pages = this.#stored?.pages ?? null;
+    let pageBytes = this.#stored?.pageBytes ?? 0;
+    const put = (number: number, content: string | null): void => {
+      const page = content === null ? null : encodePage(revision, content);
+      pages ??= new Map();
+      pageBytes += countedBytes(page) - countedBytes(pages.get(number));
+      pages.set(number, page);
+    };
+    if (this.#trash !== "") put(TRASH_FIRST + this.allocate(), this.#trash);
+    if (this.#written !== null) for (const [number, content] of this.#written) put(number, content);
+    const { kind, meta, first, second } = this;
+    const head = encodeHead({ revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
+    return { kind, head, pages, pageBytes };
+  }
+}
+
+/** The bytes that a page or its deletion counts towards the limit of a transaction. */
+export function countedBytes(page: string | null | undefined): number {
+  return page === undefined ? 0 : PAGE_OVERHEAD_BYTES + (page?.length ?? 0);
+}

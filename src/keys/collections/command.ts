@@ -1,0 +1,58 @@
+/**
+ * The row of a command on collections. RESP, MULTI, scripts and the generic operation of the other ports all follow
+ * from it. commands.ts lists the families, and puts them into the log. Any thread.
+ */
+import { bytesOfString, text } from "../../core/bytes/bytes.ts";
+import type { ErrorCode } from "../../core/errors.ts";
+import type { Reply } from "../../record/collections/reply-format.ts";
+import { errorResult } from "../../record/result.ts";
+import { Refusal } from "../key-context.ts";
+import type { Keyspace } from "./keyspace.ts";
+
+/** The words of a command, with one character for each byte. The first is its name in lower case. */
+export type Args = readonly string[];
+
+export interface CollectionCommand {
+  /** Persisted, so never reused. */
+  readonly number: number;
+  /** The name in lower case, and the usage: "hget <key> <field>". */
+  readonly syntax: string;
+  /** The number of words, with the name; negative: at least so many. */
+  readonly arity: number;
+  readonly summary: string;
+  /**
+   * Redis's flags, with `write` or `readonly`. Only a write with `denyoom` is refused above a quota. These four fields
+   * are explained in server/command/command-info.ts.
+   */
+  readonly flags: string;
+  readonly docs: string;
+  readonly keySpecs?: string;
+  readonly tips?: string;
+  /**
+   * The positions of the keys; by default the first argument is the only one. Either first, last (negative: from the
+   * end) and step, or a function, which returns no position if the arguments are invalid. `run` must then refuse the
+   * command, or use no key.
+   */
+  readonly keys?: readonly [first: number, last: number, step: number] | ((args: Args) => readonly number[]);
+  /** The position of the only key that the command writes, if it just reads the others. It needs no other rights. */
+  readonly target?: number;
+  /**
+   * Parses the arguments and executes the command. It may throw a `refusal` at any point, and then nothing is changed.
+   * Every replica runs it, perhaps more than once, so it depends on nothing but `keys` and `args`.
+   */
+  readonly run: (keys: Keyspace, args: Args) => Reply;
+}
+
+/** The message may quote arguments, and may begin with one of Redis's own words, such as NOGROUP (`errorReply`). */
+export function refusal(message: string, code: ErrorCode = "INVALID_ARGUMENT"): Refusal {
+  return new Refusal(errorResult(code, text(bytesOfString(message))));
+}
+
+export function keyPositions({ keys = [1, 1, 1] }: CollectionCommand, args: Args): readonly number[] {
+  if (typeof keys === "function") return keys(args);
+  const [first, last, step] = keys;
+  const positions: number[] = [];
+  const end = last < 0 ? args.length + last : Math.min(last, args.length - 1);
+  for (let at = first; at <= end; at += step) positions.push(at);
+  return positions;
+}

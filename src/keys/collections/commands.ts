@@ -1,0 +1,63 @@
+/** The table of all commands on collections, and the running of one. Any thread. */
+import { assert } from "../../core/assert.ts";
+import { bytesOfString } from "../../core/bytes/bytes.ts";
+import { callNumber, decodeArgs } from "../../record/collections/call-format.ts";
+import type { ByteRange } from "../../record/command-format.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import { hasArity, invalid } from "../command.ts";
+import { Refusal } from "../key-context.ts";
+import { type Args, type CollectionCommand, keyPositions } from "./command.ts";
+import { Keyspace } from "./keyspace.ts";
+import type { KeyVersions } from "./versions.ts";
+
+// biome-ignore format: one family in each line
+export const COLLECTION_COMMANDS: readonly CollectionCommand[] = [
+];
+
+export interface Call {
+  readonly row: CollectionCommand;
+  readonly args: Args;
+}
+
+const NO_CALL = invalid("the bytes are no command on collections");
+
+/** Members that differ in a row's outcome would drift apart, so a new row needs a new feature. */
+const BY_NUMBER = new Map(COLLECTION_COMMANDS.map((row) => [row.number, { row, name: nameOf(row) }]));
+assert(BY_NUMBER.size === COLLECTION_COMMANDS.length, "a number has one row");
+
+export function nameOf({ syntax }: CollectionCommand): string {
+  return syntax.slice(0, syntax.indexOf(" "));
+}
+
+export function isWrite({ flags }: CollectionCommand): boolean {
+  return flags.startsWith("write") || flags.includes(" write");
+}
+
+/** Null if the bytes are invalid. */
+export function decodeCall(encoded: ByteRange): Call | null {
+  const known = BY_NUMBER.get(callNumber(encoded));
+  const args = known === undefined ? null : decodeArgs(known.name, encoded);
+  return args !== null && hasArity({ count: args.length }, known!.row.arity) ? { row: known!.row, args } : null;
+}
+
+/** The keys of an encoded call, in the order of its arguments. */
+export function callKeys(encoded: ByteRange): Uint8Array[] {
+  const call = decodeCall(encoded);
+  return call === null ? [] : keyPositions(call.row, call.args).map((at) => bytesOfString(call.args[at]!));
+}
+
+/** Result: reply, or an error, and then nothing has changed. Damage and missing pages are thrown. */
+export function runCall(versions: KeyVersions, call: Call | null): Result {
+  if (call === null) return NO_CALL;
+  try {
+    const keys = new Keyspace(versions);
+    const reply = call.row.run(keys, call.args);
+    keys.commit();
+    return { kind: "reply", reply };
+  } catch (cause) {
+    if (cause instanceof Refusal) return cause.result;
+    // Pages from a backup or a peer may be malformed. Throwing would stop every replica, and again at each start.
+    if (!(cause instanceof TypeError || cause instanceof RangeError)) throw cause;
+    return errorResult("IO", `the collection could not be read (${cause.message}); nothing was done`);
+  }
+}

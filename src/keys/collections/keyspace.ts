@@ -1,0 +1,182 @@
+/**
+ * The keys as one command on collections sees them. All changes wait here until the command has returned, so it may
+ * refuse at any point. Keys and members are strings with one character for each byte. Any thread.
+ */
+import { Random } from "../../core/random.ts";
+import { memberHash, u32Text } from "../../record/collections/page-format.ts";
+import { eventCode, type KeyEvent } from "../../record/notice-format.ts";
+import { errorResult } from "../../record/result.ts";
+import { type CollectionKind, VersionKind } from "../../record/version.ts";
+import { Refusal, RESULT_VALUES_MAX, WRONG_TYPE } from "../key-context.ts";
+import { Collection, type CollectionHost } from "./collection.ts";
+import type { KeyVersion, KeyVersions } from "./versions.ts";
+
+const READS_TOO_MUCH = errorResult(
+  "TOO_LARGE",
+  "the command reads more than four of the longest values: ask for a part; nothing was done",
+);
+const WRITES_TOO_MUCH = errorResult("TOO_LARGE", "the command writes more than the longest value; nothing was done");
+/** The room that a command leaves for its heads and keys, as a share of `valueBytesMax`. */
+const HEADS_SHARE = 1 / 64;
+
+interface Slot {
+  readonly before: KeyVersion | null;
+  /** Undefined: the value is that of `before`, and has not been opened. */
+  value: Collection | Uint8Array | null | undefined;
+  expiryMs: number;
+  isReplaced: boolean;
+  events: string;
+}
+
+export class Keyspace implements CollectionHost {
+  readonly #versions: KeyVersions;
+  readonly #slots = new Map<string, Slot>();
+  #readBytesLeft: number;
+  #writeBytesLeft: number;
+  #random: Random | null = null;
+
+  constructor(versions: KeyVersions) {
+    this.#versions = versions;
+    this.#readBytesLeft = RESULT_VALUES_MAX * versions.valueBytesMax;
+    this.#writeBytesLeft = (1 - HEADS_SHARE) * versions.valueBytesMax;
+  }
+
+  /** The only time that a command may use, in milliseconds since 1970. */
+  get nowMs(): number {
+    return this.#versions.clockMs;
+  }
+
+  get valueBytesMax(): number {
+    return this.#versions.valueBytesMax;
+  }
+
+  /** The only random numbers that a command may use. */
+  get random(): Random {
+    this.#random ??= new Random(memberHash(this.newId("")));
+    return this.#random;
+  }
+
+  /** Null if the key is absent. */
+  kindOf(key: string): CollectionKind | typeof VersionKind.value | null {
+    const { before, value } = this.#slot(key);
+    if (value === undefined) return before === null ? null : (before.collection?.kind ?? VersionKind.value);
+    return value === null ? null : value instanceof Collection ? value.kind : VersionKind.value;
+  }
+
+  /** Null if the key is absent. Refuses the command if the key has another type. */
+  find(key: string, kind: CollectionKind): Collection | null {
+    const slot = this.#slot(key);
+    const stored = slot.value === undefined ? slot.before?.collection : null;
+    if (stored) slot.value = new Collection(key, stored.kind, stored, this);
+    if (slot.value instanceof Collection && slot.value.kind === kind) return slot.value;
+    if (this.kindOf(key) === null) return null;
+    throw new Refusal(WRONG_TYPE);
+  }
+
+  /** Like `find`, but an absent key gets a new collection. */
+  open(key: string, kind: CollectionKind): Collection {
+    return this.find(key, kind) ?? this.replace(key, kind);
+  }
+
+  /** Gives the key a new, empty collection and no expiry. The old collection can still be read. */
+  replace(key: string, kind: CollectionKind): Collection {
+    const collection = new Collection(key, kind, null, this);
+    this.#set(key, collection, 0);
+    return collection;
+  }
+
+  /** Removes a key of any type, with the event `del`. False if it was absent. */
+  remove(key: string): boolean {
+    const isPresent = this.kindOf(key) !== null;
+    this.#set(key, null, 0);
+    return isPresent;
+  }
+
+  /** The value of a string, which must not be changed. Null if the key is absent. Refuses other types. */
+  string(key: string): Uint8Array | null {
+    const kind = this.kindOf(key);
+    if (kind !== null && kind !== VersionKind.value) throw new Refusal(WRONG_TYPE);
+    const { value } = this.#slot(key);
+    const bytes = kind === null ? null : value instanceof Uint8Array ? value : this.#versions.stringOf(key);
+    this.spend(bytes?.length ?? 0);
+    return bytes;
+  }
+
+  /** The key keeps its expiry. */
+  setString(key: string, value: Uint8Array): void {
+    if (value.length > this.valueBytesMax) throw new Refusal(WRITES_TOO_MUCH);
+    this.#set(key, value, this.expiryOf(key));
+  }
+
+  /** Milliseconds since 1970, 0: never. */
+  expiryOf(key: string): number {
+    return this.#slot(key).expiryMs;
+  }
+
+  /** For a key whose value this command has set. */
+  setExpiry(key: string, expiryMs: number): void {
+    this.#slot(key).expiryMs = expiryMs;
+  }
+
+  /** Adds a keyspace event. The key then gets a new version, even if its value is the same. */
+  notify(key: string, event: KeyEvent): void {
+    this.#slot(key).events += eventCode(event);
+  }
+
+  /** Counts bytes of a reply, or work of that size. Pages are counted when they are read. */
+  spend(readBytes: number): void {
+    this.willRead(readBytes);
+    this.#readBytesLeft -= readBytes;
+  }
+
+  /** Refuses the command before it does work that would exceed its limit. */
+  willRead(byteCount: number): void {
+    if (byteCount > this.#readBytesLeft) throw new Refusal(READS_TOO_MUCH);
+  }
+
+  willWrite(byteCount: number): void {
+    if (byteCount > this.#writeBytesLeft) throw new Refusal(WRITES_TOO_MUCH);
+  }
+
+  spendOnWrite(byteCount: number): void {
+    this.willWrite(byteCount);
+    this.#writeBytesLeft -= byteCount;
+  }
+
+  page(key: string, id: string, number: number): string | null {
+    return this.#versions.page(key, id, number);
+  }
+
+  /** Two shards may use the same stamp, so the id also depends on the key. */
+  newId(key: string): string {
+    return [...this.#versions.nextSeed(), memberHash(key)].map(u32Text).join("");
+  }
+
+  /** Passes the changes on, after the command has returned. */
+  commit(): void {
+    for (const [key, { before, value, expiryMs, isReplaced, events }] of this.#slots) {
+      const isCollection = value instanceof Collection;
+      if (value === undefined || !(isReplaced || events !== "" || (isCollection && value.isChanged))) continue;
+      if (value !== null && !(isCollection && value.isGone))
+        this.#versions.change(key, isCollection ? value.finish() : value, expiryMs, events);
+      else if (before !== null) this.#versions.change(key, null, 0, events + eventCode("del"));
+    }
+  }
+
+  #slot(key: string): Slot {
+    let slot = this.#slots.get(key);
+    if (slot === undefined) {
+      const before = this.#versions.versionOf(key);
+      slot = { before, value: undefined, expiryMs: before?.expiryMs ?? 0, isReplaced: false, events: "" };
+      this.#slots.set(key, slot);
+    }
+    return slot;
+  }
+
+  #set(key: string, value: Slot["value"], expiryMs: number): void {
+    const slot = this.#slot(key);
+    slot.value = value;
+    slot.expiryMs = expiryMs;
+    slot.isReplaced = true;
+  }
+}

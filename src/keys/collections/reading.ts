@@ -1,0 +1,60 @@
+/** Answers a read of one key that has found a collection, in a memtable or in a shard. Any thread. */
+import { assert } from "../../core/assert.ts";
+import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { isCall } from "../../record/collections/call-format.ts";
+import { collectionBytes } from "../../record/collections/head-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { CollectionKind, FoundVersion } from "../../record/version.ts";
+import { WRONG_TYPE } from "../key-context.ts";
+import { type Call, decodeCall, runCall } from "./commands.ts";
+import type { KeyVersion, KeyVersions } from "./versions.ts";
+
+/** Where the pages of the key's bucket are read. */
+export type PageReader = Pick<KeyVersions, "clockMs" | "valueBytesMax" | "page">;
+
+interface KeyRead {
+  readonly metadataOnly: boolean;
+  readonly isStamped?: boolean | undefined;
+  readonly query?: Uint8Array | undefined;
+}
+
+type Found = Omit<FoundVersion, "origin" | "value">;
+
+/** Makes the random members of two reads differ. */
+let readCount = 0;
+
+/** Only a stamped read gets the head, and a plain one is refused. The result owns its bytes. */
+export function readCollection(found: Found, { metadataOnly, isStamped, query }: KeyRead, pages: PageReader): Result {
+  if (!isCall(query)) return metadataOnly || isStamped ? describe(found, metadataOnly, isStamped === true) : WRONG_TYPE;
+  const head = byteString(found.valueBytes, found.valueStart, found.valueEnd);
+  const collection = { kind: found.kind as CollectionKind, head, pages: null, pageBytes: 0 };
+  return readOneKey({ expiryMs: found.expiryMs, collection }, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
+}
+
+/** The version of a collection, with its type and the size of the whole. */
+export function describe(found: Found, metadataOnly: boolean, isStamped = true): Result {
+  const { kind, stampHigh, stampLow, expiryMs, valueBytes: bytes, valueStart, valueEnd } = found;
+  const value = metadataOnly ? EMPTY_BYTES : bytes.slice(valueStart, valueEnd);
+  const version = { type: kind as CollectionKind, valueBytes: collectionBytes(bytes, valueStart), expiryMs, value };
+  return isStamped ? { kind: "stamped", stampHigh, stampLow, ...version } : { kind: "version", ...version };
+}
+
+/** Runs a reading command on an absent key or a string, which the read has brought instead of a reply. */
+export function readWithoutCollection(value: Uint8Array | null, call: Call | null, valueBytesMax: number): Result {
+  const version = value === null ? null : { expiryMs: 0, collection: null };
+  return readOneKey(version, value ?? EMPTY_BYTES, call, { clockMs: 0, valueBytesMax, page: () => null });
+}
+
+function readOneKey(version: KeyVersion | null, string: Uint8Array, call: Call | null, pages: PageReader): Result {
+  const versions: KeyVersions = {
+    clockMs: pages.clockMs,
+    valueBytesMax: pages.valueBytesMax,
+    page: (key, id, number) => pages.page(key, id, number),
+    nextSeed: () => [0, pages.clockMs, readCount++],
+    versionOf: () => version,
+    stringOf: () => string,
+    change: () => assert(false, "a read changes nothing"),
+  };
+  return runCall(versions, call);
+}

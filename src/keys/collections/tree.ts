@@ -1,0 +1,309 @@
+/**
+ * The B+tree of all five types of collections. Its root lies in the head, and its other pages in a `PageStore`. A page
+ * is an immutable string of entries (record/collections/page-format.ts), so a change builds new pages along one path.
+ *
+ *   hashed       found by key. Pages are ordered by the key's hash, and a leaf keeps the order of insertion
+ *   sorted       found by key or by rank, in the order of the keys' bytes
+ *   positional   found by rank only
+ *
+ * Only trees with ranks count their entries in inner pages. Any thread.
+ */
+import type { Random } from "../../core/random.ts";
+import type { TreeRoot } from "../../record/collections/head-format.ts";
+import {
+  childrenIn,
+  type Entry,
+  EntryCursor,
+  encodeChild,
+  encodeEntry,
+  entriesIn,
+  memberHash,
+  u32At,
+  u32Text,
+} from "../../record/collections/page-format.ts";
+import {
+  type Change,
+  HEAD_BYTES,
+  type Order,
+  PAGE_BYTES,
+  type PageStore,
+  settleChild,
+  sortKey,
+  splitRoot,
+} from "./balance.ts";
+
+const HASH_BYTES = 4;
+/** The bytes that an entry counts as read besides its own, for the objects that it becomes. */
+const ENTRY_OVERHEAD_BYTES = 16;
+
+/** A place in a page, and the way there from the root. */
+interface Step {
+  readonly at: EntryCursor;
+  /** The entries of the tree before this place; only in trees with ranks. */
+  readonly rank: number;
+  readonly parent: Step | null;
+}
+
+export class BTree implements TreeRoot {
+  height: number;
+  count: number;
+  /** The encoded size of all entries. */
+  byteCount: number;
+  root: string;
+  readonly order: Order;
+  readonly pages: PageStore;
+
+  constructor(order: Order, { height, count, byteCount, root }: TreeRoot, pages: PageStore) {
+    this.order = order;
+    this.height = height;
+    this.count = count;
+    this.byteCount = byteCount;
+    this.root = root;
+    this.pages = pages;
+  }
+
+  // ── by key: hashed and sorted ──
+
+  get(key: string): string | null {
+    const { at } = this.#seekKey(key);
+    return isAt(at, key) ? at.value : null;
+  }
+
+  /** Returns the previous value, or null if the key is new. */
+  set(key: string, value: string): string | null {
+    const step = this.#seekKey(key);
+    const previous = isAt(step.at, key) ? step.at.value : null;
+    if (previous !== value) this.#splice(step, previous !== null, encodeEntry(key, value));
+    return previous;
+  }
+
+  /** Returns the previous value, or null if the key was absent. */
+  delete(key: string): string | null {
+    const step = this.#seekKey(key);
+    if (!isAt(step.at, key)) return null;
+    const { value } = step.at;
+    this.#splice(step, true, "");
+    return value;
+  }
+
+  /** All entries in the order of the tree. Refused at once if they are more than a command may read. */
+  entries(): Entry[] {
+    return this.slice(0, this.count);
+  }
+
+  // ── hashed ──
+
+  /** The entries of whole leaves from the hash `cursor` on, at least `count` of them. The last page has cursor 0. */
+  scan(cursor: number, count: number): { readonly cursor: number; readonly entries: Entry[] } {
+    if (this.height === 0) return { cursor: 0, entries: this.entries() };
+    const entries: Entry[] = [];
+    let bound: string | null = u32Text(cursor);
+    // A longer bound divides members of one hash, which a cursor cannot express.
+    do {
+      const parent: Step = this.#seekParent(bound)!;
+      for (const entry of entriesIn(this.pages.read(parent.at.child)))
+        if (memberHash(entry.key) >= cursor) entries.push(entry);
+      bound = upperBound(parent);
+    } while (bound !== null && (entries.length < count || bound.length > HASH_BYTES));
+    return { cursor: bound === null ? 0 : u32At(bound.padEnd(HASH_BYTES, "\0"), 0), entries };
+  }
+
+  /** A random entry of a tree that is not empty. Entries of fuller pages are somewhat less likely. */
+  sample(random: Random): Entry {
+    let page = this.root;
+    for (let height = this.height; ; height--) {
+      const starts: number[] = [];
+      const at = new EntryCursor(page);
+      while (at.next()) starts.push(at.start);
+      at.moveTo(random.pick(starts));
+      if (height === 0) return { key: at.key, value: at.value };
+      page = this.pages.read(at.child);
+    }
+  }
+
+  // ── by rank, from 0: sorted and positional ──
+
+  /** The number of entries whose key sorts before this one. */
+  rankOf(key: string): number {
+    return this.#seekKey(key).rank;
+  }
+
+  /** The rank must exist. */
+  at(rank: number): Entry {
+    const { at } = this.#seekRank(rank);
+    return { key: at.key, value: at.value };
+  }
+
+  /** The entries with ranks in [from, to). Refused at once if they are probably more than a command may read. */
+  slice(from: number, to: number, isReverse = false): Entry[] {
+    const count = Math.min(to, this.count) - from;
+    const entries: Entry[] = [];
+    if (count <= 0) return entries;
+    this.pages.willRead(count * (this.byteCount / this.count + ENTRY_OVERHEAD_BYTES));
+    this.#collect(this.root, this.height, from, to, entries);
+    return isReverse ? entries.reverse() : entries;
+  }
+
+  /** Like `slice`, for a caller that may stop early. The tree must not change during the walk. */
+  *range(from: number, to: number, isReverse = false): Generator<Entry, void> {
+    for (let low = from, high = Math.min(to, this.count), size = 16; low < high; size = Math.min(2 * size, 256)) {
+      const count = Math.min(size, high - low);
+      yield* isReverse ? this.slice(high - count, high, true) : this.slice(low, low + count);
+      if (isReverse) high -= count;
+      else low += count;
+    }
+  }
+
+  /** `rank` may equal `count`. */
+  insertAt(rank: number, key: string, value = ""): void {
+    this.#splice(this.#seekRank(rank), false, encodeEntry(key, value));
+  }
+
+  replaceAt(rank: number, key: string, value = ""): void {
+    this.#splice(this.#seekRank(rank), true, encodeEntry(key, value));
+  }
+
+  /** Removes the entry of an existing rank, and returns it. */
+  removeAt(rank: number): Entry {
+    const step = this.#seekRank(rank);
+    const { key, value } = step.at;
+    this.#splice(step, true, "");
+    return { key, value };
+  }
+
+  /** Removes the ranks in [from, to). Subtrees inside the range are cut off without being read. */
+  removeRange(from: number, to: number): void {
+    const end = Math.min(to, this.count);
+    if (end - from === 1) this.removeAt(from);
+    else if (end > from) this.#setRoot(this.#cut(this.root, this.height, from, end), null);
+  }
+
+  /** The numbers of all pages. It reads the inner ones. */
+  *pageNumbers(page = this.root, height = this.height): Generator<number, void> {
+    for (const child of height === 0 ? [] : childrenIn(page)) {
+      yield child;
+      if (height > 1) yield* this.pageNumbers(this.pages.read(child), height - 1);
+    }
+  }
+
+  /** The entry of the key, or the place where it belongs. */
+  #seekKey(key: string): Step {
+    const parent = this.height === 0 ? null : this.#seekParent(sortKey(this.order, key));
+    const at = new EntryCursor(parent === null ? this.root : this.pages.read(parent.at.child));
+    let rank = parent?.rank ?? 0;
+    if (this.order === "hashed") while (at.next() && !at.hasKey(key));
+    else while (at.next() && at.compare(key) < 0) rank += 1;
+    return { at, rank, parent };
+  }
+
+  /** The inner entry whose leaf covers a key of `sortKey`. */
+  #seekParent(sought: string): Step | null {
+    const hasRanks = this.order !== "hashed";
+    let step: Step | null = null;
+    for (let height = this.height, rank = 0; height > 0; height--) {
+      const at: EntryCursor = new EntryCursor(step === null ? this.root : this.pages.read(step.at.child));
+      let start = 0;
+      at.next();
+      for (let count = hasRanks ? at.childCount : 0; at.next() && at.compare(sought) <= 0; ) {
+        start = at.start;
+        rank += count;
+        if (hasRanks) count = at.childCount;
+      }
+      at.moveTo(start);
+      step = { at, rank, parent: step };
+    }
+    return step;
+  }
+
+  #seekRank(rank: number): Step {
+    let parent: Step | null = null;
+    let left = rank;
+    let at = new EntryCursor(this.root);
+    for (let height = this.height; height > 0; height--) {
+      while (at.next() && at.end < at.page.length && left >= at.childCount) left -= at.childCount;
+      parent = { at, rank: rank - left, parent };
+      at = new EntryCursor(this.pages.read(at.child));
+    }
+    while (at.next() && left > 0) left -= 1;
+    return { at, rank, parent };
+  }
+
+  #collect(page: string, height: number, from: number, to: number, into: Entry[]): void {
+    for (let at = new EntryCursor(page), rank = 0; rank < to && at.next(); ) {
+      // A hashed tree is only collected as a whole.
+      const count = height === 0 ? 1 : this.order === "hashed" ? 0 : at.childCount;
+      if (height === 0 && rank >= from) into.push({ key: at.key, value: at.value });
+      else if (height > 0 && (count === 0 || rank + count > from))
+        this.#collect(this.pages.read(at.child), height - 1, from - rank, to - rank, into);
+      rank += count;
+    }
+  }
+
+  /** Puts an encoded entry, or nothing, before the entry of the step or in its place. */
+  #splice({ at, rank, parent }: Step, replaces: boolean, entry: string): void {
+    const end = replaces ? at.end : at.start;
+    const countChange = (entry === "" ? 0 : 1) - (replaces ? 1 : 0);
+    const isLast = rank >= this.count - (replaces ? 1 : 0);
+    const edge = this.order === "hashed" ? null : isLast ? "last" : rank === 0 ? "first" : null;
+    const change: Change = { countChange, byteChange: entry.length - (end - at.start), edge };
+    let page = at.page.slice(0, at.start) + entry + at.page.slice(end);
+    this.count += countChange;
+    this.byteCount += change.byteChange;
+    this.pages.changed();
+    for (let step = parent, height = 0; step !== null; step = step.parent, height++) {
+      const settled = settleChild(this, step.at, height, page, change);
+      if (settled === null) return;
+      page = settled;
+    }
+    this.#setRoot(page, edge);
+  }
+
+  #cut(page: string, height: number, from: number, to: number): string {
+    let kept = "";
+    for (let at = new EntryCursor(page), rank = 0; at.next(); ) {
+      const [count, byteCount] = height === 0 ? [1, at.end - at.start] : [at.childCount, at.childBytes];
+      if (rank + count <= from || rank >= to) kept += page.slice(at.start, at.end);
+      else if (rank >= from && rank + count <= to) {
+        this.count -= count;
+        this.byteCount -= byteCount;
+        if (height > 0) this.pages.discard(at.child, height - 1);
+      } else {
+        const [countBefore, bytesBefore] = [this.count, this.byteCount];
+        this.pages.write(at.child, this.#cut(this.pages.read(at.child), height - 1, from - rank, to - rank));
+        const left = count + this.count - countBefore;
+        kept += encodeChild(at.key, at.child, left, byteCount + this.byteCount - bytesBefore);
+      }
+      rank += count;
+    }
+    this.pages.changed();
+    return kept;
+  }
+
+  #setRoot(page: string, edge: Change["edge"]): void {
+    const above = page.length > (this.height === 0 ? HEAD_BYTES : PAGE_BYTES) ? splitRoot(this, page, edge) : null;
+    this.root = above ?? page;
+    this.height = page === "" ? 0 : this.height + (above === null ? 0 : 1);
+    while (above === null && this.height > 0) {
+      const at = new EntryCursor(this.root);
+      if (!at.next() || at.end < this.root.length) return;
+      const onlyChild = this.pages.read(at.child);
+      if (this.height === 1 && onlyChild.length > HEAD_BYTES) return;
+      this.pages.discard(at.child, 0);
+      this.root = onlyChild;
+      this.height -= 1;
+    }
+  }
+}
+
+function isAt(at: EntryCursor, key: string): boolean {
+  return at.start < at.page.length && at.hasKey(key);
+}
+
+/** The lowest key of the subtree after that of the step; null after the last one. */
+function upperBound(last: Step): string | null {
+  for (let step: Step | null = last; step !== null; step = step.parent) {
+    const next = new EntryCursor(step.at.page, step.at.end);
+    if (next.next()) return next.key;
+  }
+  return null;
+}

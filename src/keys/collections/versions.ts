@@ -1,0 +1,33 @@
+/** The state below a command on collections. Types only. */
+import type { Pages } from "../../record/collections/page-format.ts";
+import type { CollectionKind } from "../../record/version.ts";
+
+/** A collection between commands. */
+export interface StoredCollection {
+  readonly kind: CollectionKind;
+  readonly head: string;
+  /** The pages that earlier commands of the transaction have changed. */
+  readonly pages: Pages | null;
+  /** The bytes that these pages count towards the limit of the transaction. */
+  readonly pageBytes: number;
+}
+
+/** A present key. A string has no collection. */
+export interface KeyVersion {
+  readonly expiryMs: number;
+  readonly collection: StoredCollection | null;
+}
+
+/** The versions below a command: those of a transaction (transaction-context.ts), or the one key of a read. */
+export interface KeyVersions {
+  readonly clockMs: number;
+  readonly valueBytesMax: number;
+  /** Three u32 that no other call returns, and that are equal on all replicas. */
+  nextSeed(): readonly [number, number, number];
+  versionOf(key: string): KeyVersion | null;
+  /** A stored page, with its revision, from the shard of the key. */
+  page(key: string, id: string, number: number): string | null;
+  stringOf(key: string): Uint8Array;
+  /** A null value removes the key. */
+  change(key: string, value: StoredCollection | Uint8Array | null, expiryMs: number, events: string): void;
+}

@@ -1,0 +1,124 @@
+/** The versions and pages of one bucket that a workspace has loaded. Any thread. */
+import { assert } from "../core/assert.ts";
+import { byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import type { Random } from "../core/random.ts";
+import { u40Text } from "../record/collections/page-format.ts";
+import type { StampedResult } from "../record/result.ts";
+import { isVisible, VersionKind } from "../record/version.ts";
+import { ChangingValue } from "./changing-value.ts";
+import type { KeyState } from "./transaction-context.ts";
+
+/** What commands on collections need to know of the node. */
+export interface Surroundings {
+  readonly random: Pick<Random, "u32">;
+  /** Whether two keys of a bucket lie in one shard. */
+  areTogether(bucket: string, key: Uint8Array, other: Uint8Array): boolean;
+  /** A page that needs no read, or null. It must not be older than the loaded head. */
+  peekPage?(bucket: string, key: string, id: string, number: number): string | null;
+  /** The present time, if keys expire by another. */
+  clockMs?(): number;
+}
+
+export interface LoadedTerms {
+  readonly nowMs: number;
+  readonly valueBytesMax: number;
+  readonly surroundings: Surroundings;
+  isLedger(bucket: string): boolean;
+}
+
+/** Ends an operation without effect. It can run again after `Workspace.loadPages`. */
+export class MissingPage {
+  readonly bucket: string;
+  readonly key: string;
+  readonly id: string;
+  readonly number: number;
+  /** The encoded command that needs the page, and how many further pages to guess if that does not help. */
+  call: Uint8Array | undefined;
+  aheadCount = 0;
+
+  constructor(bucket: string, key: string, id: string, number: number) {
+    this.bucket = bucket;
+    this.key = key;
+    this.id = id;
+    this.number = number;
+  }
+}
+
+/** Its fields describe the version that was found last. */
+export class LoadedKeys implements KeyState {
+  readonly versions = new Map<string, StampedResult | null>();
+  /** By their keys. Null: the shard does not have the page. */
+  readonly pages = new Map<string, string | null>();
+  readonly nowMs: number;
+  readonly valueBytesMax: number;
+  readonly store: KeyState["store"] = this;
+  kind: VersionKind = VersionKind.value;
+  valueBytes: Uint8Array = EMPTY_BYTES;
+  readonly valueStart = 0;
+  valueEnd = 0;
+  expiryMs = 0;
+  stampHigh = 0;
+  stampLow = 0;
+  readonly #bucket: string;
+  readonly #terms: LoadedTerms;
+
+  constructor(bucket: string, terms: LoadedTerms) {
+    this.nowMs = terms.nowMs;
+    this.valueBytesMax = terms.valueBytesMax;
+    this.#bucket = bucket;
+    this.#terms = terms;
+  }
+
+  get clockMs(): number | undefined {
+    return this.#terms.surroundings.clockMs?.();
+  }
+
+  isLedger(): boolean {
+    return this.#terms.isLedger(this.#bucket);
+  }
+
+  isPresentAt(key: Uint8Array): boolean {
+    return this.isPresentAs(byteString(key));
+  }
+
+  isPresentAs(name: string): boolean {
+    const version = this.versions.get(name);
+    assert(version !== undefined, "a key is loaded before it is read");
+    if (version === null) return false;
+    this.kind = version.type ?? VersionKind.value;
+    this.valueBytes = version.value;
+    this.valueEnd = version.type === undefined ? version.valueBytes : version.value.length;
+    this.expiryMs = version.expiryMs;
+    this.stampHigh = version.stampHigh;
+    this.stampLow = version.stampLow;
+    return isVisible(VersionKind.value, version.expiryMs, this.nowMs);
+  }
+
+  page(key: string, id: string, number: number): string | null {
+    const page =
+      this.#terms.surroundings.peekPage?.(this.#bucket, key, id, number) ?? this.pages.get(id + u40Text(number));
+    if (page === undefined) throw new MissingPage(this.#bucket, key, id, number);
+    return page;
+  }
+
+  areTogether(key: Uint8Array, other: Uint8Array): boolean {
+    return this.#terms.surroundings.areTogether(this.#bucket, key, other);
+  }
+
+  seed(): readonly [number, number] {
+    const { random } = this.#terms.surroundings;
+    return [random.u32(), random.u32()];
+  }
+
+  presentValue(): Uint8Array {
+    return this.valueBytes;
+  }
+
+  byteAt(offset: number): number {
+    return this.valueBytes[offset]!;
+  }
+
+  changingValue(): ChangingValue {
+    return ChangingValue.of(this.valueBytes, 0, this.valueEnd);
+  }
+}

@@ -1,0 +1,77 @@
+/** RESP commands that are rows of the table of collections (keys/collections/commands.ts). */
+import { byteString } from "../../core/bytes/bytes.ts";
+import { NOT_UPGRADED_FOR_COMMAND } from "../../keys/command-table.ts";
+import { type CollectionCommand, keyPositions } from "../../keys/collections/command.ts";
+import { decodeCall, isWrite, nameOf } from "../../keys/collections/commands.ts";
+import { readWithoutCollection } from "../../keys/collections/reading.ts";
+import { logTypeOf } from "../../keys/collections/writes.ts";
+import { COLLECTIONS_FEATURE, encodeCall } from "../../record/collections/call-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import { errorResult } from "../../record/result.ts";
+import { Right } from "../../record/system/access-format.ts";
+import type { TransactionOperation } from "../../record/transaction-format.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import type { CommandClient } from "./command-client.ts";
+import type { CommandFacts } from "./command-info.ts";
+import { keyCommand, type KeyCommand, ONE_KEY } from "./command-table.ts";
+import { ReplyShape, writeResult } from "./reply-shape.ts";
+import { replyFailure } from "./row-command.ts";
+
+const FIRST_ARGUMENT = [1];
+const TOO_LONG = errorResult("TOO_LARGE", "the arguments together are longer than the longest value; nothing was done");
+
+/** The words of a request, with one character for each byte. */
+export function argsOf(name: string, { bytes, count, starts, ends }: RequestArguments): string[] {
+  const args = [name];
+  for (let i = 1; i < count; i++) args.push(byteString(bytes, starts[i]!, ends[i]!));
+  return args;
+}
+
+export function collectionCommand(row: CollectionCommand): KeyCommand {
+  const { syntax, arity, summary, flags, docs, keySpecs, tips, keys = ONE_KEY, target } = row;
+  const name = nameOf(row);
+  const writes = isWrite(row);
+  const positionsIn = (request: RequestArguments): readonly number[] =>
+    keys === ONE_KEY ? FIRST_ARGUMENT : keyPositions(row, argsOf(name, request));
+  // A writer that may not read learns only how many members it has changed.
+  const tellsMembers = !writes || !/^RW (insert|update|delete)$|^OW/.test(keySpecs ?? "");
+  const rights = (writes ? Right.write : 0) | (tellsMembers ? Right.read : 0);
+  const facts: CommandFacts = {
+    rights: { kind: "keys", rights: target === undefined ? rights : Right.read, target },
+    ...{ flags, docs, takesList: true, collection: row },
+    ...(typeof keys === "function" ? { findKeys: positionsIn } : { keys }),
+    ...(keySpecs === undefined ? {} : { keySpecs }),
+    ...(tips === undefined ? {} : { tips }),
+  };
+  const handler = (client: CommandClient, request: RequestArguments): void =>
+    submit(client, request, row, writes, positionsIn(request));
+  return keyCommand(syntax, arity, summary, handler, facts);
+}
+
+function submit(
+  client: CommandClient,
+  request: RequestArguments,
+  row: CollectionCommand,
+  writes: boolean,
+  positions: readonly number[],
+): void {
+  const { valueBytesMax } = client.limits;
+  const call = encodeCall(row.number, request);
+  const run = (value: Uint8Array | null) => readWithoutCollection(value, decodeCall(rangeOf(call)), valueBytesMax);
+  const first = positions[0];
+  if (call.length > valueBytesMax) return replyFailure(client, TOO_LONG);
+  if (first === undefined) {
+    writeResult(client.begin(), ReplyShape.plain, run(null), 0);
+    return client.end();
+  }
+  if (!client.isAgreed(COLLECTIONS_FEATURE)) return replyFailure(client, NOT_UPGRADED_FOR_COMMAND);
+  if (positions.length === 1)
+    return writes
+      ? client.writeValue(logTypeOf(row, 1), request, first, rangeOf(call))
+      : client.query(request, { run, encoded: call }, first);
+  const key = request.copy(first);
+  const operation: TransactionOperation = writes
+    ? { kind: "write", type: logTypeOf(row, positions.length), modifiers: 0, key, value: call, expiryMs: 0 }
+    : { kind: "read", key, metadataOnly: false, query: call };
+  client.transact({ conditions: [], operations: [operation] }, ReplyShape.only);
+}

@@ -1,0 +1,108 @@
+/** The keys that a batch of scripts has listed by their prefix, under its own writes. Main thread only. */
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { keyBounds } from "../../core/key-bounds.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
+import type { BucketKey, Overlay } from "../../keys/overlay.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { errorResult, type PageResult, type Result } from "../../record/result.ts";
+import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
+import { type KeyWalk, walkKeys } from "../scan/key-walk.ts";
+import { bytesOf } from "./conversions.ts";
+
+export const KEYS_MAX = 50_000;
+const LISTINGS_MAX = 64;
+export const TOO_MUCH = errorResult(
+  "TOO_LARGE",
+  `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; nothing was done`,
+);
+
+/** Listed keys count towards the limits of the view (key-view.ts). */
+interface View {
+  readonly workspace: Overlay;
+  failure: Result | null;
+  count(byteCount: number): void;
+  fits(keyCount: number, byteCount: number): boolean;
+}
+
+export class Listings {
+  /** What the commit has to check. */
+  readonly conditions: (Condition & BucketKey)[] = [];
+  readonly ranges: (RangeCondition & { readonly bucket: string })[] = [];
+  readonly #view: View;
+  readonly #coordinator: Coordinator;
+  readonly #listings = new Map<string, readonly string[]>();
+  /** The listings that were given up, by bucket and prefix. */
+  readonly #tooLong = new Set<string>();
+
+  constructor(view: View, coordinator: Coordinator) {
+    this.#view = view;
+    this.#coordinator = coordinator;
+  }
+
+  /** The keys with this prefix; null until `fetch` has got them. */
+  of(bucket: string, prefix: string): ReadonlySet<string> | null {
+    const stored = this.#listings.get(`${bucket}/${prefix}`);
+    if (stored === undefined) return null;
+    return this.#withOwnWrites(bucket, bytesOf(prefix), new Set(stored));
+  }
+
+  /**
+   * A page of stored keys without those that the batch has removed. The last page also gets the keys that the batch has
+   * written.
+   */
+  page(bucket: string, stored: readonly Uint8Array[], isLast: boolean): ReadonlySet<string> {
+    const { workspace } = this.#view;
+    const left = stored.filter((key) => !workspace.has(bucket, key) || workspace.entryOf(bucket, key, true) !== null);
+    const keys = new Set(left.map((key) => byteString(key)));
+    return isLast ? this.#withOwnWrites(bucket, EMPTY_BYTES, keys) : keys;
+  }
+
+  #withOwnWrites(bucket: string, prefix: Uint8Array, keys: Set<string>): ReadonlySet<string> {
+    for (const key of this.#view.workspace.writtenKeys(bucket, keyBounds(prefix, null, null))) {
+      if (this.#view.workspace.entryOf(bucket, key, true) === null) keys.delete(byteString(key));
+      else keys.add(byteString(key));
+    }
+    return keys;
+  }
+
+  /**
+   * The commit checks that each listed key exists and that the range has no more. A listing beyond the limits fails the
+   * batch, unless it `isOptional`: then it is left out.
+   */
+  *fetch(bucket: string, prefix: string, isOptional: boolean): Waiting {
+    const name = `${bucket}/${prefix}`;
+    const keys =
+      this.#tooLong.has(name) || this.ranges.length === LISTINGS_MAX ? null : yield* this.#list(bucket, prefix);
+    if (keys === null) {
+      this.#tooLong.add(name);
+      if (!isOptional) this.#view.failure ??= TOO_MUCH;
+      return;
+    }
+    for (const key of keys) {
+      this.conditions.push({ kind: "present", bucket, key: bytesOf(key) });
+      this.#view.count(key.length);
+    }
+    this.#listings.set(name, keys);
+    this.ranges.push({ bucket, ...keyBounds(bytesOf(prefix), null, null), count: keys.length });
+  }
+
+  /** Null if they do not fit. */
+  *#list(bucket: string, prefix: string): Waiting<readonly string[] | null> {
+    const coordinator = this.#coordinator;
+    const keys: string[] = [];
+    let byteCount = 0;
+    const onPage = (page: PageResult): boolean => {
+      for (const key of page.keys) {
+        keys.push(byteString(key));
+        byteCount += KEY_OVERHEAD_BYTES + key.length;
+      }
+      return this.#view.failure === null && this.#view.fits(keys.length, byteCount);
+    };
+    const pattern = bytesOf(`${prefix.replace(/[*?[\\]/g, "\\$&")}*`);
+    const walk: KeyWalk = { coordinator, bucket: coordinator.buckets.ref(bucket), pattern, mode: "keys", pace: null };
+    const error = yield* awaited<Result | null>((done) => walkKeys(walk, onPage, done));
+    this.#view.failure ??= error;
+    return this.#view.fits(keys.length, byteCount) ? keys : null;
+  }
+}

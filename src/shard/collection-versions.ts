@@ -1,0 +1,65 @@
+/** Reads and writes the heads and pages of collections in a shard's store. Shard thread. */
+import { assert } from "../core/assert.ts";
+import { byteString, writeLatin1 } from "../core/bytes/bytes.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
+import { COMPANIONS, companionId } from "../core/companions.ts";
+import { NewVersion } from "../bridge/memtable/new-version.ts";
+import type { PageReader } from "../keys/collections/reading.ts";
+import { idOf } from "../record/collections/head-format.ts";
+import { PAGE_KEY_BYTES, writePageKey } from "../record/collections/page-format.ts";
+import type { Patch } from "../record/collections/patch-format.ts";
+import { VersionKind } from "../record/version.ts";
+import type { ShardVersion } from "./store/open-versions.ts";
+import type { VersionStore } from "./store/version-store.ts";
+
+/** One set for the thread. */
+const KEY = new Uint8Array(PAGE_KEY_BYTES);
+const VALUE = new Uint8Array(16 * 1024);
+const PAGE: ShardVersion = new NewVersion();
+
+/** A page with its revision, or null. Throws CORRUPTION. */
+export function storedPage(store: VersionStore, bucket: number, id: string, number: number): string | null {
+  const space = companionId(COMPANIONS.pages, bucket);
+  writePageKey(id, number, KEY);
+  const isFound = store.find(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space));
+  if (!isFound || store.kind === VersionKind.tombstone) return null;
+  return byteString(store.valueBytes, store.valueStart, store.valueEnd);
+}
+
+export function pageReader(store: VersionStore, bucket: number, clockMs: number, valueBytesMax: number): PageReader {
+  return { clockMs, valueBytesMax, page: (_, id, number) => storedPage(store, bucket, id, number) };
+}
+
+/**
+ * `head` has its key and stamp. The caller has checked the room for all versions, so they enter one memtable.
+ * The head comes last, because main can tell a page that is newer than a head, but not one that is too old.
+ */
+export function writePatch(store: VersionStore, head: ShardVersion, patch: Patch, expiryMs: number): void {
+  const { value, pages } = patch;
+  if (pages === null) return writeHead(store, head, patch, expiryMs);
+  store.insertTogether(() => {
+    const [space, id] = [companionId(COMPANIONS.pages, head.bucket), idOf(value)];
+    PAGE.setStamp(head.stampHigh, head.stampLow, head.origin);
+    for (const [number, page] of pages) {
+      writePageKey(id, number, KEY);
+      setText(PAGE.setKey(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space)), page, 0);
+      assert(store.write(PAGE), "the caller has checked that there is room");
+    }
+    writeHead(store, head, patch, expiryMs);
+  });
+}
+
+function writeHead(store: VersionStore, head: ShardVersion, { kind, cause, events, value }: Patch, expiryMs: number) {
+  setText(head, kind === VersionKind.tombstone ? null : value, expiryMs);
+  head.kind = kind;
+  head.cause = cause;
+  head.events = events;
+  assert(store.write(head), "the caller has checked that there is room");
+}
+
+function setText(version: ShardVersion, text: string | null, expiryMs: number): void {
+  if (text === null) return void version.setTombstone();
+  const bytes = text.length > VALUE.length ? new Uint8Array(text.length) : VALUE;
+  writeLatin1(text, bytes, 0);
+  version.setValue(bytes, 0, text.length, expiryMs);
+}
