@@ -7,11 +7,19 @@ import { errorResult, type Result } from "../../record/result.ts";
 import { hasArity, invalid } from "../command.ts";
 import { Refusal } from "../key-context.ts";
 import { type Args, type CollectionCommand, keyPositions } from "./command.ts";
+import { HASH_COMMANDS } from "./hashes.ts";
+import { HYPERLOGLOG_COMMANDS } from "./hyperloglog.ts";
 import { Keyspace } from "./keyspace.ts";
+import { LIST_COMMANDS } from "./lists.ts";
+import { SET_COMMANDS } from "./sets.ts";
 import type { KeyVersions } from "./versions.ts";
 
 // biome-ignore format: one family in each line
 export const COLLECTION_COMMANDS: readonly CollectionCommand[] = [
+  ...HASH_COMMANDS,
+  ...LIST_COMMANDS,
+  ...SET_COMMANDS,
+  ...HYPERLOGLOG_COMMANDS,
 ];
 
 export interface Call {
