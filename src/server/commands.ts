@@ -1,6 +1,6 @@
 /** The list of all commands. */
 import { COLLECTION_COMMANDS } from "../keys/collections/commands.ts";
-import { collectionCommand } from "./command/collection-command.ts";
+import { collectionCommands } from "./command/collection-command.ts";
 import { type CommandEntry, CommandTable, type KeyCommand } from "./command/command-table.ts";
 import { ACL_COMMANDS } from "./commands/admin/acl.ts";
 import { BACKUP_COMMANDS } from "./commands/admin/backup.ts";
@@ -47,7 +47,7 @@ export const COMMANDS_ON_KEYS: readonly KeyCommand[] = [
   ...RENAMING_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...JSON_COMMANDS,
-  ...COLLECTION_COMMANDS.map(collectionCommand),
+  ...collectionCommands(COLLECTION_COMMANDS),
 ];
 
 const ALL: readonly CommandEntry[] = [

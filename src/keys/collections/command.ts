@@ -9,13 +9,13 @@ import { errorResult } from "../../record/result.ts";
 import { Refusal } from "../key-context.ts";
 import type { Keyspace } from "./keyspace.ts";
 
-/** The words of a command, with one character for each byte. The first is its name in lower case. */
+/** The words of a command, with one character for each byte. The first is the name of its row. */
 export type Args = readonly string[];
 
 export interface CollectionCommand {
   /** Persisted, so never reused. */
   readonly number: number;
-  /** The name in lower case, and the usage: "hget <key> <field>". */
+  /** The name in lower case, and the usage: "hget <key> <field>". A subcommand is named like "xinfo|groups". */
   readonly syntax: string;
   /** The number of words, with the name; negative: at least so many. */
   readonly arity: number;
@@ -36,6 +36,8 @@ export interface CollectionCommand {
   readonly keys?: readonly [first: number, last: number, step: number] | ((args: Args) => readonly number[]);
   /** The position of the only key that the command writes, if it just reads the others. It needs no other rights. */
   readonly target?: number;
+  /** Whether the reply shows contents of the key, for a write whose `keySpecs` do not say `access`. */
+  readonly showsContents?: (args: Args) => boolean;
   /**
    * Parses the arguments and executes the command. It may throw a `refusal` at any point, and then nothing is changed.
    * Every replica runs it, perhaps more than once, so it depends on nothing but `keys` and `args`.

@@ -12,6 +12,14 @@ import { HYPERLOGLOG_COMMANDS } from "./hyperloglog.ts";
 import { Keyspace } from "./keyspace.ts";
 import { LIST_COMMANDS } from "./lists.ts";
 import { SET_COMMANDS } from "./sets.ts";
+import { SORTED_SET_ALGEBRA_COMMANDS } from "./sorted-sets/algebra-commands.ts";
+import { GEO_COMMANDS } from "./sorted-sets/geo-commands.ts";
+import { SORTED_SET_MEMBER_COMMANDS } from "./sorted-sets/member-commands.ts";
+import { SORTED_SET_RANGE_COMMANDS } from "./sorted-sets/range-commands.ts";
+import { STREAM_ENTRY_COMMANDS } from "./streams/entry-commands.ts";
+import { STREAM_GROUP_COMMANDS } from "./streams/group-commands.ts";
+import { STREAM_INFO_COMMANDS } from "./streams/info-commands.ts";
+import { STREAM_READ_COMMANDS } from "./streams/read-commands.ts";
 import type { KeyVersions } from "./versions.ts";
 
 // biome-ignore format: one family in each line
@@ -19,6 +27,9 @@ export const COLLECTION_COMMANDS: readonly CollectionCommand[] = [
   ...HASH_COMMANDS,
   ...LIST_COMMANDS,
   ...SET_COMMANDS,
+  ...SORTED_SET_MEMBER_COMMANDS, ...SORTED_SET_RANGE_COMMANDS, ...SORTED_SET_ALGEBRA_COMMANDS,
+  ...STREAM_ENTRY_COMMANDS, ...STREAM_READ_COMMANDS, ...STREAM_GROUP_COMMANDS, ...STREAM_INFO_COMMANDS,
+  ...GEO_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
 ];
 

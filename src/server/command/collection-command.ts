@@ -12,8 +12,8 @@ import { Right } from "../../record/system/access-format.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandClient } from "./command-client.ts";
-import type { CommandFacts } from "./command-info.ts";
-import { keyCommand, type KeyCommand, ONE_KEY } from "./command-table.ts";
+import type { CommandFacts, Need } from "./command-info.ts";
+import { containerCommand, keyCommand, type KeyCommand, type KeyHandler, ONE_KEY } from "./command-table.ts";
 import { ReplyShape, writeResult } from "./reply-shape.ts";
 import { replyFailure } from "./row-command.ts";
 
@@ -27,17 +27,40 @@ export function argsOf(name: string, { bytes, count, starts, ends }: RequestArgu
   return args;
 }
 
-export function collectionCommand(row: CollectionCommand): KeyCommand {
-  const { syntax, arity, summary, flags, docs, keySpecs, tips, keys = ONE_KEY, target } = row;
+const CONTAINER_SUMMARIES: Readonly<Record<string, string>> = {
+  xgroup: "Manages the consumer groups of a stream",
+  xinfo: "Describes a stream, its groups and their consumers",
+};
+
+/** One command for each row. The rows of subcommands are joined under their command. */
+export function collectionCommands(rows: readonly CollectionCommand[]): KeyCommand[] {
+  const byName = Map.groupBy(rows.map(collectionCommand), ({ name }) => name.split("|")[0]!);
+  return Array.from(byName, ([name, entries]) => (entries[0]!.name === name ? entries[0]! : container(name, entries)));
+}
+
+function container(name: string, entries: readonly KeyCommand[]): KeyCommand {
+  const { rights, docs = "", isWrite } = entries[0]!;
+  const help = { flags: "loading stale @stream", docs };
+  const facts = { rights, flags: "", docs, afterBegin: true, help };
+  const given = entries.map((entry) => ({ ...entry, name: entry.name.slice(name.length + 1) }));
+  const entry = containerCommand(name, CONTAINER_SUMMARIES[name]!, facts, given);
+  // The handlers of all its subcommands, HELP too, need only a `CommandClient`.
+  return { ...entry, handler: entry.handler as KeyHandler, isWrite, isOnKeys: true };
+}
+
+function collectionCommand(row: CollectionCommand): KeyCommand {
+  const { syntax, arity, summary, flags, docs, keySpecs, tips, keys = ONE_KEY, target, showsContents } = row;
   const name = nameOf(row);
   const writes = isWrite(row);
   const positionsIn = (request: RequestArguments): readonly number[] =>
     keys === ONE_KEY ? FIRST_ARGUMENT : keyPositions(row, argsOf(name, request));
   // A writer that may not read learns only how many members it has changed.
-  const tellsMembers = !writes || !/^RW (insert|update|delete)$|^OW/.test(keySpecs ?? "");
+  const tellsMembers = !writes || !/^RW (insert|update|delete)|^OW/.test(keySpecs ?? "");
   const rights = (writes ? Right.write : 0) | (tellsMembers ? Right.read : 0);
+  const need: Need = { kind: "keys", rights: target === undefined ? rights : Right.read, target };
+  const withRead: Need = { kind: "keys", rights: rights | Right.read };
   const facts: CommandFacts = {
-    rights: { kind: "keys", rights: target === undefined ? rights : Right.read, target },
+    rights: showsContents === undefined ? need : (request) => (showsContents(argsOf(name, request)) ? withRead : need),
     ...{ flags, docs, takesList: true, collection: row },
     ...(typeof keys === "function" ? { findKeys: positionsIn } : { keys }),
     ...(keySpecs === undefined ? {} : { keySpecs }),

@@ -175,7 +175,7 @@ export function chosenSubcommand<Known extends SubcommandInfo>(
   return subcommands.find(({ name }) => name === word) ?? null;
 }
 
-export function replyHelp(client: ConnectedClient, name: string, subcommands: readonly Subcommand[]): void {
+export function replyHelp(client: CommandClient, name: string, subcommands: readonly Subcommand[]): void {
   const lines = subcommands.flatMap((one) => helpLines(one.name, one));
   reply(
     client,

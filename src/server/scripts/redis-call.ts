@@ -12,8 +12,8 @@ import type { Value } from "../../lua/values.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import { judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
-import { longKey, takesManyKeys, addsData } from "../command/command-info.ts";
-import type { CommandEntry } from "../command/command-table.ts";
+import { type CommandInfo, longKey, takesManyKeys, addsData } from "../command/command-info.ts";
+import { chosenSubcommand, type CommandEntry } from "../command/command-table.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../command/texts.ts";
@@ -64,13 +64,14 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
   const handler = KEY_HANDLERS.get(entry.name);
   if (handler === undefined) return withoutKeys(program, args, entry);
   const { view } = client;
+  const { collection } = formOf(entry)!;
   // DEL must not remove its first key before it misses the second. Commands with values between their keys need no such
   // care.
-  if (entry.collection !== undefined) client.call(entry.collection, REQUEST, TEXTS);
+  if (collection !== undefined) client.call(collection, REQUEST, TEXTS);
   else if (takesManyKeys(entry) && entry.keys[2] === 1) {
     for (let i = entry.keys[0]; i < REQUEST.count; i++) view.has(client.bucketName, REQUEST.view(i));
   }
-  if (entry.collection === undefined && !view.isMissing) handler(client, REQUEST);
+  if (collection === undefined && !view.isMissing) handler(client, REQUEST);
   const { excess, refusal } = view.workspace;
   view.failure ??= refusal;
   if (excess !== null) throw new Halt("it writes more than the longest value, or reads more than four of them");
@@ -118,9 +119,15 @@ function commandIn({ client }: ScriptProgram, args: Args): CommandEntry | string
   REQUEST.bytes = byteCount > REQUEST_BYTES.length ? new Uint8Array(byteCount) : REQUEST_BYTES;
   for (let i = 0; i < texts.length; i++) writeString(texts[i]!, REQUEST.bytes, REQUEST.starts[i]!);
   const entry = client.host.commands.at(REQUEST);
-  return entry === null || hasArity(REQUEST, entry.arity)
-    ? entry
-    : "ERR Wrong number of args calling Redis command from script";
+  const form = entry === null ? null : formOf(entry);
+  if (form === null) return null;
+  return hasArity(REQUEST, form.arity) ? entry : "ERR Wrong number of args calling Redis command from script";
+}
+
+/** The command itself, or the subcommand on keys that the request names. Null if that is unknown. */
+function formOf(entry: CommandEntry): CommandInfo | null {
+  const isContainer = entry.isOnKeys && entry.subcommands.length > 0 && REQUEST.count > 1;
+  return isContainer ? chosenSubcommand(entry.subcommands, REQUEST) : entry;
 }
 
 function problemWith(program: ScriptProgram, entry: CommandEntry): string | null {

@@ -200,7 +200,7 @@ export function detailsOf(entry: CommandInfo): CommandDetails {
 /** The categories that the row names, and those that Redis derives from the flags. */
 function categoriesOf(entry: CommandInfo, flags: readonly string[]): string[] {
   const all = [...words(entry.flags), flags.includes("fast") ? "@fast" : "@slow"];
-  if (entry.isWrite) all.push("@write");
+  if (flags.includes("write")) all.push("@write");
   if (flags.includes("readonly") && entry.isScript !== true) all.push("@read");
   if (flags.includes("pubsub")) all.push("@pubsub");
   if (flags.includes("admin") && entry.docs !== undefined) all.push("@admin", "@dangerous");

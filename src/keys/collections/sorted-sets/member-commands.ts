@@ -1,0 +1,161 @@
+/** The commands that add, read, remove and pop single members of a sorted set. */
+import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
+import { decodeScore, type Scored } from "../../../record/collections/sorted-set-format.ts";
+import { VersionKind } from "../../../record/version.ts";
+import { countedKeys, SYNTAX, wordAt } from "../arguments.ts";
+import { type Args, type CollectionCommand, refusal } from "../command.ts";
+import type { Keyspace } from "../keyspace.ts";
+import { multiPopOf, popCountOf, timeoutMsOf } from "../popping.ts";
+import { sampleReply, scannedTree, scanReply } from "../sampling.ts";
+import { doubleOf, scoreReply, scoreText } from "./scores.ts";
+import { findSortedSet, flatScored, SortedSet } from "./sorted-set.ts";
+
+// biome-ignore format: a table
+export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
+  { number: 70, syntax: "zadd <key> [NX|XX] [GT|LT] [CH] [INCR] <score> <member> ...", arity: -4,
+    summary: "Adds members to a sorted set, or changes their scores", flags: "write denyoom fast @sortedset",
+    docs: "sorted-set 1.2.0 O(log(N))", keySpecs: "RW update",
+    showsContents: (args) => optionsIn(args).includes("incr"), run: addScored },
+  { number: 71, syntax: "zincrby <key> <increment> <member>", arity: 4, summary: "Adds to the score of a member",
+    flags: "write denyoom fast @sortedset", docs: "sorted-set 1.2.0 O(log(N))",
+    run: (keys, args) => addScored(keys, args, ["incr"]) },
+  { number: 72, syntax: "zrem <key> <member> ...", arity: -3, summary: "Removes members from a sorted set",
+    flags: "write fast @sortedset", docs: "sorted-set 1.2.0 O(M*log(N))", keySpecs: "RW delete", run: remove },
+  { number: 73, syntax: "zcard <key>", arity: 2, summary: "Returns the number of members of a sorted set",
+    flags: "readonly fast @sortedset", docs: "sorted-set 1.2.0 O(1)", keySpecs: "RO",
+    run: (keys, args) => findSortedSet(keys, args[1]!)?.count ?? 0 },
+  { number: 74, syntax: "zscore <key> <member>", arity: 3, summary: "Returns the score of a member",
+    flags: "readonly fast @sortedset", docs: "sorted-set 1.2.0 O(1)", run: (keys, args) => scores(keys, args)[0]! },
+  { number: 75, syntax: "zmscore <key> <member> ...", arity: -3, summary: "Returns the scores of members",
+    flags: "readonly fast @sortedset", docs: "sorted-set 6.2.0 O(N)", run: scores },
+  { number: 76, syntax: "zrank <key> <member>", arity: 3,
+    summary: "Returns the position of a member, counted from the lowest score", flags: "readonly fast @sortedset",
+    docs: "sorted-set 2.0.0 O(log(N))", run: (keys, args) => rank(keys, args, false) },
+  { number: 77, syntax: "zrevrank <key> <member>", arity: 3,
+    summary: "Returns the position of a member, counted from the highest score", flags: "readonly fast @sortedset",
+    docs: "sorted-set 2.0.0 O(log(N))", run: (keys, args) => rank(keys, args, true) },
+  { number: 78, syntax: "zrandmember <key> [<count> [WITHSCORES]]", arity: -2,
+    summary: "Returns random members of a sorted set", flags: "readonly @sortedset", docs: "sorted-set 6.2.0 O(N)",
+    tips: "nondeterministic_output", run: randomMembers },
+  { number: 79, syntax: "zscan <key> <cursor> [MATCH <pattern>] [COUNT <count>]", arity: -3,
+    summary: "Returns the next members of a sorted set, with their scores", flags: "readonly @sortedset",
+    docs: "sorted-set 2.8.0 O(1)", tips: "nondeterministic_output", run: scan },
+  { number: 80, syntax: "zpopmin <key> [<count>]", arity: -2,
+    summary: "Removes and returns the members with the lowest scores", flags: "write fast @sortedset",
+    docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", run: (keys, args) => pop(keys, args, false) },
+  { number: 81, syntax: "zpopmax <key> [<count>]", arity: -2,
+    summary: "Removes and returns the members with the highest scores", flags: "write fast @sortedset",
+    docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", run: (keys, args) => pop(keys, args, true) },
+  { number: 82, syntax: "zmpop <numkeys> <key> ... MIN|MAX [COUNT <count>]", arity: -4,
+    summary: "Pops members from the first sorted set that exists", flags: "write @sortedset",
+    docs: "sorted-set 7.0.0 O(K)+O(M*log(N))", keySpecs: "RW access delete", keys: countedKeys(1),
+    run: (keys, args) => popMany(keys, args, false) },
+  { number: 83, syntax: "bzpopmin <key> ... <timeout>", arity: -3,
+    summary: "Pops the member with the lowest score, or waits for one",
+    flags: "write noscript blocking fast @sortedset", docs: "sorted-set 5.0.0 O(log(N))", keySpecs: "RW access delete",
+    keys: [1, -2, 1], run: (keys, args) => blockingPop(keys, args, false) },
+  { number: 84, syntax: "bzpopmax <key> ... <timeout>", arity: -3,
+    summary: "Pops the member with the highest score, or waits for one",
+    flags: "write noscript blocking fast @sortedset", docs: "sorted-set 5.0.0 O(log(N))", keySpecs: "RW access delete",
+    keys: [1, -2, 1], run: (keys, args) => blockingPop(keys, args, true) },
+  { number: 85, syntax: "bzmpop <timeout> <numkeys> <key> ... MIN|MAX [COUNT <count>]", arity: -5,
+    summary: "Pops members from the first sorted set that exists, or waits for one", flags: "write blocking @sortedset",
+    docs: "sorted-set 7.0.0 O(K)+O(M*log(N))", keySpecs: "RW access delete", keys: countedKeys(2),
+    run: (keys, args) => popMany(keys, args, true) },
+];
+
+const ADD_OPTIONS = ["nx", "xx", "gt", "lt", "ch", "incr"];
+
+/** The options after the key, in lower case. */
+export function optionsIn(args: Args, known = ADD_OPTIONS): string[] {
+  const options: string[] = [];
+  while (known.includes(wordAt(args, 2 + options.length))) options.push(wordAt(args, 2 + options.length));
+  return options;
+}
+
+/** ZADD. ZINCRBY and GEOADD bring `implied` options. */
+export function addScored(keys: Keyspace, args: Args, implied: readonly string[] = []): Reply {
+  const named = optionsIn(args);
+  const [start, options] = [2 + named.length, [...implied, ...named]];
+  const [nx, xx, gt, lt, ch, incr] = ADD_OPTIONS.map((option) => options.includes(option));
+  if (start === args.length || (args.length - start) % 2 !== 0) throw SYNTAX;
+  if (nx && xx) throw refusal("XX and NX options at the same time are not compatible");
+  if ((nx && (gt || lt)) || (gt && lt)) throw refusal("GT, LT, and/or NX options at the same time are not compatible");
+  if (incr && args.length - start > 2) throw refusal("INCR option supports a single increment-element pair");
+  const given: Scored[] = [];
+  for (let i = start; i < args.length; i += 2) given.push({ score: doubleOf(args[i]!), member: args[i + 1]! });
+  const set = new SortedSet(keys.open(args[1]!, VersionKind.zset));
+  let [added, changed] = [0, 0];
+  let last: number | null = null;
+  for (let { member, score } of given) {
+    const old = options.length === 0 ? null : set.scoreOf(member);
+    if (old === null ? xx : nx) continue;
+    if (old !== null && incr) score += old;
+    if (Number.isNaN(score)) throw refusal("resulting score is not a number (NaN)");
+    if (old !== null && ((gt && score <= old) || (lt && score >= old))) continue;
+    const previous = set.set(member, score);
+    if (previous === null) added += 1;
+    if (previous !== score) changed += 1;
+    last = score;
+  }
+  if (changed > 0) keys.notify(args[1]!, incr ? "zincr" : "zadd");
+  return incr ? scoreReply(last) : ch ? changed : added;
+}
+
+function remove(keys: Keyspace, args: Args): Reply {
+  const set = findSortedSet(keys, args[1]!);
+  const removed = args.slice(2).filter((member) => set?.delete(member)).length;
+  if (removed > 0) keys.notify(args[1]!, "zrem");
+  return removed;
+}
+
+function scores(keys: Keyspace, args: Args): Reply[] {
+  const set = findSortedSet(keys, args[1]!);
+  return args.slice(2).map((member) => scoreReply(set?.scoreOf(member) ?? null));
+}
+
+function rank(keys: Keyspace, args: Args, isReverse: boolean): Reply {
+  const set = findSortedSet(keys, args[1]!);
+  const found = set?.rankOf(args[2]!) ?? null;
+  return found === null || !isReverse ? found : set!.count - 1 - found;
+}
+
+/** Pops from the first of the keys that exists. Null if none does. */
+function popFirst(keys: Keyspace, names: Args, isMax: boolean, count: number): [string, Scored[]] | null {
+  for (const key of names) {
+    const set = findSortedSet(keys, key);
+    if (set === null) continue;
+    if (count > 0) keys.notify(key, isMax ? "zpopmax" : "zpopmin");
+    return [key, isMax ? set.take(Math.max(0, set.count - count), set.count).reverse() : set.take(0, count)];
+  }
+  return null;
+}
+
+function pop(keys: Keyspace, args: Args, isMax: boolean): Reply {
+  if (args.length > 3) throw SYNTAX;
+  const count = args.length === 2 ? 1 : popCountOf(args[2]);
+  const items = flatScored(popFirst(keys, [args[1]!], isMax, count)?.[1] ?? []);
+  return args.length === 2 ? items : formed("pairs", items);
+}
+
+function blockingPop(keys: Keyspace, args: Args, isMax: boolean): Reply {
+  timeoutMsOf(args.at(-1)!);
+  const popped = popFirst(keys, args.slice(1, -1), isMax, 1);
+  return popped === null ? NULL_ARRAY : [popped[0], ...flatScored(popped[1])];
+}
+
+function popMany(keys: Keyspace, args: Args, isBlocking: boolean): Reply {
+  const { names, isFirst: isMax, count } = multiPopOf(args, isBlocking ? 2 : 1, ["max", "min"]);
+  if (isBlocking) timeoutMsOf(args[1]!);
+  const popped = popFirst(keys, names, isMax, count);
+  return popped === null ? NULL_ARRAY : [popped[0], popped[1].map(({ member, score }) => [member, scoreReply(score)])];
+}
+
+function randomMembers(keys: Keyspace, args: Args): Reply {
+  return sampleReply(keys, args, VersionKind.zset, "withscores", ({ value }) => scoreReply(decodeScore(value)));
+}
+
+function scan(keys: Keyspace, args: Args): Reply {
+  const tree = scannedTree(keys, args, VersionKind.zset);
+  return scanReply(tree, args, ({ key, value }) => [key, scoreText(decodeScore(value))]);
+}

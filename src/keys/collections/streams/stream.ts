@@ -1,0 +1,285 @@
+/** A stream and its consumer groups over the two trees of a collection (stream-format.ts). Any thread. */
+import type { Entry } from "../../../record/collections/page-format.ts";
+import { NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
+import {
+  consumerSection,
+  type Delivery,
+  decodeDelivery,
+  decodeFields,
+  decodePosition,
+  decodeSeen,
+  decodeStreamMeta,
+  encodeDelivery,
+  encodeFields,
+  encodePosition,
+  encodeSeen,
+  encodeStreamMeta,
+  GROUPS,
+  type GroupPosition,
+  groupSections,
+  ID_MAX,
+  ID_MIN,
+  idInKey,
+  idText,
+  type Section,
+  type StreamId,
+  type StreamMeta,
+  UNKNOWN_READ,
+} from "../../../record/collections/stream-format.ts";
+import { VersionKind } from "../../../record/version.ts";
+import type { Collection } from "../collection.ts";
+import type { Keyspace } from "../keyspace.ts";
+import type { BTree } from "../tree.ts";
+
+/** Redis keeps entries in nodes of this many, and an approximate trim removes only whole nodes. It is format. */
+export const NODE_ENTRIES = 100;
+
+export class Stream {
+  /** The key of an entry is its id, and the value its encoded fields. */
+  readonly entries: BTree;
+  readonly #collection: Collection;
+  #meta: Readonly<StreamMeta> | null = null;
+
+  constructor(collection: Collection) {
+    this.entries = collection.first;
+    this.#collection = collection;
+  }
+
+  get meta(): Readonly<StreamMeta> {
+    this.#meta ??= decodeStreamMeta(this.#collection.meta);
+    return this.#meta;
+  }
+
+  get length(): number {
+    return this.entries.count;
+  }
+
+  /** `ID_MIN` in an empty stream. */
+  get firstId(): StreamId {
+    return this.length === 0 ? ID_MIN : idInKey(this.entries.at(0).key);
+  }
+
+  changeMeta(changes: Partial<StreamMeta>): void {
+    this.#meta = { ...this.meta, ...changes };
+    this.#collection.meta = encodeStreamMeta(this.#meta);
+  }
+
+  /** The id must be above the last one. `words` are fields and values in turn. */
+  append(id: StreamId, words: readonly string[]): void {
+    this.entries.insertAt(this.length, id, encodeFields(words));
+    this.changeMeta({ lastId: id, entriesAdded: this.meta.entriesAdded + 1n });
+  }
+
+  /** The number of entries up to and including this id. */
+  countUpTo(id: StreamId): number {
+    return id >= this.meta.lastId ? this.length : this.entries.rankOf(`${id}\0`);
+  }
+
+  delete(id: StreamId): boolean {
+    if (this.entries.delete(id) === null) return false;
+    if (id > this.meta.deletedIdMax) this.changeMeta({ deletedIdMax: id });
+    this.#lost(this.entries.rankOf(id) < NODE_ENTRIES - this.meta.goneFromNode ? 1 : 0);
+    return true;
+  }
+
+  removeFirst(count: number): void {
+    this.entries.removeRange(0, count);
+    this.#lost(count);
+  }
+
+  /** The greatest number of entries, up to `count`, that fill whole nodes at the start of the stream. */
+  wholeNodesIn(count: number): number {
+    if (count >= this.length) return this.length;
+    return Math.max(0, count - ((count + this.meta.goneFromNode) % NODE_ENTRIES));
+  }
+
+  get groupCount(): number {
+    return this.#collection.second.rankOf(GROUPS.end);
+  }
+
+  groups(): ConsumerGroup[] {
+    const tree = this.#collection.second;
+    return named(tree, GROUPS).map(({ key, value }) => new ConsumerGroup(tree, key, decodePosition(value)));
+  }
+
+  group(name: string): ConsumerGroup | null {
+    const value = this.#collection.second.get(GROUPS.start + name);
+    return value === null ? null : new ConsumerGroup(this.#collection.second, name, decodePosition(value));
+  }
+
+  createGroup(name: string, position: GroupPosition): ConsumerGroup {
+    const group = new ConsumerGroup(this.#collection.second, name, position);
+    group.moveTo(position);
+    return group;
+  }
+
+  /** The entries that a group has read after it has read this next one. */
+  entriesReadAfter(entriesRead: bigint, id: StreamId): bigint {
+    return entriesRead === UNKNOWN_READ || this.#hasGapFrom(id) ? this.#ordinalOf(id) : entriesRead + 1n;
+  }
+
+  /** The entries that a group has yet to read. Null if deletions make the number unknown. */
+  lagOf({ lastId, entriesRead }: GroupPosition): bigint | null {
+    const { entriesAdded } = this.meta;
+    const isCounted = entriesAdded > 0n && entriesRead !== UNKNOWN_READ && !this.#hasGapFrom(lastId);
+    const read = isCounted ? entriesRead : this.#ordinalOf(lastId);
+    return read === UNKNOWN_READ ? null : entriesAdded - read;
+  }
+
+  /** Whether an entry from this id on may have been deleted from the middle of the stream. */
+  #hasGapFrom(id: StreamId): boolean {
+    const { deletedIdMax } = this.meta;
+    return deletedIdMax !== ID_MIN && id <= deletedIdMax && this.length > 0 && this.firstId <= deletedIdMax;
+  }
+
+  /** The number of entries that were ever added up to this id. As in Redis, it is known only at the two ends. */
+  #ordinalOf(id: StreamId): bigint {
+    const { lastId, entriesAdded } = this.meta;
+    if (entriesAdded === 0n || id === lastId || (id < lastId && this.length === 0)) return entriesAdded;
+    const { firstId } = this;
+    if (id > firstId || this.#hasGapFrom(ID_MIN)) return UNKNOWN_READ;
+    return entriesAdded - BigInt(this.length) + (id === firstId ? 1n : 0n);
+  }
+
+  #lost(count: number): void {
+    this.changeMeta({ goneFromNode: this.length === 0 ? 0 : (this.meta.goneFromNode + count) % NODE_ENTRIES });
+  }
+}
+
+export interface PendingEntry extends Delivery {
+  readonly id: StreamId;
+}
+
+export class ConsumerGroup {
+  readonly name: string;
+  #position: GroupPosition;
+  readonly #tree: BTree;
+  readonly #sections: ReturnType<typeof groupSections>;
+
+  constructor(tree: BTree, name: string, position: GroupPosition) {
+    this.name = name;
+    this.#position = position;
+    this.#tree = tree;
+    this.#sections = groupSections(name);
+  }
+
+  get position(): GroupPosition {
+    return this.#position;
+  }
+
+  moveTo(position: GroupPosition): void {
+    this.#position = position;
+    this.#tree.set(GROUPS.start + this.name, encodePosition(position));
+  }
+
+  destroy(): void {
+    this.#tree.delete(GROUPS.start + this.name);
+    this.#tree.removeRange(...ranksOf(this.#tree, this.#sections.all));
+  }
+
+  get consumerCount(): number {
+    return countIn(this.#tree, this.#sections.consumers);
+  }
+
+  consumers(): { readonly name: string; readonly seenMs: number }[] {
+    return named(this.#tree, this.#sections.consumers).map(({ key, value }) => ({
+      name: key,
+      seenMs: decodeSeen(value),
+    }));
+  }
+
+  hasConsumer(name: string): boolean {
+    return this.#tree.get(this.#sections.consumers.start + name) !== null;
+  }
+
+  /** Notes when a consumer was last active. True if it is new. */
+  see(consumer: string, nowMs: number): boolean {
+    return this.#tree.set(this.#sections.consumers.start + consumer, encodeSeen(nowMs)) === null;
+  }
+
+  /** Drops its pending entries too, and returns their number. */
+  deleteConsumer(name: string): number {
+    const ranks = ranksOf(this.#tree, this.#pendingOf(name));
+    const owned = this.#tree.slice(...ranks);
+    this.#tree.removeRange(...ranks);
+    for (const { key } of owned) this.#tree.delete(this.#sections.pending.start + idInKey(key));
+    this.#tree.delete(this.#sections.consumers.start + name);
+    return owned.length;
+  }
+
+  /** Without a consumer, this and the next method concern the whole group. */
+  pendingCount(consumer?: string): number {
+    return countIn(this.#tree, this.#pendingOf(consumer));
+  }
+
+  /** The pending entries from `first` to `last`. The group must not change during the walk. */
+  *pending(consumer?: string, first = ID_MIN, last = ID_MAX, isReverse = false): Generator<PendingEntry, void> {
+    const { start } = this.#pendingOf(consumer);
+    const [from, to] = ranksOf(this.#tree, { start: start + first, end: `${start}${last}\0` });
+    for (const { key, value } of this.#tree.range(from, to, isReverse)) {
+      const id = idInKey(key);
+      yield { id, ...(consumer === undefined ? decodeDelivery(value) : this.deliveryOf(id)!) };
+    }
+  }
+
+  deliveryOf(id: StreamId): Delivery | null {
+    const value = this.#tree.get(this.#sections.pending.start + id);
+    return value === null ? null : decodeDelivery(value);
+  }
+
+  /** Makes the entry pending for a consumer, and takes it from any other. */
+  deliver(id: StreamId, delivery: Delivery): void {
+    const previous = this.#tree.set(this.#sections.pending.start + id, encodeDelivery(delivery));
+    const owner = previous === null ? null : decodeDelivery(previous).consumer;
+    if (owner === delivery.consumer) return;
+    if (owner !== null) this.#tree.delete(this.#pendingOf(owner).start + id);
+    this.#tree.set(this.#pendingOf(delivery.consumer).start + id, "");
+  }
+
+  /** False if the entry was not pending. */
+  acknowledge(id: StreamId): boolean {
+    const previous = this.#tree.delete(this.#sections.pending.start + id);
+    if (previous !== null) this.#tree.delete(this.#pendingOf(decodeDelivery(previous).consumer).start + id);
+    return previous !== null;
+  }
+
+  #pendingOf(consumer: string | undefined): Section {
+    return consumer === undefined ? this.#sections.pending : consumerSection(this.#sections.all, consumer);
+  }
+}
+
+function ranksOf(tree: BTree, { start, end }: Section): [from: number, to: number] {
+  return [tree.rankOf(start), tree.rankOf(end)];
+}
+
+function countIn(tree: BTree, { start, end }: Section): number {
+  return tree.rankOf(end) - tree.rankOf(start);
+}
+
+/** The entries of a section, without the common start of their keys. */
+function named(tree: BTree, section: Section): Entry[] {
+  return tree
+    .slice(...ranksOf(tree, section))
+    .map(({ key, value }) => ({ key: key.slice(section.start.length), value }));
+}
+
+export function findStream(keys: Keyspace, key: string): Stream | null {
+  const collection = keys.find(key, VersionKind.stream);
+  return collection === null ? null : new Stream(collection);
+}
+
+export function openStream(keys: Keyspace, key: string): Stream {
+  return new Stream(keys.open(key, VersionKind.stream));
+}
+
+/** The value is null for a pending entry that was deleted from the stream. */
+export function entryReply({ key, value }: { readonly key: string; readonly value: string | null }): Reply {
+  return [idText(idInKey(key)), value === null ? NULL_ARRAY : decodeFields(value)];
+}
+
+/** The first items of a walk, which it does not read beyond. */
+export function firstOf<Item>(items: Iterable<Item>, count: number, isWanted?: (item: Item) => boolean): Item[] {
+  const first: Item[] = [];
+  if (count > 0) for (const item of items) if ((isWanted?.(item) ?? true) && first.push(item) >= count) break;
+  return first;
+}
