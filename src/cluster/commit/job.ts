@@ -172,7 +172,7 @@ function* usesOf(ownBucket: string, { conditions, operations }: Transaction): Ge
     if (operation.kind === "read") {
       const wanted = operation.metadataOnly ? Wanted.metadata : Wanted.value;
       if (operation.query === undefined) yield sharedUse(bucket, operation.key, wanted);
-      else for (const key of callKeys(rangeOf(operation.query))) yield sharedUse(bucket, key, wanted);
+      else for (const key of callKeys(rangeOf(operation.query))) yield sharedUse(bucket, key, wanted | Wanted.stamp);
       continue;
     }
     const { type, modifiers, key, value, expiryMs, toBucket = bucket } = operation;

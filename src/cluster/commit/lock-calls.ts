@@ -21,7 +21,8 @@ import {
   WaitPolicy,
   Wanted,
 } from "../../record/system/commit-format.ts";
-import { NIL, type Result } from "../../record/result.ts";
+import { errorResult, NIL, type Result } from "../../record/result.ts";
+import type { Waiter } from "../api/request.ts";
 import { CallType } from "../api/operation.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { FENCED } from "../catalog/fence-set.ts";
@@ -71,16 +72,24 @@ function hold({ group, body, answer }: ArrivedCall): void {
   });
   // Otherwise the release confirms the leader.
   const proof = lock.waitPolicy === WaitPolicy.sole ? "round" : "index";
-  for (const [position, { bucket, key, wanted }] of lock.keys.entries()) {
+  const ask = (position: number, isStamped: boolean): void => {
+    const { bucket, key, wanted } = lock.keys[position]!;
     const metadataOnly = (wanted & Wanted.value) === 0;
-    const terms = { minIndex, asker, proof } as const;
-    const read: ReadRequest =
-      (wanted & Wanted.stamp) === 0
-        ? { type: "get", bucket, key, metadataOnly }
-        : { type: "stamped", bucket, key, metadataOnly, isWatched: false };
-    const refusal = admission.read({ kind: "read", read }, terms, reads, position);
+    const read: ReadRequest = isStamped
+      ? { type: "stamped", bucket, key, metadataOnly, isWatched: false }
+      : { type: "get", bucket, key, metadataOnly };
+    const refusal = admission.read({ kind: "read", read }, { minIndex, asker, proof }, waiter, position);
     if (refusal !== null) reads.resolve(position, refusal);
-  }
+  };
+  // Only a stamped read brings the head of a collection.
+  const waiter: Waiter = {
+    resolve(position, result) {
+      if (result.kind !== "error" || result.code !== "WRONGTYPE") reads.resolve(position, result);
+      else if (group.accepting) ask(position, true);
+      else reads.resolve(position, errorResult("UNAVAILABLE", "the leader has changed; nothing was done"));
+    },
+  };
+  for (const [position, { wanted }] of lock.keys.entries()) ask(position, (wanted & Wanted.stamp) !== 0);
   group.executeReads();
 }
 

@@ -282,7 +282,7 @@ export class ClientTransactions implements TransactionState {
 /** A spread would take several times as long. */
 function inBucket(operation: TransactionOperation, bucket: string): TransactionOperation {
   if (operation.kind === "read")
-    return { kind: "read", key: operation.key, metadataOnly: operation.metadataOnly, bucket };
+    return { kind: "read", key: operation.key, metadataOnly: operation.metadataOnly, query: operation.query, bucket };
   const { type, modifiers, key, value, expiryMs, toBucket } = operation;
   return { kind: "write", type, modifiers, key, value, expiryMs, toBucket, bucket };
 }

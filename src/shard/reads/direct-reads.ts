@@ -12,7 +12,8 @@ import type { Clock } from "../../env/clock.ts";
 import type { Unready } from "../../indexing/index-reads.ts";
 import type { QueryAnswer, QueryStep } from "../../indexing/query-step.ts";
 import type { ScanEntry } from "../../record/result.ts";
-import { isVisible } from "../../record/version.ts";
+import { WRONG_TYPE } from "../../keys/key-context.ts";
+import { isCollection, isVisible } from "../../record/version.ts";
 import { keyRange } from "../store/key-range.ts";
 import type { Recovered } from "../recovery.ts";
 import { ShardIterator } from "./shard-iterator.ts";
@@ -63,11 +64,12 @@ export function readValue(
     if (!store.find(bucket, key, 0, keyEnd, murmur3(key, 0, keyEnd, bucket))) return null;
     const { kind, expiryMs } = store;
     if (!isVisible(kind, expiryMs, expiryMs === 0 ? 0 : readingMs(parts, clock))) return null;
-    return store.valueBytes.slice(store.valueStart, store.valueEnd);
+    if (!isCollection(kind)) return store.valueBytes.slice(store.valueStart, store.valueEnd);
   } catch (cause) {
     parts.quarantine.note(cause);
     throw cause;
   }
+  throw new EnvelopeError(WRONG_TYPE.code, WRONG_TYPE.message);
 }
 
 /** One step of a query. Throws CORRUPTION. */
