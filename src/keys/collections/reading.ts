@@ -2,7 +2,7 @@
 import { assert } from "../../core/assert.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { isCall } from "../../record/collections/call-format.ts";
-import { collectionBytes } from "../../record/collections/head-format.ts";
+import { collectionBytes, FIXED_BYTES } from "../../record/collections/head-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { CollectionKind, FoundVersion } from "../../record/version.ts";
@@ -32,10 +32,10 @@ export function readCollection(found: Found, { metadataOnly, isStamped, query }:
   return readOneKey({ expiryMs: found.expiryMs, collection }, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
 }
 
-/** The version of a collection, with its type and the size of the whole. */
+/** The version of a collection, with its type and whole size. The metadata include the start of its head. */
 export function describe(found: Found, metadataOnly: boolean, isStamped = true): Result {
   const { kind, stampHigh, stampLow, expiryMs, valueBytes: bytes, valueStart, valueEnd } = found;
-  const value = metadataOnly ? EMPTY_BYTES : bytes.slice(valueStart, valueEnd);
+  const value = bytes.slice(valueStart, metadataOnly ? valueStart + FIXED_BYTES : valueEnd);
   const version = { type: kind as CollectionKind, valueBytes: collectionBytes(bytes, valueStart), expiryMs, value };
   return isStamped ? { kind: "stamped", stampHigh, stampLow, ...version } : { kind: "version", ...version };
 }

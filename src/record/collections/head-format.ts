@@ -19,7 +19,7 @@ import { EntryCursor, encodeEntry, U40_BYTES, u40At, u40Text } from "./page-form
 const VERSION = "\x01";
 const FIRST_TREE = 11;
 const SECOND_TREE = 22;
-const FIXED_BYTES = 33;
+export const FIXED_BYTES = 33;
 const NO_TREE = "\0".repeat(SECOND_TREE - FIRST_TREE);
 
 export interface TreeRoot {
@@ -73,6 +73,7 @@ export function idOf(head: string): string {
 
 /** The size of the whole collection whose head begins at `start`, as quotas count it. Results hold a u32. */
 export function collectionBytes(bytes: Uint8Array, start = 0): number {
+  if (start + FIXED_BYTES > bytes.length) return FIXED_BYTES;
   const fixed = byteString(bytes, start, start + FIXED_BYTES);
   const byteCount = u40At(fixed, FIRST_TREE + 1 + U40_BYTES) + u40At(fixed, SECOND_TREE + 1 + U40_BYTES);
   return Math.min(FIXED_BYTES + byteCount, 2 ** 32 - 1);

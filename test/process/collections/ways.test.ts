@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { WrongTypeError } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
-import { serve } from "../http/served.ts";
+import { serve } from "../../server/http/served.ts";
 
 const SEED = 32;
 const SCRIPT = `local replies = {}
