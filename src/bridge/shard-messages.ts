@@ -23,7 +23,7 @@ import { INTEREST } from "../record/notice-format.ts";
 import type { Result } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";
 
-const RESULT: Field<Result> = { write: encodeResult, read: decodeResult };
+export const RESULT: Field<Result> = { write: encodeResult, read: decodeResult };
 
 const ERROR_CODE: Field<ErrorCode> = {
   write: words.write,
@@ -170,6 +170,8 @@ export const RARE_REQUESTS = variants(
     listen: [90, { requestId: u64, interest: INTEREST, nowMs: u64 }],
     /** Looks for keys that have expired: `swept`. */
     sweep: [91, { requestId: u64, nowMs: u64 }],
+    /** From `done` on the shard sends `written`, or ceases to. */
+    reportWrites: [99, { requestId: u64, isOn: flag }],
 
     /** Flushes, and creates hard links to the tables; `snapshotMade` when they can be read, or `done` with an error. */
     snapshot: [20, { requestId: u64 }],
@@ -262,6 +264,11 @@ export const RARE_REPLIES = variants(
     notices: [90, { batch: blob }],
     /** Expired keys of a bucket whose feed does not say so yet. */
     swept: [91, { requestId: u64, hasFeeds: flag, hasMore: flag, bucket: u32, keys: list(blob, 4) }],
+    /**
+     * The keys of users that commands have written, sent before their results. Each write is four numbers: the hash of
+     * the key, the index of the entry, the ordinal of the command, and a `WriteEffect`.
+     */
+    written: [99, { writes: list(u64, 8) }],
 
     /**
      * `index` and `term` are those of the last entry in the snapshot, `configuration` is the body of the one in force

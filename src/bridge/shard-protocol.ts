@@ -162,6 +162,18 @@ export interface CommandResult {
   readonly result: Result;
 }
 
+/** The numbers for each write in the reply `written`. */
+export const WRITTEN_FIELDS = 4;
+
+export const WriteEffect = {
+  /** The write only adds elements. */
+  adds: 1,
+  /** The write may also take elements, as that of a woken waiter does. */
+  changes: 2,
+  /** A step of a two-phase commit. Its result must not wait, because later steps release the other locks. */
+  commits: 3,
+} as const;
+
 export type ShardReply =
   /** Everything up to this entry is durable. */
   | { readonly type: "persisted"; readonly lastIndex: LogIndex; readonly lastTerm: Term }

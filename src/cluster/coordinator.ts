@@ -33,6 +33,7 @@ import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
 import type { SchemaAdmin } from "./routing/schema-admin.ts";
 import type { ScriptRoutes } from "./script-routes.ts";
+import type { Waits } from "./waits/waits.ts";
 
 export type { ShardStats };
 
@@ -57,6 +58,8 @@ export interface Coordinator {
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   readonly scripts: ScriptRoutes;
   readonly ledgerWaits: Pick<LedgerWaits, "until">;
+  /** Blocking commands. */
+  readonly waits: Waits;
   wallMs(): number;
 }
 
@@ -217,6 +220,9 @@ export interface Clients {
   readonly isTurnAhead: boolean;
 }
 
+/** How many subscribers of a channel have selected a bucket. */
+export type SubscriberCounts = readonly (readonly [channel: string, bucket: string, count: number])[];
+
 /** Watches, notices of writes and published messages (changes/node-changes.ts). The caller checks rights. */
 export interface Changes {
   /** Every committed change of some keys, once and in the order of each key. */
@@ -227,4 +233,8 @@ export interface Changes {
   publish(message: Publication): void;
   /** Gets the messages of other nodes. Their bytes are valid during the call. */
   onPublished: (message: Publication) => void;
+  /** Asks the other nodes, within a second. One that is silent or older counts for nothing. */
+  askSubscribers(isSharded: boolean, channels: readonly string[], done: (counts: SubscriberCounts) => void): void;
+  /** Answers that question. A channel has one character for each byte. */
+  subscribersOf: (isSharded: boolean, channels: readonly string[]) => SubscriberCounts;
 }

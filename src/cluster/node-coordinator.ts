@@ -33,6 +33,7 @@ import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { SchemaAdmin } from "./routing/schema-admin.ts";
 import { ScriptRoutes } from "./script-routes.ts";
+import { NodeWaits } from "./waits/node-waits.ts";
 
 export class NodeCoordinator implements Coordinator {
   readonly dispatcher: Dispatcher;
@@ -45,6 +46,7 @@ export class NodeCoordinator implements Coordinator {
   readonly moments: NodeMoments;
   readonly changes: NodeChanges;
   readonly ledgerWaits: LedgerWaits;
+  readonly waits: NodeWaits;
   readonly backups: BackupAdmin;
   readonly integrity: NodeIntegrity;
   readonly indexes: NodeIndexes;
@@ -76,7 +78,8 @@ export class NodeCoordinator implements Coordinator {
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.scripts = new ScriptRoutes(node, this.#router, this.interactive);
-    this.status = statusOf(node, this.#router, this.indexes, this.scripts);
+    this.waits = new NodeWaits(node, this);
+    this.status = statusOf(node, this.#router, this);
     this.changes = new NodeChanges(node, dispatcher);
     this.ledgerWaits = new LedgerWaits(node, dispatcher);
   }
@@ -187,8 +190,7 @@ function membersOf(node: NodeParts): Members {
 function statusOf(
   node: NodeParts,
   { dispatcher, commits, keyUse }: Router,
-  indexes: NodeIndexes,
-  scripts: ScriptRoutes,
+  { indexes, scripts, waits }: NodeCoordinator,
 ): Status {
   const { lanes, features, health } = node;
   const askGroups = <Value>(
@@ -229,6 +231,7 @@ function statusOf(
       schema_refusals: lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0),
       ...indexes.figures(),
       ...scripts.figures,
+      blocked_commands: waits.blockedCount,
       ...node.comparisons.figures(),
       ...flatQuorumFigures(node.quorum),
     }),

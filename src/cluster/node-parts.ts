@@ -32,6 +32,9 @@ export interface NodeParts extends RoutingParts, QuorumHost {
   readonly transport: PeerTransport;
   readonly heartbeats: Heartbeats;
   readonly changes: { received(from: NodeId, shard: number, body: Uint8Array): void; tick(nowMs: number): void };
+  readonly coordinator: {
+    readonly waits: { received(from: NodeId, shard: number, body: Uint8Array): void; tick(): void };
+  };
   readonly calls: LeaderCalls;
   readonly servers: ForwardServers;
   readonly members: Members;

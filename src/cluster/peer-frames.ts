@@ -53,6 +53,8 @@ export class PeerFrames {
         return to.membership.heard(body);
       case FrameType.changes:
         return to.changes.received(from, shard, body);
+      case FrameType.waits:
+        return to.coordinator.waits.received(from, shard, body);
       case FrameType.heartbeats:
       case FrameType.heartbeatReplies:
         return to.heartbeats.received(from, type, body);

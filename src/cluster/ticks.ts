@@ -63,6 +63,7 @@ export class Ticks {
     servers.expire(nowMs, nowMs - settings.requestTimeoutMs);
     health.lookAtRoom();
     this.#node.changes.tick(nowMs);
+    this.#node.coordinator.waits.tick();
     this.#indexes.tend();
     this.#node.quorum.tick(times.tickMs);
     if (this.#isDue(GOSSIP_MS)) health.round();

@@ -15,7 +15,10 @@ import { type Change, decodeChange } from "./feed-format.ts";
 
 export const NoticeKind = { key: 1, change: 2, emptied: 3 } as const;
 
-/** Named as in Redis's keyspace notifications. */
+/**
+ * Named as in Redis's keyspace notifications. Those from `hset` on come only from commands that need
+ * Feature.collections, so no member that would reject them can get them.
+ */
 const KEY_EVENTS = [
   ...(["set", "del", "expire", "persist", "expired", "incrby", "incrbyfloat", "append", "setrange", "setbit"] as const),
   ...(["rename_from", "rename_to", "copy_to"] as const),
@@ -25,6 +28,8 @@ const KEY_EVENTS = [
   ...(["zpopmax", "zinterstore", "zunionstore", "zdiffstore", "zrangestore", "georadiusstore"] as const),
   ...(["geosearchstore", "xadd", "xtrim", "xdel", "xsetid", "xgroup-create", "xgroup-setid"] as const),
   ...(["xgroup-destroy", "xgroup-createconsumer", "xgroup-delconsumer", "pfadd", "restore"] as const),
+  // A change for which Redis has no event, such as that of XACK. Only tracking uses it.
+  "changed" as const,
 ];
 export type KeyEvent = (typeof KEY_EVENTS)[number];
 
@@ -35,6 +40,10 @@ export function eventCode(event: KeyEvent): string {
   return EVENT_CODES.get(event)!;
 }
 
+export function eventOfCode(code: string): KeyEvent {
+  return KEY_EVENTS[code.charCodeAt(0) - 1] ?? "changed";
+}
+
 /** The key had no value. Set only with `Want.newKeys`. */
 export const IS_NEW = 1;
 /** The write also sets an expiry, or removes one. */
@@ -43,6 +52,8 @@ export const REMOVES_EXPIRY = 4;
 /** A `set` or `del` that is part of a move, or a `set` that is a copy from another bucket. */
 export const IS_MOVE = 8;
 export const IS_COPY = 16;
+/** A further event of the write that the notice before has reported. */
+export const IS_FURTHER = 32;
 
 /**
  * The cause of a version is the type of its command, or one of the first two. `withExpiry` is added if several commands

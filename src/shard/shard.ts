@@ -246,6 +246,9 @@ export class Shard {
       case "listen":
         this.#data.parts.applier.changes.tap.listen(request.interest, request.nowMs);
         return this.#reply({ type: "done", requestId: request.requestId, result: OK });
+      case "reportWrites":
+        this.#data.parts.applier.changes.writtenKeys.report(request.isOn);
+        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
       case "sweep": {
         const { changes } = this.#data.parts.applier;
         this.#reply({ type: "swept", requestId: request.requestId, ...changes.sweep(request.nowMs) });

@@ -78,6 +78,8 @@ export const FrameType = {
   replicaAsks: 34,
   replicaAnswers: 35,
   ring: 36,
+  /** Between the nodes of blocked clients and the leaders of their keys (Feature.collections). */
+  waits: 40,
   ...CALL_FRAMES,
 } as const;
 export type FrameType = (typeof FrameType)[keyof typeof FrameType];

@@ -52,7 +52,9 @@ export class FakeCoordinator implements Coordinator {
   readonly nodeName = "n1";
   readonly features = ALL_FEATURES;
   /** Reports nothing: test/cluster/changes uses real nodes. */
-  readonly changes = { listen() {}, publish() {} };
+  readonly changes = { listen() {}, publish() {}, askSubscribers: (_isSharded, _channels, done) => done([]) };
+  /** Nothing waits: test/cluster/waits uses real nodes. */
+  readonly waits = { prepare: () => null, blockedCount: 0 };
   congested = false;
   isTurnAhead = false;
   /** The names that were looked up in the catalog, and "all buckets". */

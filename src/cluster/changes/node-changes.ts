@@ -10,10 +10,11 @@
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { NodeId } from "../../core/ids.ts";
+import { gather } from "../../core/waiting.ts";
 import { type Interest, Want } from "../../record/notice-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { BucketRef } from "../api/request.ts";
-import type { Changes } from "../coordinator.ts";
+import type { Changes, SubscriberCounts } from "../coordinator.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -31,6 +32,7 @@ const SILENT_ELECTIONS_MAX = 3;
 
 export class NodeChanges implements Changes {
   onPublished: (message: Publication) => void = () => undefined;
+  subscribersOf: Changes["subscribersOf"] = () => [];
   readonly #node: NodeParts;
   readonly #shards: readonly { readonly source: NoticeSource; readonly sweep: ExpirySweep }[];
   readonly #streams: NoticeStreams;
@@ -52,6 +54,10 @@ export class NodeChanges implements Changes {
       send: (to, shard, frame) => this.#send(to, shard, frame),
     });
     this.#watches = new Watches(node, dispatcher, this.#streams);
+    node.questions.serve("subscribers", (argument) => {
+      const [isSharded, ...channels] = Array.isArray(argument) ? argument : [];
+      return this.subscribersOf(isSharded === true, channels.map(String));
+    });
   }
 
   watch(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch {
@@ -67,6 +73,19 @@ export class NodeChanges implements Changes {
     for (const { id } of members.list()) {
       if (id !== identity.nodeId) this.#send(id, NO_SHARD, { kind: "publish", message });
     }
+  }
+
+  askSubscribers(isSharded: boolean, channels: readonly string[], done: (counts: SubscriberCounts) => void): void {
+    const { members, identity, questions } = this.#node;
+    const others = members.list().filter(({ id }) => id !== identity.nodeId);
+    gather<SubscriberCounts>(
+      others.length,
+      (place, answer) =>
+        questions.ask(others[place]!.id, "subscribers", [isSharded, ...channels], ({ report }) =>
+          answer((report ?? []) as SubscriberCounts),
+        ),
+      (counts) => done(counts.flat()),
+    );
   }
 
   /** Throws PROTOCOL. */

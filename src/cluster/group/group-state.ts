@@ -41,6 +41,12 @@ export abstract class GroupState {
   isLeaving = false;
   /** Writes wait, because a moment is being taken (moments/barrier.ts). */
   isPaused = false;
+  /** Whether a bucket may have a change feed here. The sweep clears it. */
+  hasFeeds = false;
+  /** Runs when more has been applied. */
+  onApplied: (() => void) | null = null;
+  onNotices: (batch: Uint8Array) => void = () => undefined;
+  onWritten: (writes: readonly number[]) => void = () => undefined;
   /** Null until the shard has recovered. */
   protected core: GroupCore | null = null;
   protected readonly latency: DiskLatency;
@@ -191,6 +197,11 @@ export abstract class GroupState {
 
   get changeCount(): number {
     return this.core?.proposer.changeCount ?? 0;
+  }
+
+  /** See `PendingWrites.hold`. */
+  holdResult(index: number, ordinal: number): (() => void) | null {
+    return this.core?.proposer.holdResult(index, ordinal) ?? null;
   }
 
   /** Makes all later commands get larger stamps than this one. */

@@ -29,11 +29,6 @@ import { Succession } from "./succession.ts";
 
 export class ShardGroup extends GroupState {
   readonly port: ShardPort;
-  /** Runs when more has been applied. */
-  onApplied: (() => void) | null = null;
-  onNotices: (batch: Uint8Array) => void = () => undefined;
-  /** Whether a bucket may have a change feed here. The sweep clears it. */
-  hasFeeds = false;
   /** The parts are null until the shard has recovered. */
   catchUp: GroupCatchUp | null = null;
   members: GroupMembers | null = null;
@@ -275,9 +270,10 @@ export class ShardGroup extends GroupState {
       case "emptied":
         this.#questions.answered(reply);
         break;
-      case "notices":
-        // The reply that comes with it wakes the node.
+      case "notices": // The reply that comes with it, and with `written`, wakes the node.
         return this.onNotices(reply.batch);
+      case "written":
+        return this.onWritten(reply.writes);
       case "arenaRetired":
         this.port.memtables.noteFlushed(reply.arena);
         this.#returnArenas();
@@ -289,11 +285,7 @@ export class ShardGroup extends GroupState {
         for (const arena of this.port.memtables.recall()) this.port.link.send({ type: "returnArena", arena });
         break;
       case "failed":
-        this.hasFailed = true;
-        this.#questions.fail();
-        core?.proposer.giveUp();
-        core?.reader.expire(Number.POSITIVE_INFINITY);
-        this.#events.failed(this.shard, reply.code, reply.message);
+        this.#onFailed(reply);
         break;
       case "logWhole":
         if (this.succession !== null) this.succession.lostEnd = null;
@@ -309,6 +301,14 @@ export class ShardGroup extends GroupState {
     // The writers of plain puts have their answers already, so a worker's report of these can wait for the next turn.
     if (steps === null && reply.type === "applied" && reply.results.length === 0) this.#events.touched();
     else this.#events.replied();
+  }
+
+  #onFailed({ code, message }: Extract<ShardReply, { type: "failed" }>): void {
+    this.hasFailed = true;
+    this.#questions.fail();
+    this.core?.proposer.giveUp();
+    this.core?.reader.expire(Number.POSITIVE_INFINITY);
+    this.#events.failed(this.shard, code, message);
   }
 
   #returnArenas(): void {

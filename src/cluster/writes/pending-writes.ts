@@ -7,6 +7,8 @@
  * of the log, the entry may have been committed or not. Such writes, and those that exceed their deadline, are answered
  * "unknown". Main thread only.
  */
+import { RESULT } from "../../bridge/shard-messages.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { LogIndex, Term } from "../../core/ids.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
@@ -125,10 +127,24 @@ export class PendingWrites {
     entry.appliedCount += 1;
     if (entry.appliedCount === entry.applyOrdinals.length) this.#unapplied.delete(index);
     const waiter = entry.applyWaiters[position]!;
-    const isPlain = result.kind !== "written" || waiter instanceof VersionWaiter;
+    const isPlain =
+      result.kind !== "written" || (waiter instanceof HeldWaiter ? waiter.inner : waiter) instanceof VersionWaiter;
     this.#beginAnswers(entry, nowMs);
     waiter.resolve(entry.applyTags[position]!, isPlain ? result : result.result);
     endAnswers();
+  }
+
+  /**
+   * Keeps the result of a command from its waiter until the returned function is called. Null if no waiter expects it,
+   * as after a plain put.
+   */
+  hold(index: number, ordinal: number): (() => void) | null {
+    const entry = this.#unapplied.get(index) ?? this.#uncommitted.findLast((one) => one.index === index);
+    const position = entry?.applyOrdinals.indexOf(ordinal, entry.appliedCount) ?? -1;
+    if (position < 0 || entry!.applyWaiters[position] instanceof HeldWaiter) return null;
+    const held = new HeldWaiter(entry!.applyWaiters[position]!);
+    entry!.applyWaiters[position] = held;
+    return () => held.release();
   }
 
   /** Answers "unknown" to writes proposed at or before `proposedMs`. */
@@ -172,6 +188,26 @@ export function answerAll(entry: PendingEntry, result: Result): void {
   for (const [position, waiter] of entry.commitWaiters.entries()) waiter.resolve(entry.commitTags[position]!, result);
   for (let i = entry.appliedCount; i < entry.applyWaiters.length; i++) {
     entry.applyWaiters[i]!.resolve(entry.applyTags[i]!, result);
+  }
+}
+
+class HeldWaiter implements Waiter {
+  readonly inner: Waiter;
+  #isReleased = false;
+  #kept: readonly [tag: number, encoded: Uint8Array] | null = null;
+
+  constructor(inner: Waiter) {
+    this.inner = inner;
+  }
+
+  resolve(tag: number, result: Result): void {
+    if (this.#isReleased) this.inner.resolve(tag, result);
+    else this.#kept = [tag, encodeWhole(RESULT, result)];
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    if (this.#kept !== null) this.inner.resolve(this.#kept[0], decodeWhole(RESULT, this.#kept[1])!);
   }
 }
 

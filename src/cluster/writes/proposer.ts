@@ -210,6 +210,10 @@ export class Proposer {
     this.#writes.applied(index, ordinal, result, nowMs);
   }
 
+  holdResult(index: number, ordinal: number): (() => void) | null {
+    return this.#writes.hold(index, ordinal);
+  }
+
   /**
    * Answers "unknown" to writes that were proposed at or before `longAgoMs`, and to those that have waited as long in
    * an open entry that Raft refuses. That entry stays open, because reads already wait for its index.

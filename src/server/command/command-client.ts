@@ -142,6 +142,18 @@ export interface QueuedCommands {
   readonly heldBytes: number;
 }
 
+/** A blocking command that has not ended (resp/client-wait.ts). One that has begun to pop still gets its element. */
+export interface WaitingCommand {
+  /** False during its first attempt. */
+  readonly isBlocked: boolean;
+  readonly heldBytes: number;
+  /** Ends it as a timeout does, or with an error. */
+  unblock(withError: boolean): void;
+  /** Ends it without a reply, because the connection closes. */
+  drop(): void;
+  rightsChanged(): void;
+}
+
 /** A connection as CLIENT LIST shows it, whichever protocol it speaks. */
 export interface ListedClient {
   readonly id: number;
@@ -155,6 +167,7 @@ export interface ListedClient {
   /** Only a RESP connection has these. */
   readonly subscriptions?: Subscriptions | null;
   readonly tracker?: Tracker | null;
+  readonly wait: WaitingCommand | null;
   /** Memory of requests and replies. */
   readonly heldBytes: number;
   readonly unsentBytes: number;

@@ -16,7 +16,7 @@ import { LONG_WRITE_SHARE } from "../../core/young-garbage.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
-import type { ListedClient, ShownClient } from "../command/command-client.ts";
+import type { ListedClient, ShownClient, WaitingCommand } from "../command/command-client.ts";
 import type { ConnectionPort, PortClient } from "./connection-port.ts";
 import { ConnectionShare } from "../port/connection-share.ts";
 import { FRAME_PROGRESS_BYTES, FrameWatch } from "./frame-watch.ts";
@@ -58,6 +58,8 @@ export abstract class PortConnection
   /** Times replies that the client does not read while it sends nothing either. */
   readonly outputWatch: FrameWatch;
   countedBytes = 0;
+  /** No request is taken until this one has ended. */
+  wait: WaitingCommand | null = null;
   protected readonly connection: Connection;
   readonly #gate: InputGate;
   /** Whether it takes requests. Afterwards it closes as soon as everything is answered and sent. */
@@ -151,6 +153,7 @@ export abstract class PortConnection
   onEnd(): void {
     if (this.#successor !== null) return this.#successor.onEnd?.();
     this.#hasAllInput = true;
+    if (this.wait?.isBlocked === true) this.finish();
     this.#finishIfAllTaken();
   }
 
@@ -198,7 +201,14 @@ export abstract class PortConnection
   finish(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
+    this.wait?.drop();
     this.touch();
+  }
+
+  /** A closed socket looks like a half-closed one, so a blocked client has left when its input ends. */
+  onBlocked(): void {
+    if (this.#hasAllInput) this.finish();
+    else this.#gate.open();
   }
 
   /**
@@ -300,12 +310,14 @@ export abstract class PortConnection
   #keep(): void {
     // By now the requests may take more memory than the replies for which they wait.
     if (this.#isSocketFull) this.tryContinue();
-    if (this.#isStalled) this.#gate.kept(this.keptBytes, requestsAheadBytes(this.port.settings));
+    const aheadBytesMax = requestsAheadBytes(this.port.settings);
+    const mustSeeEnd = this.wait !== null && this.keptBytes < aheadBytesMax;
+    if (this.#isStalled && !mustSeeEnd) this.#gate.kept(this.keptBytes, aheadBytesMax);
   }
 
   #isBlocked(): boolean {
     const { port } = this;
-    if (this.isHeldUp || this.replies.openCount >= port.settings.requestsInflightMax) return true;
+    if (this.isHeldUp || this.wait !== null || this.replies.openCount >= port.settings.requestsInflightMax) return true;
     if (this.replies.expectedBytes > port.outputPauseBytes && !this.#mayAnswerMore()) return true;
     return port.coordinator.clients.congested || !this.#isAdmitted();
   }
@@ -363,7 +375,7 @@ export abstract class PortConnection
   }
 
   #closeIfDone(): void {
-    if (this.unansweredCount > 0 || this.replies.unsentBytes > 0) return;
+    if (this.unansweredCount > 0 || this.wait !== null || this.replies.unsentBytes > 0) return;
     this.#close();
     this.connection.shutdown();
   }
@@ -371,6 +383,7 @@ export abstract class PortConnection
   #close(): void {
     this.isOpen = false;
     this.isGone = true;
+    this.wait?.drop();
     this.#gate.end();
     this.frameWatch.stop();
     this.outputWatch.stop();

@@ -4,7 +4,7 @@
  * bucket. Main thread only.
  */
 import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
-import type { Changes } from "../../cluster/coordinator.ts";
+import type { Changes, SubscriberCounts } from "../../cluster/coordinator.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { PrefixIndex } from "../../core/prefix-index.ts";
@@ -40,6 +40,21 @@ export class Channels {
   constructor(changes: Changes) {
     this.#changes = changes;
     changes.onPublished = (message) => this.deliver(message, message.channel);
+    changes.subscribersOf = (isSharded, channels) => this.#subscribersOf(isSharded, channels);
+  }
+
+  /** The subscribers of distinct channels on all nodes. */
+  countEverywhere(isSharded: boolean, channels: readonly string[], done: (counts: SubscriberCounts) => void): void {
+    const own = this.#subscribersOf(isSharded, channels);
+    this.#changes.askSubscribers(isSharded, channels, (others) => done([...own, ...others]));
+  }
+
+  #subscribersOf(isSharded: boolean, channels: readonly string[]): SubscriberCounts {
+    return channels.flatMap((channel) => {
+      const receivers = this.topics[isSharded ? "sharded" : "channel"].get(channel)?.receivers ?? [];
+      const byBucket = Map.groupBy(receivers, ({ session }) => session.bucket.name);
+      return Array.from(byBucket, ([bucket, { length }]) => [channel, bucket, length] as const);
+    });
   }
 
   /** Sends a message to the subscribers of all nodes. Returns the number of deliveries on this one. */

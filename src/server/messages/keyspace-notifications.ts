@@ -21,11 +21,24 @@ import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 
 type Event = KeyEvent | "new" | "move_from" | "move_to";
 
-const CLASS_OF: Readonly<Partial<Record<Event, string>>> = {
-  ...{ set: "$", incrby: "$", incrbyfloat: "$", append: "$", setrange: "$", setbit: "$" },
-  ...{ del: "g", expire: "g", persist: "g", rename_from: "g", rename_to: "g", copy_to: "g" },
-  ...{ move_from: "g", move_to: "g", expired: "x", new: "n" },
+const CLASSES = {
+  $: ["set", "incrby", "incrbyfloat", "append", "setrange", "setbit", "pfadd"],
+  g: ["del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"],
+  x: ["expired"],
+  n: ["new"],
+  h: ["hset", "hdel", "hincrby", "hincrbyfloat"],
+  l: ["lpush", "rpush", "lpop", "rpop", "linsert", "lset", "lrem", "ltrim", "sortstore"],
+  s: ["sadd", "srem", "spop", "sinterstore", "sunionstore", "sdiffstore"],
+  z: [
+    ...["zadd", "zincr", "zrem", "zremrangebyscore", "zremrangebyrank", "zremrangebylex", "zpopmin", "zpopmax"],
+    ...["zinterstore", "zunionstore", "zdiffstore", "zrangestore", "georadiusstore", "geosearchstore"],
+  ],
+  t: [
+    ...["xadd", "xtrim", "xdel", "xsetid", "xgroup-create", "xgroup-setid", "xgroup-destroy"],
+    ...["xgroup-createconsumer", "xgroup-delconsumer"],
+  ],
 };
+const CLASS_OF = new Map(Object.entries(CLASSES).flatMap(([letter, events]) => events.map((event) => [event, letter])));
 
 export class KeyspaceNotifications implements KeyEventSink {
   readonly #channels: Channels;
@@ -42,7 +55,7 @@ export class KeyspaceNotifications implements KeyEventSink {
 
   configure(setting: string): void {
     const flags = expandedFlags(setting);
-    const isOn = /[KE]/.test(flags) && /[g$xn]/.test(flags);
+    const isOn = /[KE]/.test(flags) && /[g$xnlshzt]/.test(flags);
     const wants = Want.writes | (flags.includes("x") ? Want.expiry : 0) | (flags.includes("n") ? Want.newKeys : 0);
     this.#flags = flags;
     this.#events.want(isOn ? wants : 0);
@@ -61,7 +74,8 @@ export class KeyspaceNotifications implements KeyEventSink {
   }
 
   #notify(bucket: string, key: Uint8Array, event: Event): void {
-    if (!this.#flags.includes(CLASS_OF[event] ?? "A")) return;
+    const letter = CLASS_OF.get(event);
+    if (letter === undefined || !this.#flags.includes(letter)) return;
     const label = this.#numbered.find(({ selects }) => selects === bucket)?.name ?? bucket;
     const send = (channel: Uint8Array, payload: Uint8Array): void =>
       void this.#channels.deliver({ bucket, channel, payload, isSharded: false }, key);

@@ -13,10 +13,12 @@ import type { Waiter } from "../../cluster/api/request.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import { hasPrefix, PrefixIndex } from "../../core/prefix-index.ts";
 import type { Clock } from "../../env/clock.ts";
+import { decodeCall } from "../../keys/collections/commands.ts";
+import { isCollectionWrite } from "../../keys/collections/writes.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { Right } from "../../record/system/access-format.ts";
 import { copyOf, rangeOf } from "../../record/command-format.ts";
-import { type NoticeReader, Want } from "../../record/notice-format.ts";
+import { IS_FURTHER, type NoticeReader, Want } from "../../record/notice-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { type KeyEventSink, KeyEvents } from "./key-events.ts";
 import { TrackedKeys, trackedName } from "./tracked-keys.ts";
@@ -25,6 +27,7 @@ import type { TrackedPrefix, Tracker } from "./tracker.ts";
 /** The facts that tracking reads from the row of a command. */
 interface TrackedCommand {
   readonly keys: readonly [first: number, last: number, step: number];
+  readonly findKeys?: (request: RequestArguments) => readonly number[];
   readonly isRead: boolean;
   readonly isWrite: boolean;
   readonly isScript?: boolean;
@@ -34,6 +37,8 @@ interface TrackedCommand {
 const START_MS_MAX = 1000;
 /** A command with more keys invalidates everything instead. */
 const COMMAND_KEYS_MAX = 16_384;
+/** For NOLOOP: the commands on collections that write their key unless they fail. */
+const ALWAYS_WRITING = new Set(["hset", "hmset", "hincrby", "hincrbyfloat", "lpush", "rpush", "lset"]);
 
 export class Tracking implements KeyEventSink {
   readonly trackers = new Set<Tracker>();
@@ -114,20 +119,19 @@ export class Tracking implements KeyEventSink {
     const name = trackedName(tracker.client.session.bucket.name, key);
     const isTracked = tracker.names.has(name) || tracker.prefixes.some(({ prefix }) => hasPrefix(key, prefix));
     if (!isTracked || !this.#events.isCovered) return waiter;
+    const alwaysWrites = isCollectionWrite(type) && ALWAYS_WRITING.has(decodeCall(write.value)?.args[0] ?? "");
     tracker.ownWrites.set(name, (tracker.ownWrites.get(name) ?? 0) + 1);
     return {
       resolve: (tag, result) => {
         waiter.resolve(tag, result);
-        if (
-          !(result.kind !== "error" && writeRow(type)?.provesWrite(result, modifiers) === true) &&
-          !tracker.takeOwnWrite(name)
-        )
-          tracker.invalidate([key]);
+        const hasWritten = result.kind !== "error" && (alwaysWrites || writeRow(type)?.provesWrite(result, modifiers));
+        if (hasWritten !== true && !tracker.takeOwnWrite(name)) tracker.invalidate([key]);
       },
     };
   }
 
   changed(bucket: string, notice: NoticeReader): void {
+    if ((notice.flags & IS_FURTHER) !== 0) return;
     const key = notice.key();
     const isWrite = notice.event !== "expired";
     if (this.keys.count > 0) this.keys.invalidate(trackedName(bucket, key), isWrite);
@@ -192,6 +196,11 @@ export class Tracking implements KeyEventSink {
 
 /** Views of the command's keys, or of those that a script declares. It stops at one more than the limit. */
 function keysOf(entry: TrackedCommand, request: RequestArguments, isScript: boolean): Uint8Array[] {
+  if (entry.findKeys !== undefined)
+    return entry
+      .findKeys(request)
+      .slice(0, COMMAND_KEYS_MAX + 1)
+      .map((at) => request.view(at));
   const [first, end, step] = isScript ? [3, 2 + Math.max(0, Number(request.integer(2) ?? 0)), 1] : entry.keys;
   const last = end < 0 ? request.count + end : Math.min(end, request.count - 1);
   const keys: Uint8Array[] = [];

@@ -65,6 +65,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["keys_expiring", "Those of them that have an expiry.", (n) => n.keys?.map(({ bucket, expiring }) => [{ bucket }, expiring])],
   ["turns_total", "Rounds of the main thread.", (n) => n.figures["turns"]],
   ["connections", "Open connections of clients.", ({ connections: c }) => by("protocol", { resp: c.open - c.binary, binary: c.binary, http: c.http })],
+  ["blocked_clients", "Clients that wait in a blocking command.", (n) => n.figures["blocked_commands"]],
   ["connections_max", "Limit of connections.", (n) => n.connections.max],
   ["connections_accepted_total", "Accepted connections.", (n) => n.connections.accepted],
   ["connections_refused_total", "Connections refused at the limit.", (n) => n.connections.refused],

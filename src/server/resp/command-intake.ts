@@ -17,7 +17,7 @@ import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
 import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "./command-timer.ts";
-import type { ConnectedClient } from "../command/command-client.ts";
+import { ClientWait, type WaitingClient } from "./client-wait.ts";
 import { type CommandInfo, longKey, takesManyKeys, addsData } from "../command/command-info.ts";
 import { chosenSubcommand, type CommandEntry, subcommandProblem } from "../command/command-table.ts";
 import { quorumRefusal } from "../command/quorum-refusals.ts";
@@ -43,7 +43,7 @@ const ARGUMENT_WORK_BYTES = 128;
 const SCRIPT_ARGUMENTS_MAX = 65_536;
 
 /** The connection whose commands these are. */
-interface IntakeClient extends ConnectedClient {
+interface IntakeClient extends WaitingClient {
   readonly port: RespPort;
   readonly resumedMs: number;
   readonly transactions: ClientTransactions;
@@ -158,9 +158,11 @@ export class CommandIntake {
     return exclusive === true && !(name === "exec" && this.#client.transactions.isPlain);
   }
 
-  /** The memory of the scripts that have no answer yet. */
-  get scriptBytes(): number {
-    return this.#isAfterScript ? this.#client.port.scripts.heldBytesOf(this.#client) : 0;
+  /** The memory of the scripts, or of the blocking command, that have no answer yet. */
+  get commandBytes(): number {
+    return this.#isAfterScript
+      ? this.#client.port.scripts.heldBytesOf(this.#client)
+      : (this.#client.wait?.heldBytes ?? 0);
   }
 
   /** Rejects a command with an error. */
@@ -257,12 +259,17 @@ export class CommandIntake {
 
   #handle(entry: CommandEntry, request: RequestArguments): void {
     const client = this.#client;
-    if (client.tracker === null) entry.handler(client, request);
+    if (client.tracker === null) this.#call(entry, request);
     else this.#handleTracked(client.tracker, entry, request);
   }
 
+  #call(entry: CommandEntry, request: RequestArguments): void {
+    if (entry.collection === undefined || !ClientWait.start(this.#client, entry, request))
+      entry.handler(this.#client, request);
+  }
+
   #handleTracked(tracker: Tracker, entry: CommandEntry, request: RequestArguments): void {
-    this.#client.port.tracking.run(tracker, entry, request, () => entry.handler(this.#client, request));
+    this.#client.port.tracking.run(tracker, entry, request, () => this.#call(entry, request));
   }
 
   #afterTracked(tracker: Tracker, { name }: CommandEntry): void {

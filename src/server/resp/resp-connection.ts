@@ -143,7 +143,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   get heldBytes(): number {
     return (
       this.#intake.parser.heldBytes +
-      this.#intake.scriptBytes +
+      this.#intake.commandBytes +
       this.replies.heldBytes +
       this.transactions.heldBytes +
       (this.subscriptions?.heldBytes ?? 0)
@@ -218,6 +218,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   principalChanged(): void {
     this.transactions.open?.rightsChanged();
+    this.wait?.rightsChanged();
     this.#chooseTenant();
     this.#intake.parser.isRestricted = this.login.isStranger;
   }

@@ -120,6 +120,11 @@ export class Applier {
     this.indexes = new ShardIndexes(context, this.#companions);
   }
 
+  /** The position of the command that is being applied in its entry. */
+  get ordinal(): number {
+    return this.#ordinal;
+  }
+
   /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
   continueBehind({ index, stampHigh, stampLow, configuration }: FlushedPosition): void {
     this.index = index;

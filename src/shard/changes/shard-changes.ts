@@ -8,23 +8,26 @@ import type { CommandContext } from "../command-context.ts";
 import { DueTimers } from "./due-timers.ts";
 import { FeedWriter } from "./feed-writer.ts";
 import { Tap } from "./tap.ts";
+import { type CommandPlace, WrittenKeys } from "./written-keys.ts";
 import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
 
 type Swept = Omit<Extract<ShardReply, { type: "swept" }>, "type" | "requestId">;
 
 export class ShardChanges {
   readonly tap: Tap;
+  readonly writtenKeys: WrittenKeys;
   readonly #context: CommandContext;
   readonly #damage: DamageRecords;
   readonly #timers: DueTimers;
   /** The buckets with a feed. The one that was swept last is at the end. */
   readonly #feeds: Map<number, ShardSettings>;
 
-  constructor(context: CommandContext, companions: CompanionWrites, damage: DamageRecords) {
+  constructor(context: CommandContext, companions: CompanionWrites, damage: DamageRecords & CommandPlace) {
     this.#context = context;
     this.#damage = damage;
     this.#timers = new DueTimers(context.store);
     this.tap = new Tap(context);
+    this.writtenKeys = new WrittenKeys(context, damage);
     const writer = new FeedWriter(context, companions, this.tap, this.#timers);
     companions.add(writer);
     this.#feeds = writer.buckets;
@@ -54,6 +57,8 @@ export class ShardChanges {
 
   sendNotices(reply: (reply: ShardReply) => void): void {
     if (this.tap.hasNotices) for (const batch of this.tap.take()) reply({ type: "notices", batch });
+    const { writes } = this.writtenKeys;
+    if (writes.length > 0) reply({ type: "written", writes: writes.splice(0) });
   }
 
   #endFeed(bucket: number): void {

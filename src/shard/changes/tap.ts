@@ -7,6 +7,7 @@ import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
+import { isCollectionWrite } from "../../keys/collections/writes.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { CommandType, FLAG_EXPIRY } from "../../record/command-format.ts";
 import { type FeedFilter, passes } from "../../record/feed-filter-format.ts";
@@ -15,8 +16,10 @@ import {
   Cause,
   endChangeNotice,
   endKeyNotice,
+  eventOfCode,
   type Interest,
   IS_COPY,
+  IS_FURTHER,
   IS_MOVE,
   IS_NEW,
   isEmptyInterest,
@@ -72,15 +75,19 @@ export class Tap implements WriteObserver {
     // The version of a two-phase commit is older than the command that writes it.
     const nowMs = stampMilliseconds(version.stampHigh, version.stampLow);
     this.schedule?.written(version, nowMs);
-    const event = eventOf(version);
+    const events = eventsOf(version);
+    const event = events.at(-1)!;
     const wasPresent =
       previous instanceof EnvelopeError ||
       (previous !== null && isVisible(VersionKind.value, previous.expiryMs, nowMs));
     const isNew = this.needsPrevious && !wasPresent && version.kind !== VersionKind.tombstone;
     const keepsExpiry = command.type === CommandType.conditionalPut && (command.flags & FLAG_EXPIRY) === 0;
     const setsExpiry = event === "set" && version.expiryMs !== 0 && !keepsExpiry;
-    const flags = (isNew ? IS_NEW : 0) | (setsExpiry ? SETS_EXPIRY : 0) | flagsOf(version, event);
-    endKeyNotice(event, flags, this.#begin(NoticeKind.key, version.bucket, version.key()));
+    const lastFlags = (setsExpiry ? SETS_EXPIRY : 0) | flagsOf(version, event);
+    for (let i = 0; i < events.length; i++) {
+      const flags = (i > 0 ? IS_FURTHER : isNew ? IS_NEW : 0) | (i === events.length - 1 ? lastFlags : 0);
+      endKeyNotice(events[i]!, flags, this.#begin(NoticeKind.key, version.bucket, version.key()));
+    }
   }
 
   /** A change was added to a feed. */
@@ -123,6 +130,14 @@ function flagsOf({ cause, expiryMs }: NewVersion, event: KeyEvent): number {
   const transfer = (type === Cause.move ? IS_MOVE : 0) | (type === Cause.copyToBucket ? IS_COPY : 0);
   if (cause === type || event === (expiryMs === 0 ? "persist" : "expire")) return transfer;
   return transfer | (expiryMs === 0 ? REMOVES_EXPIRY : SETS_EXPIRY);
+}
+
+/** Commands on collections name their own events. Another command that has written the key last adds its one. */
+function eventsOf(version: NewVersion): readonly KeyEvent[] {
+  const isNamed = isCollectionWrite(version.cause & ~Cause.withExpiry);
+  if (version.events === "") return [isNamed && version.kind !== VersionKind.tombstone ? "changed" : eventOf(version)];
+  const events = Array.from(version.events, eventOfCode);
+  return isNamed ? events : [...events, eventOf(version)];
 }
 
 function eventOf(version: NewVersion): KeyEvent {

@@ -60,6 +60,8 @@ export class VersionStore implements FoundValue {
   readonly undecided: UndecidedKeys;
   /** A computed value of at least this length may stay open (open-versions.ts). */
   readonly longBytes: number;
+  /** Sees each write. Unlike an observer it may see one twice, and lets versions stay open. */
+  onWrite: ((version: ShardVersion) => void) | null = null;
   kind: VersionKind = VersionKind.tombstone;
   stampHigh = 0;
   stampLow = 0;
@@ -195,6 +197,7 @@ export class VersionStore implements FoundValue {
       this.#staged.push(version.detached());
       return true;
     }
+    this.onWrite?.(version);
     if (this.#open.count > 0) {
       if (version.pages === null && !this.hasRoom(version.byteCount, 1)) return false;
       this.#open.dropReplaced(version);

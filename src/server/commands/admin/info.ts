@@ -95,7 +95,7 @@ function clientsFields(port: CommandPort): Fields {
     ["connected_clients", port.connectionCount],
     ["binary_clients", port.binaryCount],
     ["maxclients", port.settings.connectionsMax],
-    ["blocked_clients", 0],
+    ["blocked_clients", port.coordinator.waits.blockedCount],
     ["tracking_clients", port.tracking.trackers.size],
     ["clients_memory_bytes", port.memory.bytes],
   ];

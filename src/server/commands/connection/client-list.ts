@@ -26,6 +26,7 @@ function flagsOf(about: ListedClient): string {
   const flags = {
     P: clientType(about) === "pubsub",
     x: about.shown.queuedCount !== null,
+    b: about.wait?.isBlocked === true,
     t: tracker !== null,
     R: tracker?.isRedirectBroken === true,
     B: tracker?.options.mode === "bcast",

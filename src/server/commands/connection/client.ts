@@ -1,4 +1,5 @@
 /** CLIENT: names and options of connections, and the list of them. */
+import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { clientLines, describe, killFilter } from "./client-list.ts";
@@ -39,7 +40,7 @@ export const CLIENT_COMMANDS: readonly CommandEntry[] = [
       { flags: "admin noscript loading stale @connection", docs: "connection 7.0.0 O(1)" }),
     subcommand("no-touch (ON|OFF)", 3, "Accepted: keys have no time of last use here.", acceptSwitch,
       { flags: "loading stale" }),
-    subcommand("unblock <id> [TIMEOUT|ERROR]", -3, "0: no command blocks here.", unblock,
+    subcommand("unblock <id> [TIMEOUT|ERROR]", -3, "End the blocking command of a connection.", unblock,
       { flags: "admin noscript loading stale @connection", docs: "connection 5.0.0" }),
     subcommand("pause <timeout> [WRITE|ALL]", -3, "Refused.", pause,
       { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale @connection",
@@ -129,7 +130,16 @@ function unblock(self: ConnectedClient, request: RequestArguments): void {
   else if (reason !== "timeout" && reason !== "error") {
     self.replyError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   } else if (request.integer(2) === null) self.replyError(NOT_AN_INTEGER);
-  else reply(self, 0);
+  else {
+    const id = Number(request.integer(2));
+    const { wait = null, login } = self.port.connections().find((one) => one.id === id) ?? {};
+    const { principal } = self.login;
+    // The connections of other users are not visible without the right to list them.
+    const isBlocked =
+      wait?.isBlocked === true && (login?.principal.name === principal.name || principal.mayEverywhere(Right.cluster));
+    if (isBlocked) wait.unblock(reason === "error");
+    reply(self, isBlocked ? 1 : 0);
+  }
 }
 
 function pause(self: ConnectedClient, request: RequestArguments): void {

@@ -1,5 +1,5 @@
 /** SUBSCRIBE, PUBLISH and their relatives. The sharded forms have channels of their own, and also work on any node. */
-import { byteString } from "../../../core/bytes/bytes.ts";
+import { bytesOfString, byteString } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { rangeOf } from "../../../record/command-format.ts";
@@ -62,7 +62,7 @@ export const PUBSUB_COMMANDS: readonly CommandEntry[] = [
     { rights: LOGIN, flags: "", docs: "pubsub 2.8.0", help: { flags: "loading stale", docs: "pubsub 6.2.0 O(1)" } }, [
     subcommand("channels [<pattern>]", -2, "Channels with subscribers.", listChannels("channel"),
       { flags: "pubsub loading stale", docs: "pubsub 2.8.0 O(N)" }),
-    subcommand("numsub [<channel> ...]", -2, "The subscribers of each channel.", countSubscribers("channel"),
+    subcommand("numsub [<channel> ...]", -2, "The subscribers of each channel, on all nodes.", countSubscribers("channel"),
       { flags: "pubsub loading stale", takesList: true, docs: "pubsub 2.8.0 O(N)" }),
     subcommand("numpat", 2, "The number of patterns.", (client) => reply(client, seenTopics(client, "pattern").length),
       { flags: "pubsub loading stale", docs: "pubsub 2.8.0 O(N)" }),
@@ -141,15 +141,23 @@ function listChannels(kind: TopicKind): CommandHandler {
 function countSubscribers(kind: TopicKind): CommandHandler {
   return (client, request) => {
     client.share.worked(NAME_COST * request.count);
-    // A name may be repeated, and each count looks at all subscribers.
-    const known = new Map<Topic, number>();
-    const counts = request.copies(2).flatMap((name) => {
-      const topic = client.port.channels.topics[kind].get(byteString(name));
-      if (topic === undefined) return [name, 0];
-      if (!known.has(topic)) known.set(topic, seenCount(client, topic));
-      return [name, known.get(topic)!];
+    const { login, coordinator, port } = client;
+    const names = request.copies(2);
+    const known = names.filter(
+      (name) => name.length <= CHANNEL_BYTES_MAX && mayKnowOf(login.principal, name, coordinator),
+    );
+    const answer = replyLater(client);
+    // Socket.IO waits for as many answers as this counts subscribers, so it needs those of all nodes.
+    port.channels.countEverywhere(kind === "sharded", [...new Set(known.map((name) => byteString(name)))], (counts) => {
+      const sums = new Map<string, number>();
+      for (const [channel, bucket, count] of counts)
+        if (login.principal.may(Right.read, bucket, rangeOf(bytesOfString(channel))))
+          sums.set(channel, (sums.get(channel) ?? 0) + count);
+      answer(
+        null,
+        names.flatMap((name) => [name, sums.get(byteString(name)) ?? 0]),
+      );
     });
-    reply(client, counts);
   };
 }
 

@@ -1,0 +1,235 @@
+/**
+ * One blocking command, from its arrival to its outcome. It looks with reads, and runs the ordinary command only if
+ * that may find something, so waiting writes nothing.
+ *
+ *   look at all keys ─▶ run the command ─▶ join the queues ─▶ woken for one key ─▶ look ─▶ run it on that key
+ *                                                                  ▲─────────────── nothing ──────────┘
+ *
+ * At most one command is under way. It is run again only after an empty reply, or an error which says that it was not
+ * executed. So nothing is taken twice, and an unknown outcome ends the call. Main thread only.
+ */
+import type { ErrorCode } from "../../core/errors.ts";
+import { run, type Waiting } from "../../core/waiting.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
+import type { Args } from "../../keys/collections/command.ts";
+import { errorAmong, errorResult, isError, type Result } from "../../record/result.ts";
+import { VersionKind } from "../../record/version.ts";
+import type { BucketRef, Ordering } from "../api/request.ts";
+import type { Coordinator } from "../coordinator.ts";
+import type { BlockingForm } from "./blocking-forms.ts";
+import { fieldOf, isEmpty, itemsOf, WaiterCalls, runWithout } from "./waiter-calls.ts";
+import type { Ticket, TicketHolder, WaitTickets } from "./wait-tickets.ts";
+import { TIMED_OUT, type WaitEvents, type WaitingCall, type WaitTerms } from "./waits.ts";
+
+const COMMAND_KEYS_MAX = 1024;
+/** The awaited keys of all clients of a node. */
+const NODE_KEYS_MAX = 100_000;
+const RETRY_MS = 25;
+/** These errors pass with an election or a pause. */
+const PASSING: ReadonlySet<ErrorCode> = new Set(["UNAVAILABLE", "OVERLOADED", "FENCED"]);
+
+const MANY_KEYS = errorResult("TOO_LARGE", `a command waits for at most ${COMMAND_KEYS_MAX} keys`);
+const MANY_WAITERS = errorResult("OVERLOADED", `the clients of this node wait for ${NODE_KEYS_MAX} keys already`);
+const STREAM_GONE = errorResult("INVALID_ARGUMENT", "UNBLOCKED the stream key no longer exists");
+const GROUP_GONE = errorResult(
+  "INVALID_ARGUMENT",
+  "NOGROUP the consumer group this client was blocked on no longer exists",
+);
+
+export interface CallHost {
+  readonly coordinator: Coordinator;
+  readonly clock: Clock;
+  readonly tickets: WaitTickets;
+  blockedCount: number;
+  ticketCount: number;
+}
+
+export class BlockedCall implements TicketHolder, WaitingCall {
+  readonly bucket: BucketRef;
+  sinceMs = 0;
+  readonly #host: CallHost;
+  readonly #form: BlockingForm;
+  #events!: WaitEvents;
+  /** `$` is replaced by the last id of its stream. */
+  readonly #args: string[];
+  readonly #keys: readonly string[];
+  #calls: WaiterCalls;
+  /** Set when the call blocks. Its reads are linearizable, and its end drops a command that has no leader yet. */
+  #ordering: Ordering | null = null;
+  #tickets: Ticket[] = [];
+  /** The tickets that have a wake-up, the oldest first. */
+  readonly #woken = new Set<Ticket>();
+  #timer: Timer | null = null;
+  /** The expiry of a stream is no write, but it ends the wait of a consumer. */
+  #expiryTimers: Map<Ticket, Timer> | null = null;
+  #isBusy = true;
+  /** The command is under way, so only its result can tell how the call ends. */
+  #isRunning = false;
+  #stoppedWith: Result | null = null;
+  #isOver = false;
+
+  constructor(host: CallHost, { ordering, bucket, args }: WaitTerms, form: BlockingForm) {
+    this.bucket = bucket;
+    this.#host = host;
+    this.#form = form;
+    this.#args = [...args];
+    this.#keys = args.slice(form.first, form.first + form.count);
+    this.#calls = new WaiterCalls(host.coordinator, ordering, bucket);
+  }
+
+  start(events: WaitEvents): void {
+    this.#events = events;
+    const { kind, timeoutMs, count } = this.#form;
+    const checked = kind === VersionKind.stream ? TIMED_OUT : runWithout(this.#args);
+    if (isError(checked) || count > COMMAND_KEYS_MAX) return this.#end(isError(checked) ? checked : MANY_KEYS);
+    if (timeoutMs > 0) this.#timer = this.#host.clock.after(timeoutMs, () => this.#expire());
+    run(this.#begin());
+  }
+
+  stop(result: Result): void {
+    this.#stoppedWith = result;
+    if (this.#ordering !== null) this.#host.coordinator.clients.endOrdering(this.#ordering);
+    if (!this.#isRunning) this.#end(result);
+  }
+
+  /** The time is up. The first attempt is completed, however short the timeout was. */
+  #expire(): void {
+    if (this.#tickets.length > 0) this.stop(this.#stoppedWith ?? TIMED_OUT);
+    else this.#stoppedWith ??= TIMED_OUT;
+  }
+
+  woken(ticket: Ticket): void {
+    this.#woken.add(ticket);
+    if (!this.#isBusy) run(this.#serve());
+  }
+
+  *#begin(): Waiting {
+    let result = yield* this.#firstAttempt();
+    while (isPassing(result) && this.#stoppedWith === null) {
+      yield (resume) => this.#host.clock.after(RETRY_MS, resume);
+      if (!this.#isOver) result = yield* this.#firstAttempt();
+    }
+    if (!isEmpty(result)) return this.#end(result);
+    if (this.#stoppedWith !== null) return this.#end(this.#stoppedWith);
+    if (this.#host.ticketCount + this.#keys.length > NODE_KEYS_MAX) return this.#end(MANY_WAITERS);
+    this.#block();
+  }
+
+  *#firstAttempt(): Waiting<Result> {
+    const { kind, group } = this.#form;
+    if (kind === VersionKind.stream && group === null)
+      return (yield* this.#replaceDollars()) ?? (yield* this.#run(this.#args));
+    const found = yield* group === null ? this.#calls.describe(this.#keys) : this.#lookAtGroups(this.#keys);
+    // The command itself reports a wrong type or a missing group.
+    if (found.every(({ kind }) => kind === "nil")) return TIMED_OUT;
+    return found.find(isPassing) ?? (yield* this.#run(this.#args));
+  }
+
+  /** Returns an error, or null. */
+  *#replaceDollars(): Waiting<Result | null> {
+    const { first, count } = this.#form;
+    const positions = this.#keys.map((_, place) => first + place).filter((at) => this.#args[at + count] === "$");
+    const results = yield* this.#calls.runAll(
+      positions.map((at) => ["xrevrange", this.#args[at]!, "+", "-", "count", "1"]),
+    );
+    for (const [place, result] of results.entries()) {
+      if (result.kind !== "reply") return result;
+      const [id = "0-0"] = itemsOf(itemsOf(result.reply)[0] ?? null);
+      this.#args[positions[place]! + count] = id as string;
+    }
+    return null;
+  }
+
+  /** For each key: nil if its group has no new entry, a reply if it has, or an error. */
+  *#lookAtGroups(keys: readonly string[]): Waiting<readonly Result[]> {
+    const infos = yield* this.#calls.runAll(keys.map((key) => ["xinfo|groups", "groups", key]));
+    const isOwn = (group: Parameters<typeof fieldOf>[0]): boolean => fieldOf(group, "name") === this.#form.group;
+    const groups = infos.map((info) => (info.kind === "reply" ? itemsOf(info.reply).find(isOwn) : undefined));
+    if (groups.includes(undefined)) return [errorAmong(infos) ?? GROUP_GONE];
+    const from = groups.map((group) => fieldOf(group!, "last-delivered-id") as string);
+    const ranges = yield* this.#calls.runAll(keys.map((key, i) => ["xread", "count", "1", "streams", key, from[i]!]));
+    return ranges.map((range) => (isEmpty(range) ? { kind: "nil" } : range));
+  }
+
+  *#run(args: Args): Waiting<Result> {
+    if (this.#isOver) return TIMED_OUT;
+    this.#isRunning = true;
+    const result = yield* this.#calls.run(args);
+    this.#isRunning = false;
+    return result;
+  }
+
+  #block(): void {
+    const host = this.#host;
+    const { kind, group } = this.#form;
+    const line = kind !== VersionKind.stream ? String(kind) : group === null ? null : ` ${group}`;
+    this.sinceMs = host.clock.monotonicMs();
+    this.#ordering = host.coordinator.clients.newOrdering();
+    this.#calls = new WaiterCalls(host.coordinator, this.#ordering, this.bucket);
+    this.#tickets = [...new Set(this.#keys)].map((key) => ({ holder: this, key, line, id: 0, shard: 0 }));
+    this.#isBusy = false;
+    host.blockedCount += 1;
+    host.ticketCount += this.#tickets.length;
+    for (const ticket of this.#tickets) host.tickets.join(ticket);
+    this.#events.blocked();
+  }
+
+  *#serve(): Waiting {
+    this.#isBusy = true;
+    for (const ticket of this.#woken) {
+      const { id } = ticket;
+      this.#woken.delete(ticket);
+      const result = yield* this.#attemptOn(ticket);
+      if (!isEmpty(result) && !isPassing(result)) return this.#end(result, ticket);
+      if (this.#stoppedWith !== null) return this.#end(this.#stoppedWith);
+      if (isEmpty(result)) this.#host.tickets.rest(ticket, id);
+      else {
+        yield (resume) => this.#host.clock.after(RETRY_MS, resume);
+        if (this.#isOver) return;
+        this.#woken.add(ticket);
+      }
+    }
+    this.#isBusy = false;
+  }
+
+  /** As in Redis, a key of another type is no error now, except for a consumer. */
+  *#attemptOn(ticket: Ticket): Waiting<Result> {
+    const { kind, group, first, alone } = this.#form;
+    const [found] = (yield* this.#calls.describe([ticket.key])) as [Result];
+    if (found.kind === "error") return found;
+    if (found.kind !== "stamped" || found.type !== kind) return group === null ? TIMED_OUT : STREAM_GONE;
+    if (group !== null) {
+      this.#lookAgainAt(ticket, found.expiryMs);
+      const [entry] = (yield* this.#lookAtGroups([ticket.key])) as [Result];
+      if (entry.kind === "nil") return TIMED_OUT;
+      if (entry.kind === "error") return entry.code === "WRONGTYPE" || entry.code === "NO_KEY" ? STREAM_GONE : entry;
+    }
+    return yield* this.#run(alone(this.#args, first + this.#keys.indexOf(ticket.key)));
+  }
+
+  #lookAgainAt(ticket: Ticket, expiryMs: number): void {
+    const { clock, coordinator } = this.#host;
+    this.#expiryTimers?.get(ticket)?.cancel();
+    if (expiryMs === 0 || this.#isOver) return;
+    const timer = clock.after(Math.max(expiryMs + 1 - coordinator.wallMs(), RETRY_MS), () => this.woken(ticket));
+    this.#expiryTimers ??= new Map();
+    this.#expiryTimers.set(ticket, timer);
+  }
+
+  /** The next waiter is woken for the key of `served` first, which keeps the order of the writes. */
+  #end(result: Result, served?: Ticket): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#timer?.cancel();
+    for (const timer of this.#expiryTimers?.values() ?? []) timer.cancel();
+    const tickets = this.#tickets.splice(0);
+    if (tickets.length > 0) this.#host.blockedCount -= 1;
+    this.#host.ticketCount -= tickets.length;
+    for (const ticket of new Set([served ?? [], tickets].flat())) this.#host.tickets.leave(ticket);
+    this.#events.ended(result);
+  }
+}
+
+function isPassing(result: Result): boolean {
+  return result.kind === "error" && PASSING.has(result.code);
+}

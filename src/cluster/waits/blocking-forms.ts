@@ -1,0 +1,82 @@
+/**
+ * What the waiting needs to know about each blocking command. The rows of these commands never wait, and they alone
+ * report bad arguments: a command that is not understood here runs as an ordinary one. Any thread.
+ */
+import { integerIn, wordAt } from "../../keys/collections/arguments.ts";
+import type { Args } from "../../keys/collections/command.ts";
+import { type CollectionKind, VersionKind } from "../../record/version.ts";
+
+export interface BlockingForm {
+  readonly kind: CollectionKind;
+  /** 0 means no limit. */
+  readonly timeoutMs: number;
+  /** The position of the first awaited key, and their number. The ids of streams follow the keys. */
+  readonly first: number;
+  readonly count: number;
+  /** The consumer group of XREADGROUP. */
+  readonly group: string | null;
+  /** The command for the key at this position alone, which a woken waiter runs. */
+  alone(args: Args, at: number): Args;
+}
+
+/** As in Redis, a woken reader of a stream gets at most so many entries unless it has given a count. */
+const WOKEN_ENTRIES_MAX = "1000";
+
+type Parser = (args: Args) => BlockingForm | null;
+
+const pop =
+  (kind: CollectionKind): Parser =>
+  (args) =>
+    popForm(kind, args.at(-1)!, 1, args.length - 2, (all, at) => [all[0]!, all[at]!, all.at(-1)!]);
+
+const countedPop =
+  (kind: CollectionKind): Parser =>
+  (args) => {
+    const count = integerIn(args[2]) ?? 0;
+    return popForm(kind, args[1]!, 3, count, (all, at) => [all[0]!, all[1]!, "1", all[at]!, ...all.slice(3 + count)]);
+  };
+
+const move: Parser = (args) => popForm(VersionKind.list, args.at(-1)!, 1, 1, (all) => all);
+
+export const BLOCKING_FORMS: ReadonlyMap<string, Parser> = new Map([
+  ["blpop", pop(VersionKind.list)],
+  ["brpop", pop(VersionKind.list)],
+  ["blmove", move],
+  ["brpoplpush", move],
+  ["blmpop", countedPop(VersionKind.list)],
+  ["bzpopmin", pop(VersionKind.zset)],
+  ["bzpopmax", pop(VersionKind.zset)],
+  ["bzmpop", countedPop(VersionKind.zset)],
+  ["xread", streamForm],
+  ["xreadgroup", streamForm],
+]);
+
+function popForm(kind: CollectionKind, seconds: string, first: number, count: number, alone: BlockingForm["alone"]) {
+  const timeoutMs = Math.ceil(Number(seconds) * 1000);
+  return timeoutMs >= 0 && count > 0 ? { kind, timeoutMs, first, count, group: null, alone } : null;
+}
+
+function streamForm(args: Args): BlockingForm | null {
+  const isGroup = args[0] === "xreadgroup";
+  let [at, timeoutMs, entriesMax] = [1, -1, 0];
+  let group: string | null = null;
+  for (; wordAt(args, at) !== "streams"; at++) {
+    const word = wordAt(args, at);
+    if (word === "block" || word === "count") {
+      const value = integerIn(args[++at]);
+      if (value === null || (word === "block" && value < 0)) return null;
+      if (word === "block") timeoutMs = value;
+      else entriesMax = value;
+    } else if (isGroup && word === "group") {
+      group = args[at + 1] ?? null;
+      at += 2;
+    } else if (!isGroup || word !== "noack") return null;
+  }
+  const [first, count] = [at + 1, (args.length - at - 1) / 2];
+  if (timeoutMs < 0 || count < 1 || !Number.isInteger(count)) return null;
+  // The history of a consumer is answered at once, even if it is empty.
+  if (isGroup && (group === null || args.slice(first + count).some((id) => id !== ">"))) return null;
+  const options = [...args.slice(0, at), ...(entriesMax > 0 ? [] : ["count", WOKEN_ENTRIES_MAX]), "streams"];
+  const alone = (all: Args, key: number): Args => [...options, all[key]!, all[key + count]!];
+  return { kind: VersionKind.stream, timeoutMs, first, count, group, alone };
+}

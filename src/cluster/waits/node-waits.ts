@@ -1,0 +1,106 @@
+/**
+ * Blocking commands, for any port.
+ *
+ *   BlockedCall ──▶ WaitTickets (this node) ──frames──▶ WaitQueues (leader of each key) ◀── the shard's written keys
+ *
+ * A waiter stays at its client's node, and nothing about it is stored. Main thread only.
+ */
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { FrameType } from "../../wire/peer-frame-format.ts";
+import { Feature } from "../api/features.ts";
+import type { Coordinator } from "../coordinator.ts";
+import type { NodeParts } from "../node-parts.ts";
+import { BlockedCall, type CallHost } from "./blocked-call.ts";
+import { BLOCKING_FORMS } from "./blocking-forms.ts";
+import { WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
+import { WaitQueues } from "./wait-queues.ts";
+import { WaitTickets } from "./wait-tickets.ts";
+import type { Waits, WaitTerms } from "./waits.ts";
+
+/** A session is renewed once in an election timeout, and ends after this many without a sign of life. */
+const SILENT_ELECTIONS_MAX = 3;
+
+export class NodeWaits implements Waits {
+  readonly #node: NodeParts;
+  readonly #host: CallHost;
+  /** By shard, from the first frame on. */
+  readonly #queues = new Map<number, WaitQueues>();
+  readonly #reader = new ByteReader("PROTOCOL", "a message about waiters");
+  /** Frames to this node itself. They are delivered later, so that neither end is entered twice. */
+  readonly #ownFrames: (readonly [shard: number, frame: WaitFrame])[] = [];
+  #ticks = 0;
+
+  constructor(node: NodeParts, coordinator: Coordinator) {
+    const { clock } = node.environment;
+    this.#node = node;
+    const tickets = new WaitTickets({
+      clock,
+      random: node.random,
+      tokens: node.tokens,
+      leaderOf: (shard) => {
+        const { leader } = node.lanes[shard]!;
+        return this.#isReachable(leader) ? leader : NO_NODE;
+      },
+      send: (to, shard, frame) => this.#send(to, shard, frame),
+    });
+    this.#host = { coordinator, clock, tickets, blockedCount: 0, ticketCount: 0 };
+  }
+
+  get blockedCount(): number {
+    return this.#host.blockedCount;
+  }
+
+  prepare(terms: WaitTerms): BlockedCall | null {
+    const { consistency, integrity } = terms.bucket.settings;
+    if (consistency === "quorum" || integrity !== "none" || !this.#node.features.isAgreed(Feature.collections))
+      return null;
+    const form = BLOCKING_FORMS.get(terms.args[0]!)?.(terms.args) ?? null;
+    return form === null ? null : new BlockedCall(this.#host, terms, form);
+  }
+
+  /** Throws PROTOCOL. */
+  received(from: NodeId, shard: number, body: Uint8Array): void {
+    this.#take(from, shard, WAIT_FRAME.read(this.#reader.over(body)));
+  }
+
+  tick(): void {
+    const { electionTicks } = this.#node.times;
+    const isRenewal = ++this.#ticks % electionTicks === 0;
+    for (const queues of this.#queues.values()) queues.tick(isRenewal, SILENT_ELECTIONS_MAX * electionTicks);
+    this.#host.tickets.tick(isRenewal, SILENT_ELECTIONS_MAX * electionTicks);
+  }
+
+  #take(from: NodeId, shard: number, frame: WaitFrame): void {
+    const { kind } = frame;
+    if (kind === "wake" || kind === "renewed" || kind === "closed") this.#host.tickets.received(from, shard, frame);
+    else this.#queuesOf(shard)?.received(from, frame);
+  }
+
+  #queuesOf(shard: number): WaitQueues | undefined {
+    const lane = this.#node.lanes[shard];
+    if (lane !== undefined && !this.#queues.has(shard)) {
+      const send = (to: NodeId, frame: WaitFrame): void => this.#send(to, shard, frame);
+      const host = { clock: this.#host.clock, send, isReachable: (node: NodeId) => this.#isReachable(node) };
+      this.#queues.set(shard, new WaitQueues(lane.group, host));
+    }
+    return this.#queues.get(shard);
+  }
+
+  #isReachable(node: NodeId): boolean {
+    return node === this.#node.identity.nodeId || (node !== NO_NODE && this.#node.transport.connected(node));
+  }
+
+  #send(to: NodeId, shard: number, frame: WaitFrame): void {
+    const { identity, transport, turns } = this.#node;
+    if (turns.isStopped) return;
+    if (to !== identity.nodeId) {
+      if (transport.frame(to, FrameType.waits, shard, (into) => WAIT_FRAME.write(frame, into))) turns.wakeForPeers();
+    } else if (this.#ownFrames.push([shard, frame]) === 1) this.#host.clock.soon(this.#takeOwnFrames);
+  }
+
+  readonly #takeOwnFrames = (): void => {
+    for (const [shard, frame] of this.#ownFrames) this.#take(this.#node.identity.nodeId, shard, frame);
+    this.#ownFrames.length = 0;
+  };
+}

@@ -1,0 +1,33 @@
+/**
+ * The body of the peer frame `waits`, between a node with blocked clients and the leader of one shard. Both directions
+ * number their frames from 0 within a session. Nothing is sent again: after a gap the node begins a new session, and
+ * all its waiters join anew.
+ */
+import { blob, u32, u64, type ValueOf, variants } from "../../core/bytes/message-fields.ts";
+
+export const WAIT_FRAME = variants(
+  "kind",
+  { session: u32, ordinal: u64 },
+  {
+    /**
+     * To the leader: a waiter takes its place in a queue, by the time that it has waited. `hash` is that of the key
+     * with the bucket's id as seed. Waiters with equal `queue` bytes compete for the same elements.
+     */
+    join: [1, { ticket: u64, bucket: u32, hash: u32, queue: blob, waitedMs: u64 }],
+    /** To the leader: the waiter has been served or has gone. The next one is woken. */
+    leave: [2, { ticket: u64 }],
+    /** To the leader: the woken waiter has found nothing. */
+    rest: [3, { ticket: u64 }],
+    /** A sign of life, which the leader answers with `renewed`. */
+    renew: [4, {}],
+    /** From the leader: the first waiter of a queue must look at its key, and answer with `leave` or `rest`. */
+    wake: [5, { ticket: u64 }],
+    /** From a node that does not lead the shard, or does not know the session. */
+    closed: [6, {}],
+    renewed: [7, {}],
+  },
+);
+export type WaitFrame = ValueOf<typeof WAIT_FRAME>;
+
+type Unnumbered<Frame> = Frame extends WaitFrame ? Omit<Frame, "session" | "ordinal"> : never;
+export type WaitMessage = Unnumbered<WaitFrame>;

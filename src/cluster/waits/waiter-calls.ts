@@ -1,0 +1,92 @@
+/** The reads and commands of a waiter. Only `run` of a writing command enters the log. Main thread only. */
+import { bytesOfString } from "../../core/bytes/bytes.ts";
+import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { type Args, keyPositions } from "../../keys/collections/command.ts";
+import { COLLECTION_COMMANDS, isWrite, nameOf } from "../../keys/collections/commands.ts";
+import { readWithoutCollection } from "../../keys/collections/reading.ts";
+import { logTypeOf } from "../../keys/collections/writes.ts";
+import { finishQuery } from "../../keys/query.ts";
+import { encodeArgs } from "../../record/collections/call-format.ts";
+import { type FormedReply, isFormed, type Reply } from "../../record/collections/reply-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import type { Done, Result } from "../../record/result.ts";
+import { type BucketRef, type Ordering, waiterOf } from "../api/request.ts";
+import { Write } from "../api/write.ts";
+import type { Coordinator } from "../coordinator.ts";
+
+const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
+/** A command that finds no collection reads and writes nothing, so no limit matters. */
+const ANY_BYTES = 2 ** 30;
+
+export class WaiterCalls {
+  readonly #coordinator: Coordinator;
+  readonly #ordering: Ordering;
+  readonly #bucket: BucketRef;
+
+  constructor(coordinator: Coordinator, ordering: Ordering, bucket: BucketRef) {
+    this.#coordinator = coordinator;
+    this.#ordering = ordering;
+    this.#bucket = bucket;
+  }
+
+  /** The types and expiries of keys, from their leaders: stamped, nil or an error for each. */
+  describe(keys: readonly string[]): Waiting<readonly Result[]> {
+    const bucket = this.#bucket;
+    const read = (place: number, done: Done): void => {
+      const key = rangeOf(bytesOfString(keys[place]!));
+      this.#coordinator.keysOf(bucket).readStamped(this.#ordering, bucket, key, true, waiterOf(done), 0);
+    };
+    return awaited((done) => gather(keys.length, read, done));
+  }
+
+  /** Runs valid commands on collections side by side: reply or an error for each. */
+  runAll(commands: readonly Args[]): Waiting<readonly Result[]> {
+    return awaited((done) => gather(commands.length, (place, answer) => this.#submit(commands[place]!, answer), done));
+  }
+
+  run(args: Args): Waiting<Result> {
+    return awaited((done) => this.#submit(args, done));
+  }
+
+  #submit(args: Args, done: Done): void {
+    const [ordering, bucket] = [this.#ordering, this.#bucket];
+    const keys = this.#coordinator.keysOf(bucket);
+    const row = ROWS.get(args[0]!)!;
+    const positions = keyPositions(row, args);
+    const [key, call] = [bytesOfString(args[positions[0]!]!), encodeArgs(row.number, args)];
+    const type = isWrite(row) ? logTypeOf(row, positions.length) : null;
+    if (positions.length > 1) {
+      const operation =
+        type === null
+          ? ({ kind: "read", key, metadataOnly: false, query: call } as const)
+          : ({ kind: "write", type, modifiers: 0, key, value: call, expiryMs: 0 } as const);
+      const waiter = waiterOf((result) => done(result.kind === "results" ? result.results[0]! : result));
+      keys.transact(ordering, bucket, { conditions: [], operations: [operation] }, waiter, 0);
+    } else if (type === null) {
+      const query = { encoded: call, run: (value: Uint8Array | null) => runWithout(args, value) };
+      const waiter = waiterOf((result) => done(finishQuery(query, result)));
+      keys.read(ordering, bucket, rangeOf(key), false, waiter, 0, call);
+      this.#coordinator.clients.executeReads();
+    } else keys.write(ordering, bucket, new Write().set(type, rangeOf(key), rangeOf(call)), waiterOf(done), 0);
+  }
+}
+
+/** The result of a command whose keys are all absent, or have this string. */
+export function runWithout(args: Args, value: Uint8Array | null = null): Result {
+  return readWithoutCollection(value, { row: ROWS.get(args[0]!)!, args }, ANY_BYTES);
+}
+
+/** Whether a blocking command has found nothing. */
+export function isEmpty(result: Result): boolean {
+  return result.kind === "reply" && (result.reply === null || (result.reply as FormedReply).form === "nullArray");
+}
+
+export function itemsOf(reply: Reply): readonly Reply[] {
+  return typeof reply !== "object" || reply === null ? [] : isFormed(reply) ? reply.items : reply;
+}
+
+/** The value of a field in a map of XINFO. */
+export function fieldOf(map: Reply, name: string): Reply | undefined {
+  const items = itemsOf(map);
+  return items.find((_, at) => at % 2 === 1 && items[at - 1] === name);
+}

@@ -1,0 +1,39 @@
+/** The interface of blocking commands, for every port (docs/reference/collections.md). Main thread only. */
+import type { Args } from "../../keys/collections/command.ts";
+import { NULL_ARRAY } from "../../record/collections/reply-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { BucketRef, Ordering } from "../api/request.ts";
+
+export const TIMED_OUT: Result = { kind: "reply", reply: NULL_ARRAY };
+
+export interface Waits {
+  /** The commands of this node's clients that are waiting. */
+  readonly blockedCount: number;
+  /**
+   * Returns a call that the caller starts. Null if the command never waits, or cannot wait in this bucket: then the
+   * caller runs it as an ordinary command, which also reports the reason.
+   */
+  prepare(terms: WaitTerms): WaitingCall | null;
+}
+
+export interface WaitingCall {
+  /** The events may come during the call. */
+  start(events: WaitEvents): void;
+  /** Ends the call with this result, unless a command that is under way brings another one. */
+  stop(result: Result): void;
+}
+
+export interface WaitTerms {
+  /** The first attempt keeps the order of this connection. The caller submits nothing more until the call has ended. */
+  readonly ordering: Ordering;
+  readonly bucket: BucketRef;
+  /** The caller has checked the arity and the rights, and stops the call if the rights end. */
+  readonly args: Args;
+}
+
+export interface WaitEvents {
+  /** The first attempt has found nothing. */
+  blocked(): void;
+  /** Called once: reply, an error, or the result that was given to `stop`. */
+  ended(result: Result): void;
+}

@@ -1,0 +1,104 @@
+/**
+ * The blocking command of one RESP connection (cluster/waits/). The connection takes no other command meanwhile. While
+ * the command is blocked it has no slot among the replies: messages and invalidations pass it, and the wait does not
+ * count as the time of an operation. Main thread only.
+ */
+import { BLOCKING_FORMS } from "../../cluster/waits/blocking-forms.ts";
+import { TIMED_OUT, type WaitEvents, type WaitingCall } from "../../cluster/waits/waits.ts";
+import { replyBytes } from "../../record/collections/reply-format.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { argsOf } from "../command/collection-command.ts";
+import type { ConnectedClient, WaitingCommand } from "../command/command-client.ts";
+import { type CommandInfo, keysIn } from "../command/command-info.ts";
+import { judge } from "../command/command-rights.ts";
+import { ReplyShape, writeResult } from "../command/reply-shape.ts";
+
+/** The memory of an awaited key, here and at its leader, besides the copies of its bytes. */
+const KEY_BYTES = 1024;
+const KEY_COPIES = 4;
+
+const UNBLOCKED = errorResult("INVALID_ARGUMENT", "UNBLOCKED client unblocked via CLIENT UNBLOCK");
+const REVOKED = errorResult("FORBIDDEN", "the rights that this command needs were revoked while it was waiting");
+/** The connection closes without a reply, as it does when Redis stops. */
+const DROPPED = errorResult("CANCELLED", "the connection has ended");
+
+export interface WaitingClient extends ConnectedClient {
+  wait: WaitingCommand | null;
+  onBlocked(): void;
+}
+
+export class ClientWait implements WaitEvents, WaitingCommand {
+  readonly heldBytes: number;
+  readonly #client: WaitingClient;
+  readonly #entry: CommandInfo;
+  readonly #request: RequestArguments;
+  readonly #isSilent: boolean;
+  readonly #call: WaitingCall;
+  /** Null once the command has been blocked. */
+  #tag: number | null;
+
+  /** Returns false, and does nothing, if the command has to run as an ordinary one. */
+  static start(client: WaitingClient, entry: CommandInfo, request: RequestArguments): boolean {
+    if (!BLOCKING_FORMS.has(entry.name) || client.transactions.isGathering || client.transactions.open !== null)
+      return false;
+    const { ordering, bucket } = client.session;
+    const call = client.coordinator.waits.prepare({ ordering, bucket, args: argsOf(entry.name, request) });
+    if (call === null) return false;
+    const wait = new ClientWait(client, entry, request.detached(), call);
+    client.wait = wait;
+    call.start(wait);
+    return true;
+  }
+
+  private constructor(client: WaitingClient, entry: CommandInfo, request: RequestArguments, call: WaitingCall) {
+    this.#client = client;
+    this.#entry = entry;
+    this.#request = request;
+    this.#call = call;
+    this.#tag = client.defer(true);
+    this.#isSilent = client.session.replies === "off" || client.session.replies === "skip";
+    this.heldBytes = KEY_COPIES * request.bytes.length + KEY_BYTES * request.count;
+  }
+
+  get isBlocked(): boolean {
+    return this.#tag === null;
+  }
+
+  unblock(withError: boolean): void {
+    this.#call.stop(withError ? UNBLOCKED : TIMED_OUT);
+  }
+
+  /** The client has gone, or the node stops. */
+  drop(): void {
+    this.#call.stop(DROPPED);
+  }
+
+  rightsChanged(): void {
+    const { login, bucketName, coordinator } = this.#client;
+    if (judge(login.principal, bucketName, this.#entry, this.#request, coordinator) !== "allowed")
+      this.#call.stop(REVOKED);
+  }
+
+  blocked(): void {
+    this.#client.answer(this.#tag!, () => undefined);
+    this.#tag = null;
+    this.#client.onBlocked();
+  }
+
+  ended(result: Result): void {
+    const client = this.#client;
+    const wasBlocked = this.isBlocked;
+    client.wait = null;
+    if (client.isGone) return;
+    const isSent = result !== DROPPED && !this.#isSilent;
+    client.answer(
+      this.#tag ?? client.defer(true),
+      (reply) => (isSent ? writeResult(reply, ReplyShape.plain, result, 0) : undefined),
+      result.kind === "reply" ? replyBytes(result.reply) : 0,
+    );
+    // The write that has woken the command has used up the invalidation of its keys.
+    if (wasBlocked && this.#entry.isRead && client.tracker?.isCaching === true)
+      client.tracker.invalidate(keysIn(this.#entry, this.#request).map((at) => this.#request.view(at)));
+  }
+}
