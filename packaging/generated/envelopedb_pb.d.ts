@@ -754,6 +754,13 @@ export declare type Entry = Message<"envelopedb.v1.Entry"> & {
    * @generated from field: int64 expires_at_ms = 3;
    */
   expiresAtMs: bigint;
+
+  /**
+   * hash, list, set, zset or stream, and then the value is empty. Empty for a string.
+   *
+   * @generated from field: string key_type = 4;
+   */
+  keyType: string;
 };
 
 /**
@@ -867,6 +874,13 @@ export declare type Change = Message<"envelopedb.v1.Change"> & {
    * @generated from field: string token = 7;
    */
   token: string;
+
+  /**
+   * hash, list, set, zset or stream, and then the value is empty. Empty for a string.
+   *
+   * @generated from field: string key_type = 8;
+   */
+  keyType: string;
 };
 
 /**
@@ -959,6 +973,13 @@ export declare type KeyVersion = Message<"envelopedb.v1.KeyVersion"> & {
    * @generated from field: int64 expires_at_ms = 5;
    */
   expiresAtMs: bigint;
+
+  /**
+   * hash, list, set, zset or stream, and then the value is empty. Empty for a string.
+   *
+   * @generated from field: string key_type = 6;
+   */
+  keyType: string;
 };
 
 /**

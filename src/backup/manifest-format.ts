@@ -14,8 +14,11 @@ import { z } from "zod";
 import { equalBytes, text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
-/** Only a manifest with a ledger has format 2, because an older build would take its records for keys. */
-const FORMAT = 2;
+/**
+ * A manifest has the lowest format that its content allows: 2 with a ledger, whose records an older build would take
+ * for keys, and 3 with collections.
+ */
+const FORMAT = 3;
 export const Folder = { backups: "backups", files: "files", log: "log", locks: "locks" } as const;
 export const BACKUP_NAME = /^backups\/(\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4})\.json$/;
 /** This also matches the file that an interrupted write has left. */
@@ -25,6 +28,7 @@ const LOG_NAME = /^log\/([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{16})\./;
 const COUNT = z.int().min(0);
 /** Only with a ledger: the names of the cluster in the origins of its checkpoints. */
 const CLUSTERS = z.array(z.string()).optional();
+const HAS_COLLECTIONS = z.literal(true).optional();
 const HEX = z.string().regex(/^[0-9a-f]{16}$/);
 const SHA256 = z.string().regex(/^[0-9a-f]{64}$/);
 const FILE = z.object({ sha256: SHA256, bytes: COUNT });
@@ -50,11 +54,22 @@ export const BACKUP = z.object({
   isExtra: z.literal(true).optional(),
   /** Settings of buckets, users and roles. */
   catalog: z.array(PART),
-  buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART) })),
+  /** `pages` are those of the bucket's collections, whose heads are among its keys. */
+  buckets: z.array(
+    z.object({
+      name: z.string(),
+      id: COUNT,
+      keys: COUNT,
+      bytes: COUNT,
+      parts: z.array(PART),
+      pages: z.array(PART).optional(),
+    }),
+  ),
   /**
    * The quorum buckets among them. They were scanned after the moment, and the archived log has none of their writes.
    */
   scanned: z.array(z.string()).optional(),
+  hasCollections: HAS_COLLECTIONS,
   clusters: CLUSTERS,
 });
 
@@ -65,10 +80,14 @@ export const SEGMENT = z.object({
   to: HEX,
   /** The pin of `to`, from which the archive continues. */
   pin: z.string(),
-  /** Bucket 0 is the catalog. Within a bucket the versions of a key are neighbours, newest first. */
+  /**
+   * Bucket 0 is the catalog, and pages have the id of their space (core/companions.ts). Within a bucket the versions of
+   * a key are neighbours, newest first.
+   */
   files: z.array(FILE.extend({ bucket: COUNT })),
   /** The quorum buckets, whose writes the segment lacks. */
   unlogged: z.array(z.string()).optional(),
+  hasCollections: HAS_COLLECTIONS,
   clusters: CLUSTERS,
 });
 
@@ -107,7 +126,7 @@ export function spanOf(name: string): Span | null {
 }
 
 export function partsOf({ catalog, buckets }: Backup): readonly Part[] {
-  return [...catalog, ...buckets.flatMap(({ parts }) => parts)];
+  return [...catalog, ...buckets.flatMap(({ parts, pages = [] }) => [...parts, ...pages])];
 }
 
 export function filesOf({ base, patch }: Part): readonly StoredFile[] {
@@ -128,7 +147,7 @@ export function sha256Of(bytes: Uint8Array | string): string {
 
 export function encodeManifest(content: unknown): Uint8Array {
   const json = JSON.stringify(content);
-  const format = "clusters" in Object(content) ? FORMAT : 1;
+  const format = "hasCollections" in Object(content) ? 3 : "clusters" in Object(content) ? 2 : 1;
   return utf8(`{"format":${format},"sha256":"${sha256Of(json)}","content":${json}}\n`);
 }
 

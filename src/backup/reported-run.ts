@@ -24,6 +24,8 @@ export class ReportedRun {
   keys = 0;
   bytes = 0;
   storedBytes = 0;
+  /** Whether a head or a page of a collection was among the rows. */
+  hasCollections = false;
   /** An estimate of `keys` at the end. */
   expectedKeys: number | null = null;
   readonly #options: RunFacts;
@@ -56,17 +58,20 @@ export class ReportedRun {
     }
   }
 
-  /** Throws CANCELLED after an interruption. */
-  count(rows: readonly Row[]): void {
+  /** The pages of collections are no keys. Throws CANCELLED after an interruption. */
+  count(rows: readonly Row[], arePages = false): void {
     checkInterrupt(this.task.signal);
-    this.keys += rows.length;
-    for (const { key, value } of rows) this.bytes += key.length + (value?.length ?? 0);
+    if (!arePages) this.keys += rows.length;
+    for (const { key, value, keyType } of rows) {
+      this.bytes += key.length + (value?.length ?? 0);
+      this.hasCollections ||= arePages || keyType !== undefined;
+    }
     this.task.progress.update(this.keys, this.#fraction);
   }
 
-  async *counted(pages: AsyncIterable<readonly Row[]>): AsyncGenerator<readonly Row[]> {
+  async *counted(pages: AsyncIterable<readonly Row[]>, arePages = false): AsyncGenerator<readonly Row[]> {
     for await (const rows of pages) {
-      this.count(rows);
+      this.count(rows, arePages);
       yield rows;
     }
   }

@@ -12,6 +12,7 @@ import type { ReportedRun } from "./reported-run.ts";
 import { splitIntoParts } from "./parts.ts";
 import { checkInterrupt } from "../env/retries.ts";
 import { bucketOfRow, bucketsIn, clustersFor, isQuorum, type SavedBucket, seedOfSchemaRow } from "./saved-buckets.ts";
+import { isPageSpace, pageSpaceOf } from "../core/companions.ts";
 
 const LOCK_POLL_MS = 500;
 
@@ -28,7 +29,7 @@ export interface BackupSource extends ReportedRun {
 /** A moment that is pinned in every shard. */
 export interface PinnedMoment {
   readonly stamp: string;
-  /** For each bucket the shards in which `rows` may find any. */
+  /** For each bucket and space of pages, the shards in which `rows` may find any. */
   shardsOf(buckets: readonly number[], since: null): Promise<ReadonlyMap<number, readonly number[]>>;
   rows(shard: number, bucket: number, since: null): AsyncIterable<readonly Row[]>;
 }
@@ -99,22 +100,31 @@ async function writeFiles(run: BackupSource, pin: PinnedMoment, { id, names, isF
   const shards = await pin.shardsOf(ids, null);
   async function* partsOf(bucket: SavedBucket): AsyncGenerator<readonly Row[]> {
     if (isQuorum(bucket)) yield* splitIntoParts(run.counted(run.quorumRows(bucket.name)));
-    for (const shard of shards.get(bucket.id) ?? [])
-      yield* splitIntoParts(run.counted(pin.rows(shard, bucket.id, null)));
+    else yield* partsIn(bucket.id);
+  }
+  async function* partsIn(id: number): AsyncGenerator<readonly Row[]> {
+    for (const shard of shards.get(id) ?? [])
+      yield* splitIntoParts(run.counted(pin.rows(shard, id, null), isPageSpace(id)));
   }
   const isChosen = (row: Row): boolean =>
     names.includes(bucketOfRow(row)?.name ?? "") || chosen.some(({ seed }) => seed === seedOfSchemaRow(row));
   const kept = entries.filter((row) => isWhole || isChosen(row));
   const catalog = await writer.write(splitIntoParts([kept]), previous?.catalog ?? []);
-  const earlier = new Map(previous?.buckets.map(({ name, parts }) => [name, parts]));
+  const earlier = new Map(previous?.buckets.map((bucket) => [bucket.name, bucket]));
   const buckets: Backup["buckets"] = [];
   for (const bucket of chosen) {
     const { keys, bytes } = run;
-    const parts = await writer.write(partsOf(bucket), earlier.get(bucket.name) ?? []);
-    buckets.push({ name: bucket.name, id: bucket.id, keys: run.keys - keys, bytes: run.bytes - bytes, parts });
+    const parts = await writer.write(partsOf(bucket), earlier.get(bucket.name)?.parts ?? []);
+    const pages = await writer.write(partsIn(pageSpaceOf(bucket.id)), earlier.get(bucket.name)?.pages ?? []);
+    const counts = { keys: run.keys - keys, bytes: run.bytes - bytes };
+    buckets.push({ name: bucket.name, id: bucket.id, ...counts, parts, ...(pages.length > 0 && { pages }) });
     run.storedBytes = writer.storedBytes;
   }
   const scanned = chosen.filter(isQuorum).map(({ name }) => name);
-  const optional = { ...(scanned.length > 0 && { scanned }), ...(await clustersFor(run, chosen)) };
+  const optional = {
+    ...(scanned.length > 0 && { scanned }),
+    ...(run.hasCollections && { hasCollections: true as const }),
+    ...(await clustersFor(run, chosen)),
+  };
   return { id, database, stamp: pin.stamp, shards: run.shardCount, isWhole, catalog, buckets, ...optional };
 }

@@ -17,7 +17,10 @@ export interface BackupRead {
   /** Null: the visible keys. Otherwise the versions above this stamp, deletions included. */
   readonly since: Stamp | null;
   readonly place: RowPlace | null;
-  /** The page ends with the row that exceeds this. With 0 the result is ok if there may be rows, and otherwise nil. */
+  /**
+   * The page ends with the row that exceeds this. With 0 the result is nil without rows, ok if there may be some, and
+   * an integer with HAS_PAGES if there may also be pages of collections.
+   */
   readonly bytesMax: number;
 }
 

@@ -16,6 +16,7 @@ import {
 } from "../core/bytes/message-fields.ts";
 import { stampField } from "../core/stamp.ts";
 import type { ScanEntry } from "../record/result.ts";
+import { keyTypeIn, TYPE_BITS, typeBits, withKeyType } from "../core/key-types.ts";
 
 const bound = nullable(record({ key: blob, isInclusive: flag }));
 /** `isPinned`: the stamp is that of a pinned moment; otherwise the history of the bucket has to cover it. */
@@ -45,30 +46,30 @@ export const PAST_QUERY = variants(
     versions: [4, { key: blob, before: nullable(stampField), entriesMax: u32, bytesMax: u32 }],
     /** Result: `written` with the last applied stamp, or HISTORY_GONE if the history begins after this stamp. */
     reach: [5, { stamp: stampField }],
+    /** A reading command on one collection (Feature.collections). Result: reply; for any other key as `get`. */
+    call: [6, { ...POINT, key: blob, call: blob }],
   },
 );
 export type PastQuery = ValueOf<typeof PAST_QUERY>;
 
-export type PastEntry = Required<ScanEntry>;
+export type PastEntry = Required<Omit<ScanEntry, "keyType">> & Pick<ScanEntry, "keyType">;
 
 const CHANGES = [null, "added", "changed", "deleted"] as const;
 
 const ENTRY: Field<PastEntry> = {
-  write({ key, expiryMs, value, stamp, change }: PastEntry, into: ByteWriter): void {
+  write({ key, expiryMs, value, stamp, change, keyType }: PastEntry, into: ByteWriter): void {
     into.blob(key);
     into.u64(expiryMs);
     into.blob(value);
     into.u32(stamp.high);
     into.u32(stamp.low);
-    into.u8(CHANGES.indexOf(change));
+    into.u8(CHANGES.indexOf(change) | typeBits(keyType));
   },
-  read: (from) => ({
-    key: from.blob(),
-    expiryMs: from.u64(),
-    value: from.blob(),
-    stamp: { high: from.u32(), low: from.u32() },
-    change: CHANGES[from.u8()] ?? null,
-  }),
+  read(from) {
+    const [key, expiryMs, value, stamp] = [from.blob(), from.u64(), from.blob(), stampField.read(from)];
+    const bits = from.u8();
+    return withKeyType({ key, expiryMs, value, stamp, change: CHANGES[bits & ~TYPE_BITS] ?? null }, keyTypeIn(bits));
+  },
 };
 
 /** `next`: the key after which the read continues, null at its end. A page may be empty although more follows. */

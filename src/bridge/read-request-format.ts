@@ -19,6 +19,7 @@
  *            40 backup  backup-read-format.ts (Feature.backups)
  *            50 hashes  u32 bucket, a query of integrity-read-format.ts (Feature.integrity)
  *            60 index   u32 bucket, a query of index-read-format.ts (Feature.indexes)
+ *            70 garbage record/collections/garbage-format.ts; only from a leader to its own shard
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
@@ -29,6 +30,7 @@ import { INTEGRITY_QUERY } from "./integrity-read-format.ts";
 import { PAST_QUERY } from "./past-read-format.ts";
 import { blob, flag, list, nullable, record, u32, u64 } from "../core/bytes/message-fields.ts";
 import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
+import { GARBAGE_READ } from "../record/collections/garbage-format.ts";
 
 const READ = {
   get: 1,
@@ -43,6 +45,7 @@ const READ = {
   backup: 40,
   integrity: 50,
   index: 60,
+  garbage: 70,
 } as const satisfies Record<ReadRequest["type"], number>;
 const READ_WATCHED = 6;
 const READ_QUERY = 7;
@@ -92,6 +95,9 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
     case "index":
       into.u32(read.bucket);
       INDEX_QUERY.write(read.query, into);
+      break;
+    case "garbage":
+      GARBAGE_READ.write(read, into);
       break;
     case "feed":
       FEED.write(read, into);
@@ -152,6 +158,8 @@ export function decodeRead(from: ByteReader): ReadRequest {
       return { type: "integrity", bucket: from.u32(), query: INTEGRITY_QUERY.read(from) };
     case READ.index:
       return { type: "index", bucket: from.u32(), query: INDEX_QUERY.read(from) };
+    case READ.garbage:
+      return { type: "garbage", ...GARBAGE_READ.read(from) };
     case READ.feed:
       return { type: "feed", ...FEED.read(from) };
     case READ.sample:

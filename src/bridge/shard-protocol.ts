@@ -19,6 +19,7 @@ import type {
   STATS,
   SYSTEM_CHANGE,
 } from "./shard-messages.ts";
+import type { GarbageRead } from "../record/collections/garbage-format.ts";
 
 /** A read of one shard. Each is answered by a Result. */
 export type ReadRequest =
@@ -79,6 +80,7 @@ export type ReadRequest =
   | { readonly type: "sample"; readonly bucket: number; readonly random: number }
   | FeedRequest
   | BackupRead
+  | GarbageRead
   | IntegrityRead
   | IndexRead
   | ScanRequest;

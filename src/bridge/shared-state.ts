@@ -22,9 +22,10 @@
  *       15  number of the newest arena that has been nearly full
  *    16–31  the buffer of arena n, at n modulo 16
  *       32  keys that the tries of the state buckets still have room for
+ *       33  1: the shard may have pages of collections
  *
- * Words 0 to 15 and 32 are stored and loaded by Atomics, which have one total order in JavaScript's memory model. The
- * shard publishes in this order, on which all of main's reads rely:
+ * Words 0 to 15, 32 and 33 are stored and loaded by Atomics, which have one total order in JavaScript's memory model.
+ * The shard publishes in this order, on which all of main's reads rely:
  *
  *     versions into the arena · newest arena · tables · fence count · THEN the applied index
  *
@@ -54,7 +55,8 @@ export const ARENA_COUNT_MAX = 16;
 const HIDDEN_UNDECIDED = 1;
 const HIDDEN_HALF_WRITTEN = 2;
 const STATE_ROOM = BUFFERS + ARENA_COUNT_MAX;
-const STATE_WORDS = STATE_ROOM + 1;
+const PAGES = STATE_ROOM + 1;
+const STATE_WORDS = PAGES + 1;
 const MIB = 1024 * 1024;
 
 export const STATE_BYTES = STATE_WORDS * 4;
@@ -105,6 +107,14 @@ export class SharedState {
 
   setStateRoom(keyCount: number): void {
     Atomics.store(this.#words, STATE_ROOM, keyCount);
+  }
+
+  get mayHavePages(): boolean {
+    return Atomics.load(this.#words, PAGES) === 1;
+  }
+
+  setMayHavePages(mayHave: boolean): void {
+    Atomics.store(this.#words, PAGES, mayHave ? 1 : 0);
   }
 
   /** False if the disk is full: then writes are refused before they reach the shard. */

@@ -17,6 +17,7 @@ import type { CallOptions, Entry, Key, KeyEntry, Page } from "./entry-types.ts";
 import type { MigrateOptions, Migration, MigrationProgress, Schemas } from "./schemas/schema-types.ts";
 import type { StandardSchema } from "./standard-schema.ts";
 import type { BucketQueries } from "./find/find-types.ts";
+import type { CollectionType } from "../core/key-types.ts";
 
 export type * from "./schemas/schema-types.ts";
 export type { CallOptions, Entry, Key, KeyEntry, Page, Tuple, TuplePart };
@@ -423,8 +424,9 @@ export interface KeyVersion<T> {
   /** The time at which this version was written. */
   readonly time: Date;
   readonly deleted: boolean;
-  /** Undefined for a deletion. */
+  /** Undefined for a deletion and for a collection. */
   readonly value: T | undefined;
+  readonly keyType?: CollectionType;
   readonly expiresAt: Date | null;
 }
 
@@ -433,9 +435,11 @@ export interface Difference<T, K = string> {
   readonly type: "added" | "changed" | "deleted";
   readonly key: K;
   readonly keyBytes: Uint8Array;
-  /** The values at the two moments; undefined where the key did not exist. */
+  /** The values at the two moments; undefined where the key did not exist or was a collection. */
   readonly before: T | undefined;
   readonly after: T | undefined;
+  /** Only if the key is a collection at the later moment, or was one until its deletion. */
+  readonly keyType?: CollectionType;
 }
 
 export type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions" | "level" | "partition">;

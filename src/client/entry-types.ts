@@ -1,5 +1,6 @@
 /** The types that database.ts shares with the interface of queries (find/find-types.ts). */
 import type { Tuple } from "../wire/tuple-format.ts";
+import type { CollectionType } from "../core/key-types.ts";
 
 /** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
 export type Key = string | Uint8Array | Tuple;
@@ -17,7 +18,10 @@ export interface Entry<T, K = string> {
   readonly key: K;
   /** The exact key, which matters if it is not UTF-8. */
   readonly keyBytes: Uint8Array;
+  /** Undefined for a collection. */
   readonly value: T;
+  /** Only for a collection. */
+  readonly keyType?: CollectionType;
   /** Null if the key does not expire. */
   readonly expiresAt: Date | null;
 }

@@ -17,18 +17,24 @@ import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
 import { wireScan } from "./scan.ts";
 import { plainCall } from "./transport/retrying-caller.ts";
 import type { Values } from "./values.ts";
+import { withKeyType } from "../core/key-types.ts";
 
 const PAGE_ENTRIES = 100;
 const CHECKSUM_BYTES = 4;
 
 type Pages = (options: ScanOptions) => AsyncIterable<readonly ScanReplyEntry[]>;
 
-export function keyEntry<T>(values: Values<T>, { key, expiryMs }: ScanReplyEntry): KeyEntry {
-  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
+export function keyEntry<T>(values: Values<T>, { key, expiryMs, keyType }: ScanReplyEntry): KeyEntry {
+  return withKeyType({ key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) }, keyType);
 }
 
-export function valueEntry<T>(values: Values<T>, { key, expiryMs }: ScanReplyEntry, value: T): Entry<T> {
-  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+export function valueEntry<T>(values: Values<T>, { key, expiryMs, keyType }: ScanReplyEntry, value: T): Entry<T> {
+  return withKeyType({ key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value }, keyType);
+}
+
+/** A collection has no value that a codec could decode. */
+export function decodedValue<T>(values: Values<T>, { key, value, keyType, isOwned }: ScanReplyEntry): T | Promise<T> {
+  return keyType === undefined ? values.decode(value, key, isOwned) : (undefined as T);
 }
 
 /**
@@ -53,7 +59,7 @@ export function scanEntries<T>(
   const nextEntry = (): KeyEntry | Promise<KeyEntry> => {
     const stored = page[place++]!;
     if (keysOnly) return keyEntry(values, stored);
-    const value = values.decode(stored.value, stored.key, stored.isOwned);
+    const value = decodedValue(values, stored);
     if (!(value instanceof Promise)) return entryOf(stored, value);
     // Even a codec may return promises, and only the generator awaits them.
     queuedCount = Number.POSITIVE_INFINITY;
@@ -104,10 +110,11 @@ export async function* versionedPages(
   const reading = { ...options, read: "linearizable" } as const;
   for await (const page of pages({ ...options, keysOnly: true })) {
     for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {
-      const keys = page.slice(start, start + KEYS_OF_REQUEST_MAX).map(({ key }) => key);
-      const found = await readMany(calls, keys, true, reading, (reply, key) => ({ ...reply, key }));
+      const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
+      const keys = entries.map(({ key }) => key);
+      const found = await readMany(calls, keys, true, reading, (reply, key) => ({ ...reply, key }), true);
       // A key may have been deleted since the scan saw it.
-      yield found.filter((entry) => entry !== undefined);
+      yield entries.flatMap((entry, at) => found[at] ?? (entry.keyType === undefined ? [] : entry));
     }
   }
 }
@@ -130,7 +137,7 @@ export async function scanPage<T>(pages: Pages, values: Values<T>, given: PageOp
     for (const entry of page) {
       if (entries.length === limit) return { entries, cursor: cursorOf(entries.at(-1)!.keyBytes, isReverse) };
       if (options.keysOnly === true) entries.push(keyEntry(values, entry));
-      else entries.push(valueEntry(values, entry, await values.decode(entry.value, entry.key, entry.isOwned)));
+      else entries.push(valueEntry(values, entry, await decodedValue(values, entry)));
     }
   }
   return { entries, cursor: null };

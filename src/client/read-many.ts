@@ -23,6 +23,7 @@ export async function readMany<Item>(
   versioned: boolean,
   options: ReadOptions,
   decode: (reply: ValueReply, key: Uint8Array) => Item | Promise<Item>,
+  skipsCollections = false,
 ): Promise<(Item | undefined)[]> {
   const items: (Item | undefined)[] = keys.map(() => undefined);
   await inParallel(byLeader(calls, keys), async (group) => {
@@ -37,6 +38,7 @@ export async function readMany<Item>(
       if (reply?.type === "error" && (reply.code === "TOO_LARGE" || (calls.isQuorum && reply.retry === "safe"))) {
         reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
       }
+      if (skipsCollections && reply?.type === "error" && reply.code === "WRONGTYPE") continue;
       if (reply?.type === "error") throw errorFrom(reply);
       if (reply?.type === "value") items[place] = await decode(reply, key);
       else if (reply?.type !== "absent") throw new ProtocolError("the node answers a read with something else");

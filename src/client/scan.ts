@@ -41,8 +41,8 @@ export async function* scanPages(
 }
 
 function withOwnKey(entry: ScanReplyEntry): ScanReplyEntry {
-  const { key, expiryMs, value, version } = entry;
-  return version === undefined ? { key: key.slice(), expiryMs, value } : { ...entry, key: key.slice() };
+  const { key, expiryMs, value, version, keyType } = entry;
+  return (version ?? keyType) === undefined ? { key: key.slice(), expiryMs, value } : { ...entry, key: key.slice() };
 }
 
 class Walk {

@@ -9,6 +9,8 @@ import { copiedKey, dateOf, rangeKey } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import type { Values } from "./values.ts";
 import { WatchPages } from "./watch-pages.ts";
+import { withKeyType } from "../core/key-types.ts";
+import { decodedValue } from "./ranges.ts";
 
 export class BucketWatcher<T> implements Watcher<T> {
   readonly ready: Promise<string>;
@@ -87,17 +89,18 @@ export class BucketWatcher<T> implements Watcher<T> {
   }
 
   async #eventOf(change: WatchReplyChange): Promise<WatchEvent<T>> {
-    const { type, key, value, expiryMs, version, token } = change;
+    const { type, key, value, expiryMs, version, token, keyType } = change;
     const previous = change.previous === null ? undefined : await this.#values.decode(change.previous, key);
     const common = {
-      key: this.#values.keyOf(key),
+      ...withKeyType({ key: this.#values.keyOf(key) }, keyType),
       keyBytes: key.slice(),
       expiresAt: dateOf(expiryMs),
       previous,
       version,
       token,
     };
-    if (value !== null) return { type: "put", ...common, value: await this.#values.decode(value, key) };
+    if (value !== null)
+      return { type: "put", ...common, value: await decodedValue(this.#values, { key, value, expiryMs, keyType }) };
     return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
   }
 }

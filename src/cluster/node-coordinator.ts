@@ -229,6 +229,8 @@ function statusOf(
       ...health.figures(node.turns.count),
       ...commits.figures(),
       schema_refusals: lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0),
+      pages_collected: lanes.reduce((sum, { group }) => sum + group.collector.pageCount, 0),
+      page_collector_passes: lanes.reduce((sum, { group }) => sum + group.collector.passCount, 0),
       ...indexes.figures(),
       ...scripts.figures,
       blocked_commands: waits.blockedCount,

@@ -50,6 +50,15 @@ export function companionId(kind: CompanionKind, bucket: number): number {
   return kind.firstId + bucket;
 }
 
+/** The space with the pages of a bucket's collections. */
+export function pageSpaceOf(bucket: number): number {
+  return companionId(COMPANIONS.pages, bucket);
+}
+
+export function isPageSpace(id: number): boolean {
+  return companionKindOf(id) === COMPANIONS.pages;
+}
+
 /** The kind of a companion space; undefined for any other bucket. */
 export function companionKindOf(id: number): CompanionKind | undefined {
   if (id < USER_BUCKETS_END) return undefined;

@@ -22,6 +22,7 @@ import { type Done, type ErrorResult, isError } from "../record/result.ts";
 import { stampDigits } from "../record/system/backup-runs-format.ts";
 import type { BackupInfo, BackupOptions } from "./database.ts";
 import { parseKey } from "../env/encryption/master-key.ts";
+import { pageSpaceOf } from "../core/companions.ts";
 
 /** The pin of a killed process ends after this time. Each report renews it. */
 const LEASE_MS = 300_000;
@@ -91,7 +92,8 @@ class LocalSource {
     this.#moment = moment;
     return {
       stamp: stampDigits(moment.stamp),
-      shardsOf: async (buckets) => new Map(buckets.map((bucket) => [bucket, shards])),
+      shardsOf: async (buckets) =>
+        new Map(buckets.flatMap((bucket) => [bucket, pageSpaceOf(bucket)]).map((id) => [id, shards])),
       rows: (shard, bucket) => this.#rows(moment, shard, bucket),
       [Symbol.asyncDispose]: async () => {
         this.#moment = null;

@@ -64,7 +64,11 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
         const entry = entries[i]!;
         yield scan.keysOnly
           ? keyEntry(values, entry)
-          : valueEntry(values, entry, values.decodeSync(entry.value, entry.key));
+          : valueEntry(
+              values,
+              entry,
+              entry.keyType === undefined ? values.decodeSync(entry.value, entry.key) : (undefined as T),
+            );
       }
       scan = restOfScan(scan, lastKey, entries.length);
     }

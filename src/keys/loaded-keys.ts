@@ -7,12 +7,14 @@ import type { StampedResult } from "../record/result.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import type { KeyState } from "./transaction-context.ts";
+import type { OnlyStrings } from "./collections/only-strings.ts";
 
 /** What commands on collections need to know of the node. */
 export interface Surroundings {
   readonly random: Pick<Random, "u32">;
   /** Whether two keys of a bucket lie in one shard. */
   areTogether(bucket: string, key: Uint8Array, other: Uint8Array): boolean;
+  onlyStrings(bucket: string): OnlyStrings | null;
   /** A page that needs no read, or null. It must not be older than the loaded head. */
   peekPage?(bucket: string, key: string, id: string, number: number): string | null;
   /** The present time, if keys expire by another. */
@@ -75,6 +77,10 @@ export class LoadedKeys implements KeyState {
 
   isLedger(): boolean {
     return this.#terms.isLedger(this.#bucket);
+  }
+
+  onlyStrings(): OnlyStrings | null {
+    return this.#terms.surroundings.onlyStrings(this.#bucket);
   }
 
   isPresentAt(key: Uint8Array): boolean {

@@ -4,8 +4,8 @@
  * still current. The callers decide how versions are fetched, and how much may be held. Any thread.
  */
 import { bytesOfString, byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
-import { isPatch } from "../record/collections/patch-format.ts";
-import { CommandType } from "../record/command-format.ts";
+import { isPatch, measurePatch } from "../record/collections/patch-format.ts";
+import { CommandType, MODIFIER_XX, rangeOf } from "../record/command-format.ts";
 import type { ScanEntry, StampedResult } from "../record/result.ts";
 import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
 import { transactionKeys } from "./command-keys.ts";
@@ -53,8 +53,14 @@ export class Overlay extends Workspace {
   plainWrites(): (TransactionOperation & BucketKey)[] {
     return Array.from(this.writes(), ({ bucket, key, value, expiryMs, cause }) => {
       const type = value === null ? CommandType.delete : isPatch(cause) ? CommandType.patch : CommandType.put;
-      return { kind: "write", type, modifiers: 0, bucket, key, value: value ?? EMPTY_BYTES, expiryMs };
+      const modifiers = type === CommandType.patch && !this.#grows(bucket, key, value!) ? MODIFIER_XX : 0;
+      return { kind: "write", type, modifiers, bucket, key, value: value ?? EMPTY_BYTES, expiryMs };
     });
+  }
+
+  /** A patch that leaves its key no larger is admitted above a quota. */
+  #grows(bucket: string, key: Uint8Array, patch: Uint8Array): boolean {
+    return measurePatch(rangeOf(patch)).valueBytes > this.loadedBytes(bucket, key);
   }
 }
 

@@ -10,13 +10,14 @@ import type { Patch } from "../record/collections/patch-format.ts";
 import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import type { VersionResult } from "../record/result.ts";
-import { isCollection, isVisible, VersionKind } from "../record/version.ts";
+import { isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import { writeRow } from "./command-table.ts";
 import { Collection, countedBytes } from "./collections/collection.ts";
 import { Keyspace } from "./collections/keyspace.ts";
 import type { KeyVersion, StoredCollection } from "./collections/versions.ts";
 import { type FoundValue, type KeyContext, Refusal, type SeveralKeysContext, WRONG_TYPE } from "./key-context.ts";
+import { notIn, type OnlyStrings } from "./collections/only-strings.ts";
 
 /** Bytes counted for a changed key besides key and value. A memtable needs less. */
 export const KEY_OVERHEAD_BYTES = 256;
@@ -34,6 +35,7 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
   /** The same by the bytes of the key as a string, which saves a view. */
   isPresentAs(name: string): boolean;
   isLedger(): boolean;
+  onlyStrings(): OnlyStrings | null;
   /** A stored page of the key's collection, with its revision. */
   page(key: string, id: string, number: number): string | null;
   /** Whether two keys lie in one shard, so that a collection can change its name without being copied. */
@@ -220,6 +222,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     return this.#outer.clockMs ?? this.nowMs;
   }
 
+  onlyStrings(): OnlyStrings | null {
+    return this.#outer.onlyStrings();
+  }
+
   nextSeed(): readonly [number, number, number] {
     return [...this.#outer.seed(), this.#seedCount++];
   }
@@ -295,6 +301,8 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     const key = earlier?.key ?? (typeof otherKey === "string" ? bytesOfString(name) : (otherKey ?? this.command.key()));
     const value = given instanceof ChangingValue ? given : null;
     const collection = given instanceof ChangingValue ? null : given;
+    const bucket = collection === null ? null : this.onlyStrings();
+    if (bucket !== null) throw new Refusal(notIn(bucket, `a ${typeName(collection?.kind)}`));
     const events = earlier === undefined ? newEvents : (earlier.events + newEvents).slice(0, EVENTS_MAX);
     const valueBytes = collection === null ? (value?.byteCount ?? 0) : collection.head.length + collection.pageBytes;
     const byteCount = key.length + valueBytes + events.length + KEY_OVERHEAD_BYTES;

@@ -17,7 +17,7 @@ import {
 import { Cause } from "../record/notice-format.ts";
 import { integerResult, type Result, type StampedResult } from "../record/result.ts";
 import { encodeArgs, isCall } from "../record/collections/call-format.ts";
-import { idOf } from "../record/collections/head-format.ts";
+import { collectionBytes, idOf } from "../record/collections/head-format.ts";
 import { type Pages, u40Text } from "../record/collections/page-format.ts";
 import { encodePatch } from "../record/collections/patch-format.ts";
 import type { Call } from "./collections/commands.ts";
@@ -32,7 +32,7 @@ import { type PendingVersion, patchOf } from "./transaction-context.ts";
 const AHEAD_GROWTH = 4;
 const AHEAD_PAGES_MAX = 4096;
 /** For a workspace that gets no commands on collections. */
-const NOWHERE: Surroundings = { random: new Random(1), areTogether: () => false };
+const NOWHERE: Surroundings = { random: new Random(1), areTogether: () => false, onlyStrings: () => null };
 
 interface PlainWrite {
   readonly bucket: string;
@@ -88,6 +88,13 @@ export class Workspace {
   loadedVersion(bucket: string, key: Uint8Array): StampedResult | null {
     const { loaded } = this.#of(bucket);
     return loaded.isPresentAt(key) ? loaded.versions.get(byteString(key))! : null;
+  }
+
+  /** The size of the key's value or whole collection before all operations; 0 if it is absent or not loaded. */
+  protected loadedBytes(bucket: string, key: Uint8Array): number {
+    const version = this.#of(bucket).loaded.versions.get(byteString(key));
+    if (version?.type === undefined || version.value.length === 0) return version?.valueBytes ?? 0;
+    return collectionBytes(version.value);
   }
 
   holds(bucket: string, condition: Condition): boolean {

@@ -113,6 +113,8 @@ export const SystemCommand = {
    * Key and value are those of its `resolveCommit`. Result: ok, or DUPLICATE.
    */
   checkUnique: 47,
+  /** In the system bucket of any shard: deletes pages of collections (collections/garbage-format.ts). Result: ok. */
+  dropPages: 49,
   /** Catalog (shard 0): changes the schema of the bucket in the key (schema-format.ts). Result: integer, a version. */
   changeSchema: 53,
   /**
@@ -156,7 +158,7 @@ export const NamedKeyCommand = {
   put: 1, delete: 2, conditionalPut: 5, increment: 6, append: 7, expire: 8, persist: 9, getDelete: 10, getExpire: 11,
   setRange: 23, setBit: 24, incrementFloat: 25, rename: 27, copy: 28, bitField: 35, combineBits: 36, noteExpiry: 48,
   addRecord: 64, restoreRecord: 65, merge: 66, jsonSet: 70, jsonDelete: 71,
-  growCollection: 80, changeCollection: 81, combineCollections: 82, patch: 83,
+  growCollection: 80, changeCollection: 81, combineCollections: 82, patch: 83, restoreCollection: 84,
 } as const;
 
 /** Other commands on keys take a number from this range and state it only in their row. `Cause` begins at 126. */

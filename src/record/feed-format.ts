@@ -6,16 +6,18 @@
  *   1                            head: u64 sequence of the last change
  *   2, u64 sequence, 1           a change; sequences count from 1 without gaps
  *   2, u64 sequence, 2 or 3      its value (2) and previous value (3), if they are stored apart
- *   3, key                       timer of a key that will expire: u64 expiry, then its value
+ *   3, key                       timer of a key that will expire: u64 expiry, then its value. That of a
+ *                                collection has no value, and the kind of its version
  *   4, u64 expiry, key           empty: the timers in the order of time
  *
- *   change   u8 type, u8 stored apart, u32 stamp high, u32 stamp low, u64 expiry, blob key, optional blob value,
- *            optional blob previous value; values that are stored apart are empty here
+ *   change   u8 type with TYPE_BITS, u8 stored apart, u32 stamp high, u32 stamp low, u64 expiry, blob key,
+ *            optional blob value, optional blob previous value; values that are stored apart are empty here
  *   page     u32 bucket, u32 epoch, u64 head, u64 last sequence examined, u32 count, then each: u64 sequence, change
  */
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { type Field, list, record, u32, u64, type ValueOf } from "../core/bytes/message-fields.ts";
+import { type CollectionType, keyTypeIn, typeBits, withKeyType } from "../core/key-types.ts";
 
 const KeyKind = { head: 1, change: 2, timer: 3, due: 4 } as const;
 export const ChangePart = { record: 1, value: 2, previous: 3 } as const;
@@ -39,10 +41,12 @@ export interface Change {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
   readonly previous: Uint8Array | null;
+  /** Only for a collection. The value of its put is empty, and it is never a previous value. */
+  readonly keyType?: CollectionType | undefined;
 }
 
 export function encodeChange(change: Change, into: ByteWriter): void {
-  into.u8(TYPES.indexOf(change.type) + 1);
+  into.u8((TYPES.indexOf(change.type) + 1) | typeBits(change.keyType));
   into.u8(change.isApart ? 1 : 0);
   into.u32(change.stampHigh);
   into.u32(change.stampLow);
@@ -54,9 +58,11 @@ export function encodeChange(change: Change, into: ByteWriter): void {
 
 /** The bytes of the result are views. Throws the reader's error. */
 export function decodeChange(from: ByteReader): Change {
-  const type = TYPES[from.u8() - 1];
+  const bits = from.u8();
+  const keyType = keyTypeIn(bits);
+  const type = TYPES[bits - typeBits(keyType) - 1];
   if (type === undefined) throw from.invalid("a change of unknown type");
-  return {
+  const change = {
     type,
     isApart: from.flag(),
     stampHigh: from.u32(),
@@ -66,6 +72,7 @@ export function decodeChange(from: ByteReader): Change {
     value: from.optionalBlob(),
     previous: from.optionalBlob(),
   };
+  return withKeyType(change, keyType);
 }
 
 export interface NumberedChange {

@@ -17,6 +17,8 @@
  * Format 2 is sent by a shard with histories or durable pins. It has the older versions and tombstones that these need,
  * and each version ends with a u8: 1 for a tombstone.
  *
+ * Format 3 is a piece with the head of a collection. Each version ends with a u8: its kind (version.ts).
+ *
  * Any thread.
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
@@ -24,9 +26,10 @@ import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { viewOf } from "../core/bytes/bytes.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { isCollection, keyTypeOf, VersionKind } from "./version.ts";
 
 const MAGIC = 0x5050_5645;
-const VERSION = 2;
+const VERSION = 3;
 const HEADER_BYTES = 28;
 const VERSION_BYTES_MIN = 30;
 const CHECKSUM_OFFSET = 4;
@@ -42,7 +45,7 @@ export interface GivenVersion {
   readonly origin: number;
   readonly expiryMs: number;
   readonly value: Uint8Array;
-  readonly isTombstone?: boolean;
+  readonly kind: VersionKind;
 }
 
 export interface RangePiece {
@@ -52,20 +55,25 @@ export interface RangePiece {
   readonly versions: readonly GivenVersion[];
 }
 
+export type PieceVersion = 1 | 2 | 3;
+
 /** Encodes one piece after the other. */
 export class RangePieceWriter {
   readonly #writer = new ByteWriter();
+  /** Whether the piece has a collection that its format cannot express. It has to be written again. */
+  isTooOld = false;
   #count = 0;
-  #hasPast = false;
+  #version = 1;
 
-  begin(ordinal: number, index: number, hasPast = false): void {
-    this.#hasPast = hasPast;
+  begin(ordinal: number, index: number, version: PieceVersion = 1): void {
+    this.#version = version;
     const writer = this.#writer;
     writer.reset();
     this.#count = 0;
+    this.isTooOld = false;
     writer.u32(MAGIC);
     writer.u32(0);
-    writer.u16(hasPast ? VERSION : 1);
+    writer.u16(version);
     writer.u16(0);
     writer.u32(ordinal);
     writer.u64(index);
@@ -76,7 +84,7 @@ export class RangePieceWriter {
     return this.#writer.length;
   }
 
-  add({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, isTombstone }: GivenVersion): void {
+  add({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, kind }: GivenVersion): void {
     const writer = this.#writer;
     writer.u32(bucket);
     writer.u32(stampHigh);
@@ -85,7 +93,8 @@ export class RangePieceWriter {
     writer.u64(expiryMs);
     writer.blob(key);
     writer.blob(value);
-    if (this.#hasPast) writer.u8(isTombstone === true ? 1 : 0);
+    if (this.#version > 1) writer.u8(this.#version === 2 ? Number(kind === VersionKind.tombstone) : kind);
+    this.isTooOld ||= this.#version < 3 && isCollection(kind);
     this.#count += 1;
   }
 
@@ -120,9 +129,17 @@ export function decodeRangePiece(bytes: Uint8Array): RangePiece {
     const origin = reader.u16();
     const expiryMs = reader.u64();
     const key = reader.blob();
-    const given = { bucket, key, stampHigh, stampLow, origin, expiryMs, value: reader.blob() };
-    versions.push(version > 1 && reader.flag() ? { ...given, isTombstone: true } : given);
+    const value = reader.blob();
+    versions.push({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, kind: readKind(reader, version) });
   }
   reader.finish();
   return { ordinal, index, isLast, versions };
+}
+
+function readKind(reader: ByteReader, version: number): VersionKind {
+  if (version < 3) return version === 2 && reader.flag() ? VersionKind.tombstone : VersionKind.value;
+  const kind = reader.u8();
+  const isKnown = kind === VersionKind.value || kind === VersionKind.tombstone || keyTypeOf(kind) !== undefined;
+  if (!isKnown) throw reader.invalid("a version of unknown kind");
+  return kind as VersionKind;
 }

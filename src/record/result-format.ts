@@ -20,6 +20,7 @@
  *    14 page      as 6, then keys with an expiry u32, their mean time to live u64
  *    15 reply     collections/reply-format.ts
  *    16 typed     u8 kind of a collection, then its version or stamped
+ *    17 entries   as 10, and each entry ends with its kind, u8; only if one of them is a collection
  *
  * Little-endian. An error's code is sent as text: nodes of different versions agree on names, not on numbers.
  */
@@ -40,7 +41,8 @@ import {
   type ScanEntry,
   type StampedResult,
 } from "./result.ts";
-import { isCollection } from "./version.ts";
+import { isCollection, keyTypeOf, kindOfType } from "./version.ts";
+import { withKeyType } from "../core/key-types.ts";
 
 const KIND_OK = 1;
 const KIND_NIL = 2;
@@ -59,6 +61,7 @@ const KIND_WRITTEN = 13;
 const KIND_PAGE_WITH_EXPIRIES = 14;
 const KIND_REPLY = 15;
 const KIND_TYPED = 16;
+const KIND_TYPED_ENTRIES = 17;
 /**
  * Nesting of results: `written` may contain those of a transaction, and these may contain those of an inner
  * transaction.
@@ -99,7 +102,6 @@ export function encodeResult(result: Result, into: ByteWriter): void {
       encodePage(result, into);
       return;
     case "entries":
-      into.u8(KIND_ENTRIES);
       encodeEntries(result, into);
       return;
     case "results":
@@ -159,7 +161,8 @@ export function decodeResult(from: ByteReader, depth = 0): Result {
     case KIND_PAGE_WITH_EXPIRIES:
       return { ...decodePage(from), expiries: { expiring: from.u32(), ttlMs: from.u64() } };
     case KIND_ENTRIES:
-      return decodeEntries(from);
+    case KIND_TYPED_ENTRIES:
+      return decodeEntries(from, kind === KIND_TYPED_ENTRIES);
     case KIND_RESULTS:
       if (depth === DEPTH_MAX) throw from.invalid("results too deep in others");
       return decodeResults(from, depth + 1);
@@ -204,20 +207,24 @@ function decodePage(from: ByteReader): PageResult {
 }
 
 function encodeEntries(result: EntriesResult, into: ByteWriter): void {
+  const isTyped = result.entries.some(({ keyType }) => keyType !== undefined);
+  into.u8(isTyped ? KIND_TYPED_ENTRIES : KIND_ENTRIES);
   into.u8(result.isCut ? 1 : 0);
   into.u32(result.entries.length);
-  for (const { key, expiryMs, value } of result.entries) {
+  for (const { key, expiryMs, value, keyType } of result.entries) {
     into.blob(key);
     into.u64(expiryMs);
     into.blob(value);
+    if (isTyped) into.u8(kindOfType(keyType));
   }
 }
 
-function decodeEntries(from: ByteReader): EntriesResult {
+function decodeEntries(from: ByteReader, isTyped: boolean): EntriesResult {
   const isCut = from.flag();
   const entries: ScanEntry[] = [];
   for (let left = from.count(ENTRY_BYTES_MIN); left > 0; left--) {
-    entries.push({ key: from.blob(), expiryMs: from.u64(), value: from.blob() });
+    const entry = { key: from.blob(), expiryMs: from.u64(), value: from.blob() };
+    entries.push(isTyped ? withKeyType(entry, keyTypeOf(from.u8())) : entry);
   }
   return { kind: "entries", entries, isCut };
 }

@@ -8,6 +8,7 @@ import { type DurabilityLevel, durabilityLevel, SYNC } from "../core/durability.
 import type { KeyCount } from "./key-count.ts";
 import type { Reply } from "./collections/reply-format.ts";
 import type { CollectionKind, FoundVersion } from "./version.ts";
+import type { CollectionType } from "../core/key-types.ts";
 
 export type Result =
   | OkResult
@@ -108,6 +109,8 @@ export interface ScanEntry {
   readonly expiryMs: number;
   /** Empty if only keys were requested. */
   readonly value: Uint8Array;
+  /** Only for a collection, whose value is empty. */
+  readonly keyType?: CollectionType | undefined;
   /** Only in reads of the past, which encode their entries themselves (bridge/past-read-format.ts). */
   readonly stamp?: Stamp;
   readonly change?: "added" | "changed" | "deleted" | null;

@@ -6,6 +6,7 @@
  * so the newest version of a key comes first and older ones are its neighbours.
  */
 import { compareBytes } from "../core/bytes/bytes.ts";
+import type { CollectionType } from "../core/key-types.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 
 /**
@@ -25,6 +26,16 @@ const TYPE_NAMES = new Map<number, TypeName>(
 
 export function isCollection(kind: number): kind is CollectionKind {
   return kind > VersionKind.pointer;
+}
+
+/** Undefined for a string. */
+export function keyTypeOf(kind: number): CollectionType | undefined {
+  return isCollection(kind) ? (TYPE_NAMES.get(kind) as CollectionType | undefined) : undefined;
+}
+
+/** The kind of the stored version of a key with this type. */
+export function kindOfType(keyType: CollectionType | undefined): VersionKind {
+  return keyType === undefined ? VersionKind.value : COLLECTION_KINDS[keyType];
 }
 
 export function typeName(kind: number | undefined): TypeName {

@@ -37,6 +37,7 @@ export function pageReader(store: VersionStore, bucket: number, clockMs: number,
 export function writePatch(store: VersionStore, head: ShardVersion, patch: Patch, expiryMs: number): void {
   const { value, pages } = patch;
   if (pages === null) return writeHead(store, head, patch, expiryMs);
+  store.pages.note(true);
   store.insertTogether(() => {
     const [space, id] = [companionId(COMPANIONS.pages, head.bucket), idOf(value)];
     PAGE.setStamp(head.stampHigh, head.stampLow, head.origin);

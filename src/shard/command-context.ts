@@ -24,6 +24,7 @@ import { type KeyContext, Refusal, WRONG_TYPE } from "../keys/key-context.ts";
 import { storedPage, writePatch } from "./collection-versions.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
+import { type OnlyStrings, onlyStringsIn } from "../keys/collections/only-strings.ts";
 
 /** One for the thread. */
 const NAME = new Uint8Array(1024);
@@ -40,6 +41,8 @@ export class CommandContext implements KeyContext {
   valueBytesMax: number;
   /** Whether main waits for the results of this entry. Only results may depend on it, never writes. */
   wantsResults = false;
+  /** The room that the present command has reserved for its result in a session, beyond the usual. */
+  longResultBytes = 0;
   /** Reports damage that fails only a result. */
   onReadDamage: (cause: EnvelopeError) => void = () => undefined;
   /** Whether this shard keeps the catalog. */
@@ -99,6 +102,11 @@ export class CommandContext implements KeyContext {
 
   isLedger(): boolean {
     return this.store.settings.of(this.command.bucket)?.more.integrity === "ledger";
+  }
+
+  /** Applying never asks a schema: the commands of such a bucket run at their coordinator. */
+  onlyStrings(): OnlyStrings | null {
+    return onlyStringsIn(this.store.settings.of(this.command.bucket)?.more.integrity, false);
   }
 
   presentValue(): Uint8Array {

@@ -18,6 +18,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { CommandType } from "../record/command-format.ts";
 import type { CommandContext } from "./command-context.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
+import { VersionKind } from "../record/version.ts";
 
 /** Yields whenever the memtable is full. */
 export type CompanionSteps = Generator<void, void, undefined>;
@@ -82,11 +83,13 @@ export class CompanionWrites {
   }
 
   /** Writes a version with the command's stamp; a null value deletes. False if the memtable is full. */
-  writeAhead(space: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number): boolean {
+  writeAhead(space: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number, kind?: VersionKind): boolean {
     const { store, command } = this.#context;
     const version = this.#version.setKey(space, key, 0, key.length, murmur3(key, 0, key.length, space));
     version.setStamp(command.stampHigh, command.stampLow, command.origin);
-    return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, expiryMs));
+    if (value === null) return store.write(version.setTombstone());
+    version.setValue(value, 0, value.length, expiryMs).kind = kind ?? VersionKind.value;
+    return store.write(version);
   }
 
   /**

@@ -4,7 +4,6 @@
  */
 import { assert } from "../core/assert.ts";
 import type { GivenVersion } from "../record/range-piece-format.ts";
-import { VersionKind } from "../record/version.ts";
 import type { TableRecord } from "./manifest-format.ts";
 import { removeGarbage } from "./garbage.ts";
 import type { JobHome } from "./compaction/rewrite-job.ts";
@@ -30,12 +29,11 @@ export class ArrivingTables {
   take(versions: readonly GivenVersion[]): void {
     assert(!this.#isWriting, "a table is written before the next one begins");
     const { options, identity, directory, disk } = this.#home;
-    for (const { bucket, key, stampHigh, stampLow, origin, expiryMs, value, isTombstone } of versions) {
+    for (const { bucket, key, stampHigh, stampLow, origin, expiryMs, value, kind } of versions) {
       if (this.#writer === null) {
         const number = this.#home.takeFileNumber();
         this.#writer = new TableWriter(options, identity, number, `${directory}/${tableName(number)}`);
       }
-      const kind = isTombstone === true ? VersionKind.tombstone : VersionKind.value;
       this.#writer.add(bucket, key, kind, stampHigh, stampLow, origin, expiryMs, value);
     }
     if (this.#writer === null || this.#writer.byteCount < options.tableBytesMax) return;

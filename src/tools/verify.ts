@@ -25,6 +25,7 @@ import {
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
 import type { TreeOptions } from "../storage/tree-options.ts";
 import { Tree } from "../storage/tree.ts";
+import { verifyCollections } from "./verify-collections.ts";
 import { verifyIndexes } from "./verify-indexes.ts";
 import { verifyTables } from "./verify-tables.ts";
 import { AFTER_CRASH, verifyLedgers } from "./verify-ledgers.ts";
@@ -178,6 +179,7 @@ function verifyContent(check: Check, directory: string, identity: LogIdentity, i
     using _open = { [Symbol.dispose]: () => tree.close() };
     verifyLedgers(check, directory, tree, identity.shard, isComplete);
     verifyIndexes(check, directory, tree, isComplete);
+    verifyCollections(check, directory, tree);
   });
 }
 

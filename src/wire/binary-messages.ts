@@ -4,6 +4,7 @@
  * binary-reply-format.ts. Clients on other runtimes share these files, so they do not use Bun.
  */
 import type { ErrorCode, Retry } from "../core/errors.ts";
+import type { CollectionType } from "../core/key-types.ts";
 
 /** The consistency of reads; `staleMs` is used only in the mode `stale`. */
 export type BinaryReadMode = "linearizable" | "lease" | "follower" | "stale";
@@ -157,6 +158,8 @@ export interface ScanReplyEntry {
   readonly expiryMs: number;
   /** Empty if only keys were requested. */
   readonly value: Uint8Array;
+  /** Only for a collection, whose value is empty. */
+  readonly keyType?: CollectionType | undefined;
   /** The value is a copy that the receiver may keep. Never encoded. */
   readonly isOwned?: boolean;
   /** Only in reads of the past. */

@@ -8,10 +8,13 @@
  *   list     [[result…]]
  *   error    [code str, message str, retry]
  *   result   [number of the reply, its body]
- *   entry    [key bin, expiryMs, value bin], in reads of the past also version uint, and the position in CHANGES
+ *   entry    [key bin, expiryMs, value bin], in reads of the past also version uint, and the position in CHANGES;
+ *            a collection has both, and then its type
  *   bucket   [name str, id, seed, durability str, keyCount, historyMs?, changesMs?, more?, shard?]
  *   more     [[name str, value str]…], the other settings that are set
  *   figure   [name str, number]
+ *
+ * Length: every reply of the protocol is a row here.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { isErrorCode, retryOf } from "../core/errors.ts";
@@ -46,6 +49,7 @@ import {
   type Unpacked,
   unsigned64,
 } from "./pack-fields.ts";
+import { COLLECTION_TYPES, withKeyType } from "../core/key-types.ts";
 
 /** Shard numbers have 16 bits, and one number means none. */
 const SHARDS_MAX = 0xffff;
@@ -57,6 +61,7 @@ const CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVA
 
 const words = text(TEXT_BYTES_MAX);
 const durability = oneOf(["sync", "interval", "os"]);
+const collectionType = oneOf(COLLECTION_TYPES);
 /** Older clients know only these. `decide` is sent as `safe`; for DUPLICATE, which they would repeat, as `never`. */
 const retries = oneOf(["safe", "unknown", "never"]);
 
@@ -165,21 +170,23 @@ function resultAt(depth: number): Packed<OperationReply> {
 const results = listOf(resultAt(0));
 
 const entries = listOf<ScanReplyEntry>({
-  write(into, { key, expiryMs, value, version, change = null }) {
-    packArray(into, version === undefined ? 3 : 5);
+  write(into, { key, expiryMs, value, version, change = null, keyType }) {
+    packArray(into, keyType !== undefined ? 6 : version === undefined ? 3 : 5);
     packBytes(into, key);
     packInteger(into, expiryMs);
     packBytes(into, value);
-    if (version === undefined) return;
-    packWide(into, version);
+    if (version === undefined && keyType === undefined) return;
+    packWide(into, version ?? 0n);
     packInteger(into, CHANGES.indexOf(change));
+    if (keyType !== undefined) collectionType.write(into, keyType);
   },
   read(from) {
     const extra = openFields(from, 3);
     const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
     const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
-    closeFields(from, past === null ? extra : extra - 2);
-    return past === null ? entry : { ...entry, ...past };
+    const keyType = extra >= 3 ? optional(collectionType).read(from) : undefined;
+    closeFields(from, past === null ? extra : Math.max(0, extra - 3));
+    return past === null ? entry : withKeyType({ ...entry, ...past }, keyType);
   },
 });
 
@@ -285,6 +292,8 @@ const change = struct({
   version: unsigned64,
   /** Resumes the watch after this change. */
   token: words,
+  /** Only for a collection. The value of its put is empty, and it is never given as `previous`. */
+  keyType: optional(collectionType),
 });
 
 const record = struct({ number: count, timeMs: count, key: bytes, value: bytes, valueHash: bytes });

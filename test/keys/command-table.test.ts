@@ -43,7 +43,8 @@ test(`a write stays within the growth, expiry and proof of its row (seed ${SEED}
     expect(added, call.name).toBeLessThanOrEqual(byteCount);
     expect(written.expiryMs, call.name).toBe(row.expiry === "kept" && old !== null ? EXPIRY_MS : 0);
   }
-  expect(writers.size).toBe([...NAMED_ROWS.values()].filter((row) => !isReadRow(row)).length);
+  // Random words are no head of a collection.
+  expect(writers.size).toBe([...NAMED_ROWS.values()].filter((row) => !isReadRow(row) && row.place === "keys").length);
 });
 
 test(`a query gives the same result at the shard as at the asker (seed ${SEED})`, () => {

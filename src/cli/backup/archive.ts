@@ -29,8 +29,9 @@ import { outcomeOf } from "../../env/retries.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, clustersFor, isQuorum } from "../../backup/saved-buckets.ts";
 import { takeBackup } from "../../backup/take-backup.ts";
+import { isPageSpace } from "../../core/companions.ts";
 
-type Content = Pick<Segment, "files" | "unlogged" | "clusters">;
+type Content = Pick<Segment, "files" | "unlogged" | "hasCollections" | "clusters">;
 
 export interface Archived {
   readonly segment: Segment;
@@ -121,7 +122,7 @@ async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
   const shards = await pin.shardsOf([...new Set(logged.map(({ id }) => id))], since);
   const unlogged = [...new Set(buckets.filter(isQuorum).map(({ name }) => name))];
   async function* versionsOf(bucket: number): AsyncGenerator<readonly Row[]> {
-    for (const shard of shards.get(bucket)!) yield* run.counted(pin.rows(shard, bucket, since));
+    for (const shard of shards.get(bucket)!) yield* run.counted(pin.rows(shard, bucket, since), isPageSpace(bucket));
   }
   async function* parts(): AsyncGenerator<{ bucket: number; rows: readonly Row[] }> {
     for await (const rows of splitIntoParts([changes])) yield { bucket: SYSTEM_BUCKET, rows };
@@ -138,6 +139,7 @@ async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
   return {
     files: await Array.fromAsync(files),
     ...(unlogged.length > 0 && { unlogged }),
+    ...(run.hasCollections && { hasCollections: true }),
     ...(await clustersFor(run, buckets)),
   };
 }

@@ -1,10 +1,11 @@
 /** A moment that is pinned in the log of every shard. Any node, and any later leader, can read the rows as of it. */
 import { type Reply, replyText } from "../resp/reply.ts";
-import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
+import { decodePage, decodeRows, HAS_PAGES, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
 import { plainBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { ClusterLink } from "../resp/cluster-link.ts";
 import { outcomeOf } from "../../env/retries.ts";
+import { pageSpaceOf } from "../../core/companions.ts";
 
 /** The pin of a killed process ends after this time. */
 const LEASE_MS = 300_000;
@@ -50,7 +51,10 @@ export class Pin implements AsyncDisposable {
     await outcomeOf(this.#link.command("BACKUP", "RELEASE", this.token));
   }
 
-  /** For each bucket the shards in which `rows` may find any. This saves a round trip for each empty one. */
+  /**
+   * For each bucket, and for the space of its pages if it has any, the shards in which `rows` may find some. This saves
+   * a round trip for each empty one.
+   */
   async shardsOf(buckets: readonly number[], since: Pin | null): Promise<ReadonlyMap<number, readonly number[]>> {
     const { shardCount } = this.#link;
     const shards = [...Array(shardCount).keys()];
@@ -62,7 +66,9 @@ export class Pin implements AsyncDisposable {
       );
       for (const [at, bucket] of asked.entries()) {
         const used = shards.filter((shard) => flags[at * shardCount + shard] !== 0);
+        const withPages = used.filter((shard) => (flags[at * shardCount + shard]! & HAS_PAGES) !== 0);
         found.set(bucket, used);
+        if (withPages.length > 0) found.set(pageSpaceOf(bucket), withPages);
       }
     }
     return found;

@@ -14,6 +14,7 @@ import {
 } from "../../backup/manifest-format.ts";
 import { overlapped } from "../../backup/overlapped.ts";
 import { chainFrom, type Repository } from "../../backup/repository.ts";
+import { isPageSpace, owningBucket } from "../../core/companions.ts";
 
 export interface RestoreMoment {
   /** The id of a backup; default: the newest that fits. */
@@ -66,6 +67,10 @@ export class RestorePoint {
     return [this.backup, ...this.#segments].findLast(({ clusters }) => clusters !== undefined)?.clusters ?? [];
   }
 
+  get hasCollections(): boolean {
+    return [this.backup, ...this.#segments].some(({ hasCollections }) => hasCollections);
+  }
+
   async catalog(): Promise<Row[]> {
     const rows = (await Array.fromAsync(this.writes(SYSTEM_BUCKET))).flat();
     return [...new Map(rows.map((row) => [text(row.key), row])).values()].filter(({ value }) => value !== null);
@@ -76,7 +81,7 @@ export class RestorePoint {
     return this.#parts(bucket).length + this.#logFiles(bucket).length;
   }
 
-  /** The writes that, in this order, turn an empty bucket into the one with this id. */
+  /** The writes that, in this order, turn an empty bucket or space of pages into the one with this id. */
   async *writes(bucket: number): AsyncGenerator<readonly Row[]> {
     const repository = this.#repository;
     yield* overlapped(this.#parts(bucket), (part) => repository.partRows(part));
@@ -91,7 +96,7 @@ export class RestorePoint {
       yield rows.filter((row) => {
         const { key, timeMs } = row;
         if (last?.segment === segment && equalBytes(last.key, key)) return false;
-        if (isCutRow(row)) throw notKept(key, segment);
+        if (isCutRow(row)) throw notKept(isPageSpace(bucket) ? "a collection" : shownKey(key), segment);
         if (timeMs > this.timeMs) return false;
         last = { segment, key };
         return true;
@@ -101,7 +106,8 @@ export class RestorePoint {
 
   #parts(bucket: number): readonly Part[] {
     if (bucket === SYSTEM_BUCKET) return this.backup.catalog;
-    return this.backup.buckets.find(({ id }) => id === bucket)?.parts ?? [];
+    const saved = this.backup.buckets.find(({ id }) => id === owningBucket(bucket));
+    return (isPageSpace(bucket) ? saved?.pages : saved?.parts) ?? [];
   }
 
   #logFiles(bucket: number): (readonly [StoredFile, Segment])[] {
@@ -111,9 +117,9 @@ export class RestorePoint {
   }
 }
 
-function notKept(key: Uint8Array, { from, to }: Segment): EnvelopeError {
+function notKept(what: string, { from, to }: Segment): EnvelopeError {
   const advice = `choose a time before ${stampTime(from)} or closer to ${stampTime(to)}, and archive more often`;
-  return new EnvelopeError("HISTORY_GONE", `${shownKey(key)} changed too often for its value to be kept: ${advice}`);
+  return new EnvelopeError("HISTORY_GONE", `${what} changed too often for its value to be kept: ${advice}`);
 }
 
 /** A damaged manifest is an error, so that an older backup is never restored unasked. */

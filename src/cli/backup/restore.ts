@@ -24,6 +24,8 @@ import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 import { toolCaller } from "../load/session-writer.ts";
 import { buildIndexes, dropIndexes } from "./restore-indexes.ts";
+import { isPageSpace, pageSpaceOf } from "../../core/companions.ts";
+import { RestoredRows } from "./restore-collections.ts";
 
 const WINDOW = 2_048;
 
@@ -57,6 +59,7 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const named = saved.map((bucket) => ({ ...withOrigins(bucket, point), name: request.as ?? bucket.name }));
   const { buckets, notes } = await planQuorumBuckets(run, point, named);
   await checkFiles(run, point, buckets);
+  if (point.hasCollections) await requireCollections(run);
   await refuseFilled(run, buckets, request);
   const incomplete = "The restore is incomplete: run it again with --replace";
   notes.push(...(await explained(loadAll(run, point, buckets, catalog, isWhole), incomplete)));
@@ -104,21 +107,22 @@ async function planQuorumBuckets({ link }: Run, { backup }: RestorePoint, saved:
 /** Also checks that the database accepts the longest key and value. */
 async function checkFiles(run: Run, point: RestorePoint, buckets: readonly SavedBucket[]): Promise<void> {
   const progress = new ProgressLine("check", "keys", process.stderr);
-  const fileCount = buckets.reduce((sum, { id }) => sum + point.fileCount(id), 0);
+  const spaces = buckets.flatMap(({ id, profile }) => [id, pageSpaceOf(id)].map((id) => ({ id, profile })));
+  const fileCount = spaces.reduce((sum, { id }) => sum + point.fileCount(id), 0);
   const longest = { keyBytesMax: 0, valueBytesMax: 0 };
   let readCount = 0;
   let rowCount = 0;
   using _line = { [Symbol.dispose]: () => progress.endLine() };
-  for (const { id, profile } of buckets) {
+  for (const { id, profile } of spaces) {
     // The number and time of a record lie in the key of its row, and are sent with its value.
     const movedBytes = profile.integrity === "ledger" ? SAVED_HEAD_BYTES : 0;
     for await (const rows of point.writes(id)) {
       checkInterrupt(run.task.signal);
       for (const { key, value } of rows) {
-        longest.keyBytesMax = Math.max(longest.keyBytesMax, key.length - movedBytes);
+        if (!isPageSpace(id)) longest.keyBytesMax = Math.max(longest.keyBytesMax, key.length - movedBytes);
         longest.valueBytesMax = Math.max(longest.valueBytesMax, (value?.length ?? 0) + movedBytes);
       }
-      rowCount += rows.length;
+      if (!isPageSpace(id)) rowCount += rows.length;
       progress.update(rowCount, ++readCount / fileCount);
     }
   }
@@ -129,6 +133,14 @@ async function checkFiles(run: Run, point: RestorePoint, buckets: readonly Saved
     if (limit < needed)
       throw new EnvelopeError("TOO_LARGE", `${setting} is ${limit}; raise it to ${needed} for this backup`);
   }
+}
+
+async function requireCollections({ link }: Run): Promise<void> {
+  if (textsOf(await link.command("COMMAND", "LIST", "FILTERBY", "PATTERN", "restorecollection")).length === 0)
+    throw new EnvelopeError(
+      "NEWER_FORMAT",
+      "the backup has collections, which this server is too old for; nothing was restored",
+    );
 }
 
 async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], request: RestoreRequest): Promise<void> {
@@ -160,7 +172,7 @@ async function loadAll(
     await makeEmpty(run.link, bucket);
     if (NUMBERED_BUCKETS.includes(bucket.name)) await dropIndexes(caller, bucket.name);
     if (bucket.profile.integrity === "ledger") await loadLedger(run, point, bucket);
-    else await load(run, bucket.name, point.writes(bucket.id));
+    else await load(run, point, bucket);
     await applySettings(run.link, bucket);
     notes.push(...(await buildIndexes(caller, run.task, bucket)));
     await addSchemas(run.link, bucket, catalog);
@@ -172,22 +184,27 @@ async function loadAll(
   return notes;
 }
 
-async function load(run: Run, bucket: string, writes: AsyncIterable<readonly Row[]>): Promise<void> {
+/** The pages of collections follow when all heads are final. */
+async function load(run: Run, point: RestorePoint, { name: bucket, id }: SavedBucket): Promise<void> {
   const refusals: string[] = [];
   await using link = new KeyLink({ ...run.task, ...DEFAULT_TIMES, targets: run.link.targets, bucket });
   const rounds = new Rounds(WINDOW, link.write);
-  for await (const rows of writes) {
-    for (const row of rows) {
-      if (!rounds.hasRoom) await rounds.room();
-      rounds.push(row, (problem) => {
-        if (problem !== null) refusals.push(`bucket ${bucket} refuses ${shownKey(row.key)}: ${problem}`);
-      });
+  const restored = new RestoredRows();
+  for (const arePages of [false, true]) {
+    for await (const rows of point.writes(arePages ? pageSpaceOf(id) : id)) {
+      for (const write of rows.map(arePages ? restored.ofPage : restored.ofKey)) {
+        if (write === null) continue;
+        if (!rounds.hasRoom) await rounds.room();
+        rounds.push(write, (problem) => {
+          if (problem !== null) refusals.push(`bucket ${bucket} refuses ${shownKey(write.key)}: ${problem}`);
+        });
+      }
+      run.count(rows, arePages);
+      if (refusals.length > 0) break;
     }
-    run.count(rows);
-    if (refusals.length > 0) break;
+    await rounds.drained();
+    if (refusals[0] !== undefined) throw new EnvelopeError("IO", refusals[0]);
   }
-  await rounds.drained();
-  if (refusals[0] !== undefined) throw new EnvelopeError("IO", refusals[0]);
 }
 
 async function restoreUsers({ link }: Run, rows: readonly Row[], { replace }: RestoreRequest): Promise<string[]> {

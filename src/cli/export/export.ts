@@ -12,7 +12,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { Level } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
 import { CSV_HEADER, csvRow, jsonRow } from "./export-format.ts";
-import { type KeyEntry, setRequest } from "./key-entry.ts";
+import { type KeyEntry, setRequest, shownKey } from "./key-entry.ts";
 import { connectOptions } from "../login.ts";
 
 const WRITE_BYTES = 256 * 1024;
@@ -79,7 +79,9 @@ async function* chunksOf(
   const rows = format === "csv" ? [utf8(CSV_HEADER)] : [];
   let byteCount = 0;
   let keyCount = 0;
-  for await (const { keyBytes: key, value, expiresAt } of entries) {
+  for await (const { keyBytes: key, value, expiresAt, keyType } of entries) {
+    if (keyType !== undefined)
+      throw new EnvelopeError("WRONGTYPE", `${shownKey(key)} is a ${keyType}, and this format holds only strings`);
     // The latest expiry is beyond the range of Date.
     const expiryMs = expiresAt === null ? 0 : expiresAt.getTime() || Number.MAX_SAFE_INTEGER;
     const row = ROW_OF[format]({ key, value, expiryMs });

@@ -13,7 +13,11 @@ export interface KeyEntry {
 }
 
 /** An entry to store, or with a null value a key to delete. */
-export type KeyWrite = Omit<KeyEntry, "value"> & { readonly value: Uint8Array | null };
+export type KeyWrite = Omit<KeyEntry, "value"> & {
+  readonly value: Uint8Array | null;
+  /** A command that takes key and value in place of SET. */
+  readonly command?: string;
+};
 
 /** SET in RESP. The expiry is absolute, so the request can be sent at any time. */
 export function setRequest({ key, value, expiryMs }: KeyEntry): Uint8Array {

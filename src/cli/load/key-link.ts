@@ -132,8 +132,9 @@ export class KeyLink implements AsyncDisposable {
   }
 }
 
-function commandOf({ key, value, expiryMs }: KeyWrite): Request {
+function commandOf({ key, value, expiryMs, command }: KeyWrite): Request {
   if (value === null) return ["DEL", key];
+  if (command !== undefined) return [command, key, value];
   return expiryMs === 0 ? ["SET", key, value] : ["SET", key, value, "PXAT", String(expiryMs)];
 }
 

@@ -223,9 +223,10 @@ function* batchesOf(writes: readonly KeyWrite[]): Generator<readonly KeyWrite[]>
   yield writes.slice(first);
 }
 
-function operationOf({ key, value, expiryMs }: KeyWrite): Operation {
+function operationOf({ key, value, expiryMs, command }: KeyWrite): Operation {
   const condition = { kind: "always" } as const;
   if (value === null) return { type: "delete", key, condition, returnOld: false };
+  if (command !== undefined) return { type: "call", name: command, key, arguments: [value] };
   const expiry = expiryMs === 0 ? ({ kind: "none" } as const) : ({ kind: "at", ms: expiryMs } as const);
   return { type: "put", key, value, expiry, condition, returnOld: false };
 }

@@ -42,7 +42,7 @@ export async function surveyKeys(
     const scan: AsyncIterable<Entry<Uint8Array>> = bucket.scan({ prefix, start, signal });
     let group: KeyGroup | null = null;
     start = null;
-    for await (const { keyBytes, value } of scan) {
+    for await (const { keyBytes, value, keyType } of scan) {
       const end = keyBytes.findIndex((byte, i) => i >= prefix.length && separators.includes(byte)) + 1;
       const name = end === 0 ? keyBytes : keyBytes.subarray(0, end);
       if (group === null || Buffer.compare(group.name, name) !== 0) {
@@ -56,7 +56,7 @@ export async function surveyKeys(
         break;
       }
       group.keys += 1;
-      group.bytes += keyBytes.length + value.length;
+      group.bytes += keyBytes.length + (keyType === undefined ? value.length : 0);
     }
     if (group !== null) group.isComplete = start === null;
   }

@@ -10,6 +10,7 @@ import { checkOptions } from "../known-options.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "../read-many.ts";
 import type { Values } from "../values.ts";
 import { checkedVersion, PastCalls, pointOf, timeOfVersion } from "./past-calls.ts";
+import { withKeyType } from "../../core/key-types.ts";
 
 export async function* keyVersions<T>(
   calls: KeyCalls,
@@ -30,10 +31,13 @@ export async function* keyVersions<T>(
   };
   while (limit > 0) {
     const { entries, isLast } = await calls.caller.perform(call, options, ["versions"]);
-    for (const { version = 0n, change, value: stored, expiryMs } of entries) {
+    for (const { version = 0n, change, value: stored, expiryMs, keyType } of entries) {
       const deleted = change === "deleted";
-      const value = deleted ? undefined : await values.decode(stored, key);
-      yield { version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) };
+      const value = deleted || keyType !== undefined ? undefined : await values.decode(stored, key);
+      yield withKeyType(
+        { version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) },
+        keyType,
+      );
       before = version;
     }
     limit = isLast || entries.length === 0 ? 0 : limit - entries.length;
@@ -57,11 +61,18 @@ export async function* differences<T>(
     for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {
       const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
       const keys = entries.filter(({ change }) => change !== "added").map(({ key }) => key);
-      const oldValues = await readMany(earlier, keys, false, options, ({ value }, key) => values.decode(value, key));
-      for (const { key, change, value } of entries) {
+      const oldValues = await readMany(
+        earlier,
+        keys,
+        false,
+        options,
+        ({ value }, key) => values.decode(value, key),
+        true,
+      );
+      for (const { key, change, value, keyType } of entries) {
         const before = change === "added" ? undefined : oldValues.shift();
-        const after = change === "deleted" ? undefined : await values.decode(value, key);
-        yield { type: change ?? "changed", key: values.keyOf(key), keyBytes: key, before, after };
+        const after = change === "deleted" || keyType !== undefined ? undefined : await values.decode(value, key);
+        yield withKeyType({ type: change ?? "changed", key: values.keyOf(key), keyBytes: key, before, after }, keyType);
       }
     }
   }

@@ -47,8 +47,9 @@ export async function migrate<T, Old>(
   do {
     const { entries, cursor } = await stored.scanPage({ ...range, after: progress.cursor });
     let { changed } = progress;
+    const strings = entries.filter(({ keyType }) => keyType === undefined);
     // No write may still be under way when the caller gets an error.
-    for (const outcome of await Promise.allSettled(entries.map(({ keyBytes }) => rewrite(keyBytes)))) {
+    for (const outcome of await Promise.allSettled(strings.map(({ keyBytes }) => rewrite(keyBytes)))) {
       if (outcome.status === "rejected") throw outcome.reason;
       if (outcome.value) changed += 1;
     }

@@ -87,7 +87,7 @@ class AttemptBucket<T> extends TypedBucket<T> {
         "entries",
       );
       scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
-      yield entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+      yield entries.map(({ key, expiryMs, value, keyType }) => ({ key: key.slice(), expiryMs, value, keyType }));
     }
   }
 }

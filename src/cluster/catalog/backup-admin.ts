@@ -7,6 +7,7 @@ import { decodeRunList, RUN_LIST_KEY, runKey } from "../../record/system/backup-
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, type Result } from "../../record/result.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
+import { HAS_KEYS } from "../../core/reports/backup-row-format.ts";
 
 /** The part of the dispatcher that backups use. */
 interface Shards extends SystemAccess {
@@ -29,7 +30,7 @@ export class BackupAdmin {
     this.#shards.submitOwn(shard, { kind: "read", read }, done);
   }
 
-  /** Result: bytes, one for each shard of each bucket; 0 if `read` would find nothing there. */
+  /** Result: bytes, one for each shard of each bucket, with the bits HAS_KEYS and HAS_PAGES. */
   probe(buckets: readonly number[], span: Pick<BackupRead, "stamp" | "since">, done: Done): void {
     const { shardCount } = this.#shards;
     const read = (index: number, answer: Done): void => {
@@ -40,7 +41,9 @@ export class BackupAdmin {
       done(
         errorAmong(results) ?? {
           kind: "bytes",
-          bytes: Uint8Array.from(results, ({ kind }) => (kind === "nil" ? 0 : 1)),
+          bytes: Uint8Array.from(results, (one) =>
+            one.kind === "integer" ? Number(one.value) : one.kind === "nil" ? 0 : HAS_KEYS,
+          ),
         },
       ),
     );

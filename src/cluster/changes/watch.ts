@@ -13,6 +13,7 @@ import { expiryBy } from "../routing/own-times.ts";
 import type { FeedRead, FeedTail } from "./feed-tail.ts";
 import { tokenField } from "./token-format.ts";
 import type { RunningWatch, WatchedChange, WatchQuery, WatchSink } from "./watching.ts";
+import { withKeyType } from "../../core/key-types.ts";
 
 interface Cursor {
   readonly tail: FeedTail;
@@ -158,7 +159,7 @@ export class Watch implements RunningWatch {
     const expiryMs = expiryBy(change.expiryMs, -this.#time.aheadMs);
     STAMP.setUint32(0, change.stampHigh);
     STAMP.setUint32(4, change.stampLow);
-    return { type, key, value, previous, expiryMs, version: STAMP.getBigUint64(0), token };
+    return withKeyType({ type, key, value, previous, expiryMs, version: STAMP.getBigUint64(0), token }, change.keyType);
   }
 
   #fields(first: number, end: number): string {

@@ -33,7 +33,7 @@ import {
   Wanted,
 } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
-import { keptForm, NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
+import { keptForm, longResultBytes, NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { CallType, type ConnectionOrdering } from "../api/operation.ts";
 import { noteOwnLock } from "../locks/claims.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
@@ -194,6 +194,11 @@ export class Attempt {
     return null;
   }
 
+  #kept(outcome: Result): Result {
+    const spareBytes = this.#parts.reduce((left, part) => left - partBytes(part), this.partBytesMax);
+    return longResultBytes(outcome, spareBytes) > 0 ? outcome : keptForm(outcome);
+  }
+
   *decide(result: Result): Steps<Ending> {
     const { stream, sequence } = this.#terms.id;
     // The check judges only the final state, so merged transactions could swap unique values.
@@ -207,7 +212,7 @@ export class Attempt {
     const modifiers = commitModifiers(this.node.features);
     // Without the modifier, the stamp of the session's record is that of the transaction.
     const outcome = modifiers === 0 ? result : writtenAt(this.#newest, result);
-    const value = encodeDecision(decision, this.#once === undefined ? null : keptForm(outcome));
+    const value = encodeDecision(decision, this.#once === undefined ? null : this.#kept(outcome));
     const work = stepCommand(CommandType.decideCommit, stream, 0, value, this.#once);
     work.modifiers = modifiers;
     const [answer = NIL] = yield [{ shard: this.#home, work }];

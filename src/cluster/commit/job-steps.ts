@@ -19,6 +19,8 @@ import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
+import { isPatch, measurePatch } from "../../record/collections/patch-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
 
 /** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
@@ -136,12 +138,12 @@ export function* evaluateJob(
 function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
   let outgrows = false;
   for (const { keys, writes, found } of parts) {
-    for (const { position, value } of writes) {
+    for (const { position, value, cause } of writes) {
       const { ref, key, addedBytes } = keys[position]!;
       if (ref.settings.quotaBytes === 0 || value === null) continue;
       const before = found[position];
-      const byteCount =
-        value.length + (before !== undefined && "valueBytes" in before ? -before.valueBytes : key.length);
+      const valueBytes = isPatch(cause) ? measurePatch(rangeOf(value)).valueBytes : value.length;
+      const byteCount = valueBytes + (before !== undefined && "valueBytes" in before ? -before.valueBytes : key.length);
       if (byteCount <= addedBytes) continue;
       outgrows = true;
       const ofBucket = growths.get(ref.name) ?? new Map<string, number>();

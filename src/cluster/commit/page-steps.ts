@@ -7,12 +7,20 @@ import { NIL, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 import type { ShardWork, Steps } from "./steps.ts";
+import { onlyStringsIn } from "../../keys/collections/only-strings.ts";
 
 type Node = Pick<RoutingParts, "catalog" | "tokens" | "random">;
 
 export function surroundingsOf({ catalog, tokens, random }: Node): Surroundings {
   const shardOf = (bucket: string, key: Uint8Array): number => tokens.shardOf(catalog.ref(bucket), key, 0, key.length);
-  return { random, areTogether: (bucket, key, other) => shardOf(bucket, key) === shardOf(bucket, other) };
+  return {
+    random,
+    areTogether: (bucket, key, other) => shardOf(bucket, key) === shardOf(bucket, other),
+    onlyStrings(bucket) {
+      const { settings, schema } = catalog.ref(bucket);
+      return onlyStringsIn(settings.integrity, (schema?.text ?? null) !== null);
+    },
+  };
 }
 
 /** The read names the companion space, so it passes every lock, also that of its own transaction. */

@@ -31,6 +31,7 @@ import type { ShardLimits } from "../members/log-limits.ts";
 import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
 import { WATCHED_CHANGED, WatchedKeys } from "../writes/watched-keys.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
+import type { CollectingLeader } from "./page-collector.ts";
 
 /** The most bytes that may wait in the open entry while Raft does not accept it. */
 const OPEN_BYTES_MAX = 32 * 1024 * 1024;
@@ -39,7 +40,7 @@ export const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; i
 const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
 const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
 
-export class Admission implements UsageGroup {
+export class Admission implements UsageGroup, CollectingLeader {
   readonly #group: GroupState;
   readonly #core: GroupCore;
   readonly #clock: Clock;
@@ -183,6 +184,14 @@ export class Admission implements UsageGroup {
     return accepting && this.read({ kind: "read", read }, { minIndex, asker, proof: "round" }, waiter, 0) === null;
   }
 
+  proposeOwn(type: CommandType, value: Uint8Array, done: Done): boolean {
+    const { accepting, isPaused, congested } = this.#group;
+    if (accepting && (isPaused || congested)) return false;
+    const index = accepting ? this.#propose(type, value, done) : OVERLOADED;
+    if (typeof index !== "number") done(index);
+    return true;
+  }
+
   /**
    * Starts the reads that the quota check of a queued write needs, so that they overlap with those of earlier writes.
    */
@@ -224,6 +233,8 @@ export class Admission implements UsageGroup {
 
   tick(): void {
     if (this.#watched.any) this.#watched.tick(this.#clock.monotonicMs());
+    const { accepting, port, appliedIndex } = this.#group;
+    if (accepting && port.state.mayHavePages) this.#group.collector.tick(this, appliedIndex);
   }
 
   leadershipLost(): void {
@@ -242,11 +253,15 @@ export class Admission implements UsageGroup {
   }
 
   #proposeRecount(): number {
-    this.#isWeighed = false;
-    const ignored = waiterOf(() => this.#events.wake());
-    const index = this.write(new Write().set(CommandType.prove, NO_BYTES, rangeOf(RECOUNT)), ignored, 0);
-    this.#events.wake();
+    const index = this.#propose(CommandType.prove, RECOUNT, () => this.#events.wake());
     return typeof index === "number" ? index : 0;
+  }
+
+  #propose(type: CommandType, value: Uint8Array, done: Done): number | Result {
+    this.#isWeighed = false;
+    const index = this.write(new Write().set(type, NO_BYTES, rangeOf(value)), waiterOf(done), 0);
+    this.#events.wake();
+    return index;
   }
 
   #awaitsQuota(write: Write): boolean {

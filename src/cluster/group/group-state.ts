@@ -20,6 +20,7 @@ import type { ShardPort } from "../link/shard-port.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { SchemaGate } from "../writes/schema-gate.ts";
+import { PageCollector } from "./page-collector.ts";
 
 const NO_READS = { memoryCount: 0, shardCount: 0 };
 
@@ -33,6 +34,7 @@ export abstract class GroupState {
   readonly schemas = new SchemaGate();
   readonly indexes = new IndexGate();
   readonly locks = new LockGate(this, this.indexes.unique);
+  readonly collector: PageCollector;
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
   /** False if so many voters have full disks that no majority can append. node-health.ts updates it. */
@@ -57,6 +59,7 @@ export abstract class GroupState {
     this.shard = options.shard;
     this.self = options.id;
     this.ledgers = new LedgerGate(options.shard);
+    this.collector = new PageCollector(clock);
     this.latency = new DiskLatency(clock, log, options.shard, options.leaseMs);
   }
 

@@ -45,6 +45,8 @@ export interface PastView {
   readonly shardCount: number;
   /** Result: stamped or nil. */
   get(bucket: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number): void;
+  /** Runs a reading command on a collection. Result: reply; for any other key as `get`. */
+  call(bucket: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done): void;
   /** One page of one shard. Result: entries, with their stamps. */
   scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
   /** Result: integer, over all shards. */

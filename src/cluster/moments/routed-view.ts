@@ -42,6 +42,11 @@ export class RoutedView implements PastView {
     );
   }
 
+  call({ name }: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done): void {
+    const { stamp, isPinned, read } = this.#terms;
+    read(name, key, { kind: "call", stamp, isPinned, key, call }, done);
+  }
+
   scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
     const { stamp, isPinned, since, aheadMs, read } = this.#terms;
     const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);

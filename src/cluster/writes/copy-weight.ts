@@ -10,11 +10,16 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
+import { collectionBytes } from "../../record/collections/head-format.ts";
+import { isCollection } from "../../record/version.ts";
+import { storesResult } from "./collection-growth.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
 export const LONG_BYTES_MIN = 64 * 1024;
 /** The most long values whose length is remembered. */
 const KNOWN_MAX = 4096;
+/** A command reads only a part of a larger collection, or is refused. */
+const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
 
 export class CopyWeight {
   /** Long versions that the command writes: their bytes, by the hash of the key. */
@@ -51,6 +56,7 @@ export class CopyWeight {
     const { copied, growth } = row;
     const givenBytes = value.end - value.start;
     if (row.answersValue(modifiers)) this.#reads(key);
+    if (type === CommandType.copy || storesResult(command)) this.#readsCollections(command);
     if (typeof copied === "number") return;
     if (copied === "given") return this.#writes(key, givenBytes);
     if (copied === "whole") {
@@ -63,6 +69,17 @@ export class CopyWeight {
       target,
       sources.reduce((longest, source) => Math.max(longest, this.#lengthOf(source)), 0),
     );
+  }
+
+  /** A command that copies or combines collections works through all their pages. */
+  #readsCollections(command: Command): void {
+    const { target, sources } = rolesOf(command);
+    for (const key of command.type === CommandType.copy ? sources : [target, ...sources]) {
+      const found = this.#memtables.find(this.#bucket, key.bytes, key.start, key.end, this.#hashOf(key));
+      const byteCount =
+        found !== null && isCollection(found.kind) ? collectionBytes(found.valueBytes, found.valueStart) : 0;
+      if (byteCount >= LONG_BYTES_MIN) this.readBytes += Math.min(byteCount, COLLECTION_BYTES_MAX);
+    }
   }
 
   #reads(key: ByteRange): void {

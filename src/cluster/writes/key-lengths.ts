@@ -7,9 +7,11 @@ import { byteString } from "../../core/bytes/bytes.ts";
 import type { Clock } from "../../env/clock.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
-import type { ByteRange, Command } from "../../record/command-format.ts";
+import { type ByteRange, type Command, CommandType } from "../../record/command-format.ts";
 import type { Done, Result } from "../../record/result.ts";
 import { type Growth, WriteGrowth } from "./write-growth.ts";
+import type { KeyRoles } from "../../keys/command.ts";
+import { storesResult } from "./collection-growth.ts";
 
 const KEPT_MS = 1_000;
 
@@ -61,7 +63,7 @@ export class KeyLengths {
     this.sweep();
     let hasAll = true;
     for (const one of plainCommands(command)) {
-      const { target, sources } = rolesOf(one);
+      const { target, sources } = rolesIn(one);
       for (const key of withTargets ? [...sources, target] : sources) {
         const length = this.#lengths.get(nameOf(key)) ?? this.#ask(key);
         hasAll &&= length.untilMs !== Number.POSITIVE_INFINITY;
@@ -84,9 +86,15 @@ export class KeyLengths {
     for (const one of plainCommands(command)) {
       const { byteCount, keyCount, copyCount, isAny } = GROWTH.of(one);
       if (!isAny) continue;
-      const { target, sources } = rolesOf(one);
+      const { target, sources } = rolesIn(one);
       const [name, growth] = [nameOf(target), writeRow(one.type)?.growth];
-      const copied = sources.reduce((most, key) => Math.max(most, lengthOf(nameOf(key)) ?? this.#valueBytesMax()), 0);
+      const lengths = sources.map((key) => lengthOf(nameOf(key)) ?? this.#valueBytesMax());
+      const copied = storesResult(one)
+        ? Math.min(
+            this.#valueBytesMax(),
+            lengths.reduce((sum, length) => sum + length, 0),
+          )
+        : lengths.reduce((most, length) => Math.max(most, length), 0);
       const [added, before] = [byteCount + (copyCount > 0 ? copied : 0), lengthOf(name)];
       const found = this.#lengths.get(name)?.foundBytes ?? null;
       const held = covered.get(name) ?? (found === null ? null : name.length + found);
@@ -120,6 +128,13 @@ export class KeyLengths {
     if (!this.#read(key.bytes.slice(key.start, key.end), take)) take(null);
     return length;
   }
+}
+
+/** The first key of a command on collections need not be its target, so every key counts as a source. */
+function rolesIn(command: Command): KeyRoles {
+  if (command.type !== CommandType.combineCollections) return rolesOf(command);
+  const { target, sources } = rolesOf(command);
+  return { target, sources: storesResult(command) ? [target, ...sources] : [] };
 }
 
 function add(growth: { -readonly [Name in keyof Growth]: number }, byteCount: number, keyCount: number): void {

@@ -13,6 +13,7 @@ import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import type { Write } from "../api/write.ts";
+import { isCollectionWrite } from "../../keys/collections/writes.ts";
 
 export class LedgerGate {
   readonly #ledgers = new Set<number>();
@@ -40,7 +41,7 @@ export class LedgerGate {
     const isOwn = type === CommandType.addRecord || type === CommandType.restoreRecord;
     if (this.#ledgers.size === 0 || !this.#ledgers.has(bucket)) return isOwn ? NO_LEDGER : null;
     write.putCount = 0;
-    if (type === CommandType.transaction || type === CommandType.restoreRecord) return null;
+    if (type === CommandType.transaction || type === CommandType.restoreRecord || isCollectionWrite(type)) return null;
     const isPlain = type === CommandType.put || type === CommandType.addRecord;
     if ((!isPlain && type !== CommandType.conditionalPut) || write.expiryMs !== 0) return APPEND_ONLY;
     // The retry of a session finds its own key, and must get its first result from the shard.

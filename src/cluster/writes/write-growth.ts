@@ -5,6 +5,8 @@
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
+import { isCollectionWrite } from "../../keys/collections/writes.ts";
+import { collectionGrowth, storesResult } from "./collection-growth.ts";
 
 export interface Growth {
   /** `byteCount` counts the bytes of keys and values. */
@@ -40,7 +42,11 @@ export class WriteGrowth implements Growth {
     const { type, key, value } = command;
     const row = writeRow(type);
     const growth = row?.growth ?? "none";
-    if (growth === "moves" || growth === "copies") {
+    if (isCollectionWrite(type)) {
+      const byteCount = collectionGrowth(command);
+      if (byteCount >= 0) this.#add(key.end - key.start, byteCount);
+      if (byteCount >= 0 && storesResult(command)) this.copyCount += 1;
+    } else if (growth === "moves" || growth === "copies") {
       const { start, end } = rolesOf(command).target;
       // A moved value is in the bucket already, so only its new name counts.
       if (growth === "moves") this.byteCount += end - start;

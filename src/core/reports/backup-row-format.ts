@@ -1,7 +1,7 @@
 /**
  * The rows of a backup. A shard encodes them, and the same bytes end in the backup's files. Any thread.
  *
- *   row    u8 flags: 1 a value (else 2, a deletion), 4 expiry, 8 time
+ *   row    u8 flags: 1 a value (else 2, a deletion), 4 expiry, 8 time; TYPE_BITS (key-types.ts)
  *          blob key, (u64 expiry), (u64 time of the write, in milliseconds), (blob value)
  *
  *   page   rows as a blob, then a flag and, if it is 1, the place of the next page
@@ -9,14 +9,21 @@
  */
 import { ByteReader } from "../bytes/byte-reader.ts";
 import { ByteWriter } from "../bytes/byte-writer.ts";
+import { type CollectionType, keyTypeIn, typeBits, withKeyType } from "../key-types.ts";
 
 const Flag = { value: 1, deletion: 2, expiry: 4, time: 8 } as const;
 const LENGTH_BYTES = 4;
+
+/** The bits of a probe's answer: a shard may have rows of a bucket, and of the pages of its collections. */
+export const HAS_KEYS = 1;
+export const HAS_PAGES = 2;
 
 export interface RowFields {
   readonly key: Uint8Array;
   /** Null: the key is deleted. */
   readonly value: Uint8Array | null;
+  /** Only for a collection. The value is then its head. */
+  readonly keyType?: CollectionType | undefined;
   /** 0: never. */
   readonly expiryMs: number;
   /** 0 except in the archived log. */
@@ -38,8 +45,8 @@ export function isCutRow({ value, expiryMs }: RowFields): boolean {
   return value === null && expiryMs !== 0;
 }
 
-export function encodeRow({ key, value, expiryMs, timeMs }: RowFields, into: ByteWriter): void {
-  const kind = value === null ? Flag.deletion : Flag.value;
+export function encodeRow({ key, value, expiryMs, timeMs, keyType }: RowFields, into: ByteWriter): void {
+  const kind = value === null ? Flag.deletion : Flag.value | typeBits(keyType);
   into.u8(kind | (expiryMs === 0 ? 0 : Flag.expiry) | (timeMs === 0 ? 0 : Flag.time));
   into.blob(key);
   if (expiryMs !== 0) into.u64(expiryMs);
@@ -54,13 +61,14 @@ export function decodeRows(bytes: Uint8Array, source: string): Row[] {
   while (from.remaining > 0) {
     const start = from.offset;
     const flags = from.u8();
-    const kind = flags & ~(Flag.expiry | Flag.time);
+    const keyType = keyTypeIn(flags);
+    const kind = flags & ~(Flag.expiry | Flag.time | typeBits(keyType));
     if (kind !== Flag.value && kind !== Flag.deletion) throw from.invalid(`a row with the flags ${flags}`);
     const key = from.blob();
     const expiryMs = (flags & Flag.expiry) === 0 ? 0 : from.u64();
     const timeMs = (flags & Flag.time) === 0 ? 0 : from.u64();
     const value = kind === Flag.value ? from.blob() : null;
-    rows.push({ key, value, expiryMs, timeMs, bytes: bytes.subarray(start, from.offset) });
+    rows.push(withKeyType({ key, value, expiryMs, timeMs, bytes: bytes.subarray(start, from.offset) }, keyType));
   }
   return rows;
 }

@@ -21,6 +21,7 @@ import { STREAM_GROUP_COMMANDS } from "./streams/group-commands.ts";
 import { STREAM_INFO_COMMANDS } from "./streams/info-commands.ts";
 import { STREAM_READ_COMMANDS } from "./streams/read-commands.ts";
 import type { KeyVersions } from "./versions.ts";
+import { notIn } from "./only-strings.ts";
 
 // biome-ignore format: one family in each line
 export const COLLECTION_COMMANDS: readonly CollectionCommand[] = [
@@ -52,6 +53,10 @@ export function isWrite({ flags }: CollectionCommand): boolean {
   return flags.startsWith("write") || flags.includes(" write");
 }
 
+export function rowOfCall(encoded: ByteRange): CollectionCommand | undefined {
+  return BY_NUMBER.get(callNumber(encoded))?.row;
+}
+
 /** Null if the bytes are invalid. */
 export function decodeCall(encoded: ByteRange): Call | null {
   const known = BY_NUMBER.get(callNumber(encoded));
@@ -68,6 +73,8 @@ export function callKeys(encoded: ByteRange): Uint8Array[] {
 /** Result: reply, or an error, and then nothing has changed. Damage and missing pages are thrown. */
 export function runCall(versions: KeyVersions, call: Call | null): Result {
   if (call === null) return NO_CALL;
+  const bucket = versions.onlyStrings?.() ?? null;
+  if (bucket !== null && isWrite(call.row)) return notIn(bucket, nameOf(call.row).replace("|", " ").toUpperCase());
   try {
     const keys = new Keyspace(versions);
     const reply = call.row.run(keys, call.args);

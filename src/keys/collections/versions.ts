@@ -1,6 +1,7 @@
 /** The state below a command on collections. Types only. */
 import type { Pages } from "../../record/collections/page-format.ts";
 import type { CollectionKind } from "../../record/version.ts";
+import type { OnlyStrings } from "./only-strings.ts";
 
 /** A collection between commands. */
 export interface StoredCollection {
@@ -27,6 +28,8 @@ export interface KeyVersions {
   versionOf(key: string): KeyVersion | null;
   /** A stored page, with its revision, from the shard of the key. */
   page(key: string, id: string, number: number): string | null;
+  /** Absent for a read. */
+  onlyStrings?(): OnlyStrings | null;
   stringOf(key: string): Uint8Array;
   /** A null value removes the key. */
   change(key: string, value: StoredCollection | Uint8Array | null, expiryMs: number, events: string): void;

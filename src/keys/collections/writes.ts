@@ -12,6 +12,7 @@ import { ALWAYS, invalid, type KeyRoles, NEVER, type WriteRow } from "../command
 import type { SeveralKeysContext } from "../key-context.ts";
 import type { CollectionCommand } from "./command.ts";
 import { callKeys, decodeCall, runCall } from "./commands.ts";
+import { RESTORE_WRITE } from "./restoring.ts";
 
 // biome-ignore format: a table
 const COMMON = {
@@ -28,9 +29,11 @@ export const COLLECTION_WRITES: readonly WriteRow[] = [
     answersValue: ALWAYS, apply: applyCall },
   { ...COMMON, number: CommandType.combineCollections, place: "transaction", keys: rolesOfCall, growth: "appends",
     answersValue: ALWAYS, apply: applyCall },
-  // The transaction has a condition on the head that the patch was made from, unless it replaces the key. Result: ok.
+  // The transaction has a condition on the head that the patch was made from, unless it replaces the key.
+  // MODIFIER_XX tells quotas that the key does not grow. Result: ok.
   { ...COMMON, number: CommandType.patch, place: "transaction", keys: "own", growth: "appends", reads: "nothing",
     answersValue: NEVER, apply: applyPatch },
+  RESTORE_WRITE,
 ];
 
 /** The type under which a writing row is logged. */
@@ -40,7 +43,7 @@ export function logTypeOf({ flags }: CollectionCommand, keyCount: number): Comma
 }
 
 export function isCollectionWrite(type: number): boolean {
-  return type >= CommandType.growCollection && type <= CommandType.patch;
+  return type >= CommandType.growCollection && type <= CommandType.restoreCollection;
 }
 
 /** Every key is locked for writing, so the roles do not matter. */

@@ -90,9 +90,27 @@ export function decodeKeptResult(value: Uint8Array): KeptResult {
  */
 export const SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + TTL_BYTES;
 
-/** A longer result is not kept. A retry then learns only that the command was executed. */
+/**
+ * A longer result is not kept, unless `longResultBytes` says so. A retry then learns only that the command was
+ * executed.
+ */
 export const RESULT_BYTES_MAX = 4096;
 export const NOT_KEPT_TEXT = "the command was carried out; its result was too large to be kept";
+
+/**
+ * The members that a pop has removed exist nowhere else. So a result with the reply of a command on collections is kept
+ * whole if it takes at most `spareBytes`, which its writes leave of the limit. Returns its length then, and otherwise
+ * 0.
+ */
+export function longResultBytes(result: Result, spareBytes: number): number {
+  const byteCount = hasReply(result) ? encodeKeptResult({ sequence: 0, result }).length : 0;
+  return byteCount > RESULT_BYTES_MAX && byteCount <= spareBytes ? byteCount : 0;
+}
+
+function hasReply(result: Result): boolean {
+  if (result.kind === "results") return result.results.some(hasReply);
+  return result.kind === "written" ? hasReply(result.result) : result.kind === "reply";
+}
 
 /** The result, or the error that a session keeps in its place. */
 export function keptForm(result: Result): Result {

@@ -13,6 +13,7 @@ import { stampNumber } from "../../core/stamp.ts";
 import type { EntriesResult, Result, ScanEntry, ErrorResult } from "../../record/result.ts";
 import type { ScanReplyEntry } from "../../wire/binary-messages.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
+import { withKeyType } from "../../core/key-types.ts";
 
 const PAGE_ENTRIES = 512;
 const PAGE_ENTRIES_MAX = 10_000;
@@ -161,22 +162,17 @@ export class ScanStream implements Waiter {
 
 const NOTHING: EntriesResult = { kind: "entries", entries: [], isCut: false };
 
-function withoutVersion({ key, expiryMs, value }: ScanEntry): ScanReplyEntry {
-  return { key, expiryMs, value };
+function withoutVersion({ key, expiryMs, value, keyType }: ScanEntry): ScanReplyEntry {
+  return withKeyType({ key, expiryMs, value }, keyType);
 }
 
 /** Copies the entry, because the result is valid only during the call. */
-export function detached({ key, expiryMs, value }: ScanReplyEntry): ScanReplyEntry {
-  return { key: key.slice(), expiryMs, value: value.slice() };
+export function detached({ key, expiryMs, value, keyType }: ScanReplyEntry): ScanReplyEntry {
+  return withKeyType({ key: key.slice(), expiryMs, value: value.slice() }, keyType);
 }
 
 /** The same for an entry of the past, which has a version. */
-export function replyEntry({ key, expiryMs, value, stamp, change = null }: ScanEntry): ScanReplyEntry {
-  return {
-    key: key.slice(),
-    expiryMs,
-    value: value.slice(),
-    version: stamp === undefined ? 0n : stampNumber(stamp),
-    change,
-  };
+export function replyEntry(entry: ScanEntry): ScanReplyEntry {
+  const { stamp, change = null } = entry;
+  return Object.assign(detached(entry), { version: stamp === undefined ? 0n : stampNumber(stamp), change });
 }

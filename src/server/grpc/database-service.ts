@@ -53,6 +53,7 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
         ...change,
         value: value ?? undefined,
         previous: previous ?? undefined,
+        keyType: change.keyType ?? "",
         expiresAtMs: BigInt(expiryMs),
       }));
       yield { changes, token: page.token };

@@ -49,8 +49,8 @@ export function findMethods(callerOf: (context: HandlerContext) => Caller): Meth
   };
 }
 
-export function entryMessage({ key, value, expiryMs }: ScanReplyEntry) {
-  return { key, value, expiresAtMs: BigInt(expiryMs) };
+export function entryMessage({ key, value, expiryMs, keyType }: ScanReplyEntry) {
+  return { key, value, expiresAtMs: BigInt(expiryMs), keyType: keyType ?? "" };
 }
 
 /** An empty field stands for an option that is not given. */

@@ -42,6 +42,7 @@ import type { CommandContext } from "../command-context.ts";
 import { ShardIterator } from "../reads/shard-iterator.ts";
 import { keyRange } from "../store/key-range.ts";
 import { readLocked } from "./locked-reads.ts";
+import { longResultBytes } from "../../record/system/session-format.ts";
 
 const EPOCH_BYTES = 4;
 /** One for the thread. */
@@ -119,6 +120,8 @@ function applyDecideCommit(context: CommandContext): Result | null {
   const stamp = isAtLocks(command) ? lastLock : stampOf(command);
   const others = parts.map((part, number) => (number === 0 ? { shard: part.shard, writes: [] } : part));
   const record = parts.length > 1 ? encodeDecision({ sequence, stream, stamp, parts: others }, null) : null;
+  // The coordinator has limited the outcome.
+  if (outcome !== null) context.longResultBytes = longResultBytes(outcome, Number.POSITIVE_INFINITY);
   if (!writePart(context, lock, parts[0]?.writes ?? null, stamp, record)) return null;
   if (outcome !== null && (command.flags & FLAG_SESSION) !== 0) keepOutcome(context, outcome);
   return committedAt(stamp);
@@ -169,7 +172,7 @@ function writePart(
       locked !== undefined && (!context.fences.has(locked.bucket) || context.store.pins.holdsFenced(locked.bucket))
     );
   });
-  let byteCount = recordKey.length + (record?.length ?? 0) + OUTCOME_BYTES_MAX;
+  let byteCount = recordKey.length + (record?.length ?? 0) + OUTCOME_BYTES_MAX + context.longResultBytes;
   let pageCount = 0;
   for (const { position, value, cause } of writes) {
     byteCount += lengthOf(lock.keys[position]!) + lengthOf(value);

@@ -96,11 +96,14 @@ export function hasRoomForOnce(context: CommandContext): boolean {
 /** Stores the result and extends the session. The caller has checked the room. */
 export function keepOutcome(context: CommandContext, result: Result): void {
   const { sessionId, sequence } = context.command;
+  const { nowMs, longResultBytes } = context;
   const time = timeOf(context);
   if (time === null) return;
-  const { nowMs } = context;
   const whole = encodeKeptResult({ sequence, result });
-  const kept = whole.length > RESULT_BYTES_MAX ? encodeKeptResult({ sequence, result: keptForm(result) }) : whole;
+  const kept =
+    whole.length > RESULT_BYTES_MAX + longResultBytes
+      ? encodeKeptResult({ sequence, result: keptForm(result) })
+      : whole;
   context.set(SESSION_BUCKET, resultKey(sessionId, sequence), kept, nowMs + 2 * time.ttlMs);
   if (time.expiryMs - nowMs > time.ttlMs / 2) return;
   context.set(SESSION_BUCKET, sessionKey(sessionId), encodeSessionTtl(time.ttlMs), nowMs + time.ttlMs);

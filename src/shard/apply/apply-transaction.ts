@@ -16,6 +16,7 @@ import { errorResult, OK, type Result } from "../../record/result.ts";
 import { type EncodedTransaction, transactionIn } from "../../record/transaction-format.ts";
 import { OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
 import type { CommandContext } from "../command-context.ts";
+import { longResultBytes } from "../../record/system/session-format.ts";
 
 /** One of each for the thread. */
 const AHEAD = new KeysAhead();
@@ -59,6 +60,8 @@ export function applyOnCollection(context: CommandContext): Result | null {
 function writeChanges(context: CommandContext, { changes }: Evaluation, result: Result): Result | null {
   if (result.kind === "error") return result;
   const { versions } = changes;
+  if ((context.command.flags & FLAG_SESSION) !== 0 && versions.size > 0)
+    context.longResultBytes = longResultBytes(result, context.valueBytesMax - changes.byteCount);
   let pageCount = 0;
   for (const { collection } of versions.values()) pageCount += collection?.pages?.size ?? 0;
   const byteCount = changes.byteCount + pageCount * (KEY_OVERHEAD_BYTES - PAGE_OVERHEAD_BYTES + PAGE_KEY_BYTES);
@@ -120,7 +123,8 @@ function applyPuts(context: CommandContext, { commands, hashes, byteCount }: Pla
  */
 function writeTogether(context: CommandContext, byteCount: number, count: number, writeAll: () => void): boolean {
   const isOnce = (context.command.flags & FLAG_SESSION) !== 0;
-  const neededBytes = byteCount - count * KEY_OVERHEAD_BYTES + (isOnce ? OUTCOME_BYTES_MAX : 0);
+  const neededBytes =
+    byteCount - count * KEY_OVERHEAD_BYTES + (isOnce ? OUTCOME_BYTES_MAX + context.longResultBytes : 0);
   if (!context.hasRoom(neededBytes, count + (isOnce ? OUTCOME_VERSIONS_MAX : 0))) return false;
   if (count > 1) context.store.insertTogether(writeAll);
   else writeAll();

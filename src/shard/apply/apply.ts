@@ -74,6 +74,8 @@ import { ShardIndexes } from "../indexes/shard-indexes.ts";
 import { ShardIntegrity } from "../integrity/shard-integrity.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
 import { applyChangeSchema } from "./apply-schema.ts";
+import { noteRefusedPages } from "../page-damage.ts";
+import { applyDropPages } from "./apply-garbage.ts";
 
 const YES = (): boolean => true;
 
@@ -209,6 +211,7 @@ export class Applier {
     const context = this.#context;
     const { type, bucket, flags } = context.command;
     const isOnce = (flags & FLAG_SESSION) !== 0 && bucket !== SESSION_BUCKET && bucket !== SYSTEM_BUCKET;
+    context.longResultBytes = 0;
     const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
     if (result === null) return false;
     if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
@@ -267,6 +270,7 @@ export class Applier {
         throw cause;
       // The damage may lie in records or entries, so no damaged file covers the key that other replicas have written.
       if ((isLedger || hasUnique) && !this.onUndecided(bucket, [command.key()])) throw cause;
+      if (!noteRefusedPages(this.#context, this)) throw cause;
       this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
     }
@@ -293,6 +297,7 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   setBucket: applySetBucket,
   pinMoment: applyPinMoment,
   renewPins: applyRenewPins,
+  dropPages: applyDropPages,
   foundCluster: applyFoundCluster,
   admitMember: applyAdmitMember,
   retireMember: applyRetireMember,

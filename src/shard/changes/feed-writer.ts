@@ -24,7 +24,7 @@ import {
   HEAD_KEY,
   timerKey,
 } from "../../record/feed-format.ts";
-import { isVisible, VersionKind } from "../../record/version.ts";
+import { isCollection, isVisible, keyTypeOf, VersionKind } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Companion, CompanionSteps, CompanionWrites } from "../companion-writes.ts";
 import type { ShardVersion } from "../store/open-versions.ts";
@@ -45,6 +45,8 @@ interface TouchedKey {
   /** False once it is known to have none. */
   mayHaveTimer: boolean;
 }
+
+type OldValue = Pick<Change, "previous" | "keyType">;
 
 export class FeedWriter implements Companion {
   readonly kind = COMPANIONS.feed;
@@ -125,21 +127,26 @@ export class FeedWriter implements Companion {
     const { key, version } = touched;
     const { stampHigh, stampLow } = version ?? command;
     const isFound = version !== null && store.find(bucket, key, 0, key.length, version.keyHash);
-    let previous = isFound && isVisible(store.kind, store.expiryMs, nowMs) ? this.#context.presentValue() : null;
-    touched.mayHaveTimer = previous === null || store.expiryMs !== 0;
-    const expired = previous === null ? this.#expiredValue(bucket, setting, touched) : null;
+    let old = isFound && isVisible(store.kind, store.expiryMs, nowMs) ? this.#foundValue() : null;
+    touched.mayHaveTimer = old === null || store.expiryMs !== 0;
+    const expired = old === null ? this.#expiredValue(bucket, setting, touched) : null;
     const changes: Change[] = [];
+    const common = { isApart: false, stampHigh, stampLow, key };
     // A two-phase commit takes effect before it is applied. A value that has expired in between was replaced in time.
     if (expired !== null && isAtLocks(command) && expired.expiryMs > stampMilliseconds(stampHigh, stampLow)) {
-      previous = expired.previous;
-    } else if (expired !== null) {
-      changes.push({ type: "expire", isApart: false, stampHigh, stampLow, key, value: null, ...expired });
-    }
-    const value = version === null || version.kind === VersionKind.tombstone ? null : version.valueBytes;
-    if (version === null || (value === null && previous === null)) return changes;
-    const type = value === null ? "delete" : "put";
-    changes.push({ type, isApart: false, stampHigh, stampLow, expiryMs: version.expiryMs, key, value, previous });
+      old = expired;
+    } else if (expired !== null) changes.push({ type: "expire", ...common, value: null, ...expired });
+    if (version === null) return changes;
+    if (version.kind !== VersionKind.tombstone) {
+      const [value, previous, keyType] = [shownValue(version), old?.previous ?? null, keyTypeOf(version.kind)];
+      changes.push({ type: "put", ...common, expiryMs: version.expiryMs, value, previous, keyType });
+    } else if (old !== null) changes.push({ type: "delete", ...common, ...old, expiryMs: 0, value: null });
     return changes;
+  }
+
+  #foundValue(): OldValue {
+    const keyType = keyTypeOf(this.#context.store.kind);
+    return { keyType, previous: keyType === undefined ? this.#context.presentValue() : null };
   }
 
   /** The key's last value, if it has expired and its timer still keeps it. */
@@ -147,14 +154,16 @@ export class FeedWriter implements Companion {
     bucket: number,
     { changesSince: since }: ShardSettings,
     touched: TouchedKey,
-  ): Pick<Change, "expiryMs" | "previous"> | null {
+  ): (OldValue & Pick<Change, "expiryMs">) | null {
     const { store, nowMs } = this.#context;
     const timer = findInFeed(store, bucket, timerKey(touched.key), nowMs);
     touched.mayHaveTimer = timer !== null;
     // The key of an older timer may have been written while the feed was off.
     if (timer === null || compareStamps(store.stampHigh, store.stampLow, since.high, since.low) < 0) return null;
     const expiryMs = timer.u64();
-    return expiryMs > nowMs ? null : { expiryMs, previous: timer.raw(timer.remaining).slice() };
+    const keyType = keyTypeOf(store.kind);
+    const previous = (): Uint8Array | null => (keyType === undefined ? timer.raw(timer.remaining).slice() : null);
+    return expiryMs > nowMs ? null : { expiryMs, keyType, previous: previous() };
   }
 
   /** The timer itself is written last, because a replay finds the old entry of the order through it. */
@@ -175,14 +184,18 @@ export class FeedWriter implements Companion {
     this.#timers.added(bucket, due);
     this.#bytes.reset();
     this.#bytes.u64(newMs);
-    this.#bytes.raw(version.valueBytes);
-    while (!this.#put(bucket, name, this.#bytes.written(), endMs)) yield;
+    this.#bytes.raw(shownValue(version));
+    while (!this.#put(bucket, name, this.#bytes.written(), endMs, version.kind)) yield;
     this.#bytes.reset(KEPT_BYTES_MAX);
   }
 
-  #put(bucket: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number): boolean {
-    return this.#writes.writeAhead(companionId(this.kind, bucket), key, value, expiryMs);
+  #put(bucket: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number, kind?: VersionKind): boolean {
+    return this.#writes.writeAhead(companionId(this.kind, bucket), key, value, expiryMs, kind);
   }
+}
+
+function shownValue({ kind, valueBytes }: ShardVersion): Uint8Array {
+  return isCollection(kind) ? EMPTY_BYTES : valueBytes;
 }
 
 function touchedKey(version: ShardVersion): TouchedKey {

@@ -33,6 +33,7 @@ import { compactionRatio, flushRatio, Instalments, type Pressure, writeDelayMicr
 import { keepingRule } from "../store/keeping-rule.ts";
 import type { ShardEnvironment, ShardOptions } from "../shard-options.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import { PAGE_BYTES } from "../../keys/collections/balance.ts";
 
 const DISK_FULL_RETRY_MS = 1000;
 /** Steps of a flush that the writer waits for, before requests have their turn. */
@@ -312,8 +313,11 @@ export class Maintenance {
   }
 
   #freezeWhatIsDue(): void {
+    // The space of deleted pages returns only when their tombstones are in a table.
+    const freesMuch = this.#store.pages.droppedCount * PAGE_BYTES > this.#store.active.bytesMax / 4;
     const isLong = this.#logPosition - this.#activeFrom > this.#replayBytesMax || this.#events.wantsLogBack();
-    if ((isLong && this.#frozen.length === 0) || this.#ageAtMs <= this.#clock.monotonicMs()) this.freeze();
+    if (((isLong || freesMuch) && this.#frozen.length === 0) || this.#ageAtMs <= this.#clock.monotonicMs())
+      this.freeze();
     for (const request of this.#requests) {
       if (request.throughArena !== null) continue;
       if (this.#store.active.entryCount > 0 && !this.freeze()) return;

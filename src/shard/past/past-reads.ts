@@ -4,17 +4,29 @@
  */
 import { PAST_PAGE, type PastEntry, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { unreachable } from "../../core/assert.ts";
-import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { isAbove, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
-import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
-import { isVisible, leapAtTimes, type VersionCursor } from "../../record/version.ts";
+import { errorResult, NIL, OK, type Result, stampedResult } from "../../record/result.ts";
+import {
+  type FoundVersion,
+  isCollection,
+  isVisible,
+  keyTypeOf,
+  kindOfType,
+  leapAtTimes,
+  type VersionCursor,
+} from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
 import { FENCED, type Fences } from "../store/fences.ts";
 import { keyRange } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { VersionWalk } from "./version-walk.ts";
+import { withKeyType } from "../../core/key-types.ts";
+import { pageSpaceOf } from "../../core/companions.ts";
+import { describe, readCollection } from "../../keys/collections/reading.ts";
+import { pageKey } from "../../record/collections/page-format.ts";
 
 /** Moves of the cursor after which a step takes no further key: about a millisecond. */
 const STEP_COST = 4096;
@@ -31,10 +43,13 @@ const NO_HISTORY = errorResult("HISTORY_GONE", "the bucket keeps no history; giv
 const NOT_REACHED = errorResult("UNAVAILABLE", "the shard's log has not reached that moment");
 
 type Query<Kind> = Extract<PastQuery, { readonly kind: Kind }>;
+type Point = Pick<Query<"get">, "stamp" | "isPinned">;
+type Found = Omit<FoundVersion, "origin" | "value">;
 
 export interface ReadState {
   readonly store: VersionStore;
   readonly fences: Fences;
+  readonly valueBytesMax: number;
   readonly applied: Stamp;
   /** Not before the applied stamp. */
   readonly nowMs: number;
@@ -49,7 +64,9 @@ export function answerPast(state: ReadState, bucket: number, query: PastQuery): 
     case "reach":
       return { kind: "written", stampHigh: applied.high, stampLow: applied.low, result: OK };
     case "get":
-      return query.isPinned ? getPinned(store, bucket, query) : getInHistory(store, bucket, query);
+      return get(store, bucket, query.key, query, query.metadataOnly);
+    case "call":
+      return call(state, bucket, query);
     case "scan":
       return pageResult(scan(store, bucket, query));
     case "count":
@@ -77,27 +94,36 @@ function refusalOf({ store, fences, applied, nowMs }: ReadState, bucket: number,
   return query.kind !== "reach" && isAbove(query.stamp, applied) ? NOT_REACHED : null;
 }
 
-function getPinned(store: VersionStore, bucket: number, { key, stamp, metadataOnly }: Query<"get">): Result {
-  const isFound = store.findAsOf(bucket, key, murmur3(key, 0, key.length, bucket), stamp);
-  if (!isFound || !isVisibleAt(store, stamp)) return NIL;
-  const { stampHigh, stampLow, expiryMs, valueStart, valueEnd } = store;
-  const value = metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(valueStart, valueEnd);
-  return { kind: "stamped", stampHigh, stampLow, expiryMs, valueBytes: valueEnd - valueStart, value };
+/** A collection comes with its head. */
+function get(store: VersionStore, bucket: number, key: Uint8Array, point: Point, metadataOnly: boolean): Result {
+  const found = versionAt(store, bucket, key, point);
+  if (found === null) return NIL;
+  if (isCollection(found.kind)) return describe(found, metadataOnly);
+  return stampedResult(found, metadataOnly ? EMPTY_BYTES : found.valueBytes.slice(found.valueStart, found.valueEnd));
 }
 
-/** A look-up would not notice that versions have been cut off, so this walks. */
-function getInHistory(store: VersionStore, bucket: number, { key, stamp, metadataOnly }: Query<"get">): Result {
-  using walk = walkOfKey(store, bucket, key);
-  if (!walk.nextKey() || !walk.descendTo(stamp, false) || !isVisibleAt(walk.cursor, stamp)) return NIL;
-  const { stampHigh, stampLow, expiryMs, value } = walk.cursor;
-  return {
-    kind: "stamped",
-    stampHigh,
-    stampLow,
-    expiryMs,
-    valueBytes: value.length,
-    value: metadataOnly ? EMPTY_BYTES : value.slice(),
+/** Pages have the stamp of the head that wrote them, and are kept as long as the bucket's keys. */
+function call({ store, valueBytesMax }: ReadState, bucket: number, query: Query<"call">): Result {
+  const found = versionAt(store, bucket, query.key, query);
+  if (found === null || !isCollection(found.kind)) return get(store, bucket, query.key, query, false);
+  const page = (_key: string, id: string, number: number): string | null => {
+    const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), query);
+    return stored && byteString(stored.valueBytes, stored.valueStart, stored.valueEnd);
   };
+  const pages = { clockMs: stampMs(query.stamp), valueBytesMax, page };
+  return readCollection(found, { metadataOnly: false, query: query.call }, pages);
+}
+
+/** The visible version, valid until the next look-up. A look-up would not notice a cut history, so that is walked. */
+function versionAt(store: VersionStore, bucket: number, key: Uint8Array, { stamp, isPinned }: Point): Found | null {
+  if (isPinned) {
+    const isFound = store.findAsOf(bucket, key, murmur3(key, 0, key.length, bucket), stamp);
+    return isFound && isVisibleAt(store, stamp) ? store : null;
+  }
+  using walk = walkOfKey(store, bucket, key);
+  if (!walk.nextKey() || !walk.descendTo(stamp, false) || !isVisibleAt(walk.cursor, stamp)) return null;
+  const { kind, stampHigh, stampLow, expiryMs, value } = walk.cursor;
+  return { kind, stampHigh, stampLow, expiryMs, valueBytes: value, valueStart: 0, valueEnd: value.length };
 }
 
 function scan(store: VersionStore, bucket: number, query: Query<"scan">): PastPage {
@@ -124,10 +150,13 @@ function difference(walk: VersionWalk, from: Stamp, to: Stamp, keysOnly: boolean
   const isThere = isVisibleAt(cursor, to);
   if (isThere && !isAbove(stampOf(cursor), from)) return null;
   const after = isThere ? entryAt(walk, false) : removalAt(walk);
+  // Every change of a collection changes its head.
+  const value = after.keyType === undefined ? after.value : cursor.value.slice();
   const wasThere = walk.descendTo(from, false) && isVisibleAt(cursor, from);
-  if (!isThere) return wasThere ? after : null;
-  walk.cost += after.value.length / MOVE_BYTES;
-  if (wasThere && cursor.expiryMs === after.expiryMs && equalBytes(cursor.value, after.value)) return null;
+  if (!isThere) return wasThere ? withKeyType(after, keyTypeOf(cursor.kind)) : null;
+  walk.cost += value.length / MOVE_BYTES;
+  const isAlike = wasThere && cursor.kind === kindOfType(after.keyType) && cursor.expiryMs === after.expiryMs;
+  if (isAlike && equalBytes(cursor.value, value)) return null;
   return { ...after, value: keysOnly ? EMPTY_BYTES : after.value, change: wasThere ? "changed" : "added" };
 }
 
@@ -198,8 +227,9 @@ function isVisibleAt({ kind, expiryMs }: Pick<VersionCursor, "kind" | "expiryMs"
 }
 
 function entryAt({ key, cursor }: VersionWalk, keysOnly: boolean): PastEntry {
-  const value = keysOnly ? EMPTY_BYTES : (cursor.copyValue?.() ?? cursor.value.slice());
-  return { key, expiryMs: cursor.expiryMs, value, stamp: stampOf(cursor), change: null };
+  const keyType = keyTypeOf(cursor.kind);
+  const value = keysOnly || keyType !== undefined ? EMPTY_BYTES : (cursor.copyValue?.() ?? cursor.value.slice());
+  return withKeyType({ key, expiryMs: cursor.expiryMs, value, stamp: stampOf(cursor), change: null }, keyType);
 }
 
 function removalAt({ key, cursor }: VersionWalk): PastEntry {

@@ -4,8 +4,15 @@
  * roles are read: the keys that sign tokens never leave the cluster. Shard thread.
  */
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
-import { companionKindOf } from "../../core/companions.ts";
-import { beginPage, encodeRow, endPage, type RowPlace } from "../../core/reports/backup-row-format.ts";
+import { companionKindOf, pageSpaceOf } from "../../core/companions.ts";
+import {
+  beginPage,
+  encodeRow,
+  endPage,
+  HAS_KEYS,
+  HAS_PAGES,
+  type RowPlace,
+} from "../../core/reports/backup-row-format.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes, text } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -18,8 +25,8 @@ import {
   stampMs,
   ZERO_STAMP,
 } from "../../core/stamp.ts";
-import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
-import { isVisible, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
+import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
+import { isVisible, keyTypeOf, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
 import { LedgerReader } from "../integrity/ledger-reader.ts";
 import { ledgerPage } from "./ledger-backup.ts";
@@ -42,16 +49,24 @@ export function answerBackupRead(store: VersionStore, read: BackupRead, nowMs: n
   if (!pins.has(stamp, nowMs) || (since !== null && !pins.keepsFrom(since, nowMs))) return PIN_GONE;
   if (companionKindOf(bucket)?.isData === false) return NOT_DATA;
   store.undecided.checkBucket(bucket);
-  using cursor = store.cursor({ bucket, prefix: EMPTY_BYTES, newerThan: since ?? ZERO_STAMP });
   if (read.bytesMax === 0) {
-    cursor.seek(bucket, EMPTY_BYTES);
-    return cursor.valid && cursor.bucket === bucket ? OK : NIL;
+    if (store.pages.mayExist && mayHaveRows(store, pageSpaceOf(bucket), since))
+      return integerResult(HAS_KEYS | HAS_PAGES);
+    return mayHaveRows(store, bucket, since) ? OK : NIL;
   }
+  using cursor = store.cursor({ bucket, prefix: EMPTY_BYTES, newerThan: since ?? ZERO_STAMP });
   if (store.settings.of(bucket)?.more.integrity === "ledger")
     return { kind: "bytes", bytes: ledgerPage(new LedgerReader(store, bucket), read) };
   const page = beginPage();
   const next = new PageWalk(cursor, read, page).run();
   return { kind: "bytes", bytes: endPage(page, next) };
+}
+
+function mayHaveRows(store: VersionStore, bucket: number, since: Stamp | null): boolean {
+  store.undecided.checkBucket(bucket);
+  using cursor = store.cursor({ bucket, prefix: EMPTY_BYTES, newerThan: since ?? ZERO_STAMP });
+  cursor.seek(bucket, EMPTY_BYTES);
+  return cursor.valid && cursor.bucket === bucket;
 }
 
 class PageWalk {
@@ -121,7 +136,10 @@ class PageWalk {
   #take(timeMs: number): void {
     const cursor = this.#cursor;
     const value = cursor.kind === VersionKind.tombstone ? null : cursor.value;
-    encodeRow({ key: this.#key, value, expiryMs: cursor.expiryMs, timeMs }, this.#page);
+    encodeRow(
+      { key: this.#key, value, expiryMs: cursor.expiryMs, timeMs, keyType: keyTypeOf(cursor.kind) },
+      this.#page,
+    );
   }
 
   #move(): void {

@@ -19,6 +19,7 @@ import type { Recovered } from "../recovery.ts";
 import { ShardIterator } from "./shard-iterator.ts";
 import type { HeldReadPoint, ReadPoint } from "../store/read-points.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { withKeyType } from "../../core/key-types.ts";
 
 /** This many removed keys in a row count as one entry of a page, which bounds the time that a page takes. */
 const PASSED_MAX = 16;
@@ -108,7 +109,8 @@ export function readPage(
       const iterator = iterators[shard]!;
       if (iterator.valid) {
         const value = keysOnly ? EMPTY_BYTES : iterator.copyValue();
-        entries.push({ key: copyOfKey(iterator.key), expiryMs: iterator.expiryMs, value, isOwned: true });
+        const entry = { key: copyOfKey(iterator.key), expiryMs: iterator.expiryMs, value, isOwned: true } as const;
+        entries.push(withKeyType(entry, iterator.keyType));
         byteCount += iterator.key.length + value.length;
       }
       if (count >= entriesMax || byteCount >= PAGE_BYTES)

@@ -15,6 +15,7 @@ import { answerPast } from "../past/past-reads.ts";
 import { answerRead } from "./reads.ts";
 import type { Recovered } from "../recovery.ts";
 import { estimateKeys } from "./key-estimate.ts";
+import { findGarbage } from "./garbage-walk.ts";
 
 /** A read that needs several steps. Each returns the answer, a walk that replaces this one, or null for more. */
 interface Walk {
@@ -110,13 +111,15 @@ export class ReadRequests {
   #read(read: Exclude<ReadRequest, IndexRead>, nowMs: number): Result | Walk {
     const { store, context, applier } = this.#parts;
     if (read.type === "integrity") return applier.integrity.answer(read);
+    if (read.type === "garbage") return findGarbage(context, read);
     if (read.type === "estimate") {
       const steps = estimateKeys(store, read.buckets, nowMs);
       const walk: Walk = { step: () => steps.next().value ?? null };
       return walk.step() ?? walk;
     }
     if (read.type !== "past") return answerRead(store, read, nowMs, context.valueBytesMax);
-    return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
+    const { fences, valueBytesMax } = context;
+    return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }
 
   #run(requestId: number, read: () => Result | Walk): void {

@@ -36,7 +36,7 @@ type PageRequest = Extract<ReadRequest, { type: "page" }>;
 
 export function answerRead(
   store: VersionStore,
-  read: Exclude<ReadRequest, { type: "past" | "integrity" | "index" | "estimate" }>,
+  read: Exclude<ReadRequest, { type: "past" | "integrity" | "index" | "estimate" | "garbage" }>,
   nowMs: number,
   valueBytesMax = ANY_VALUE_BYTES,
 ): Result | ScanWalk {

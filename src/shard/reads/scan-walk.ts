@@ -12,6 +12,7 @@ import { keyRange } from "../store/key-range.ts";
 import { ShardIterator } from "./shard-iterator.ts";
 import type { HeldReadPoint } from "../store/read-points.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import { withKeyType } from "../../core/key-types.ts";
 
 /** Removed keys that one step passes: about a millisecond. */
 const PASSED_MAX = 4096;
@@ -112,7 +113,8 @@ export class ScanWalk {
       this.#byteCount += iterator.key.length + value.length;
       const isFull = this.#entries.length >= entriesMax || this.#byteCount > bytesMax;
       if (this.#entries.length > 0 && isFull) return false;
-      this.#entries.push({ key: iterator.key.slice(), expiryMs: iterator.expiryMs, value: value.slice() });
+      const entry = { key: iterator.key.slice(), expiryMs: iterator.expiryMs, value: value.slice() };
+      this.#entries.push(withKeyType(entry, iterator.keyType));
       if (isReverse) iterator.previous();
       else iterator.next();
     }

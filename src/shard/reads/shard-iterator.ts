@@ -14,10 +14,11 @@
 import { assert } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
-import { isVisible, leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
+import { isVisible, keyTypeOf, leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
 import { type KeyRange, successorOf } from "../store/key-range.ts";
 import type { ReadPoint } from "../store/read-points.ts";
 import type { StoreState, VersionStore } from "../store/version-store.ts";
+import type { CollectionType } from "../../core/key-types.ts";
 
 /** Versions of one key that are passed one by one before the cursor seeks past them. */
 const NEIGHBOURS_MAX = 8;
@@ -25,6 +26,8 @@ const NEIGHBOURS_MAX = 8;
 export class ShardIterator implements Disposable {
   /** Whether it is at a key. */
   valid = false;
+  /** Only at a collection. Its head is never shown, so the value is empty. */
+  keyType: CollectionType | undefined;
   expiryMs = 0;
   stampHigh = 0;
   stampLow = 0;
@@ -79,10 +82,11 @@ export class ShardIterator implements Disposable {
   }
 
   get value(): Uint8Array {
-    return this.#value ?? this.#cursor.value;
+    return this.keyType === undefined ? (this.#value ?? this.#cursor.value) : EMPTY_BYTES;
   }
 
   copyValue(): Uint8Array {
+    if (this.keyType !== undefined) return EMPTY_BYTES;
     return this.#value?.slice() ?? this.#cursor.copyValue?.() ?? this.value.slice();
   }
 
@@ -264,6 +268,7 @@ export class ShardIterator implements Disposable {
 
   #takeVersion(): void {
     const cursor = this.#cursor;
+    this.keyType = keyTypeOf(cursor.kind);
     this.expiryMs = cursor.expiryMs;
     this.stampHigh = cursor.stampHigh;
     this.stampLow = cursor.stampLow;

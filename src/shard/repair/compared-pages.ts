@@ -28,10 +28,11 @@ import {
   type PagePart,
   partOf,
 } from "../../record/system/compare-format.ts";
-import { isVisible, type VersionCursor } from "../../record/version.ts";
+import { isCollection, isVisible, type VersionCursor } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
 import { successorOf } from "../store/key-range.ts";
+import { noteDifferentPages } from "../page-damage.ts";
 
 /** The limits of a page, which keep it to one or two milliseconds. */
 const KEYS_MAX = 1024;
@@ -91,6 +92,7 @@ export class ComparedPages {
     const page = this.find(index, id);
     if (page === null || equalBytes(partOf(page, bucket).sum, sum)) return OK;
     if (!this.#damage.onUndecided(bucket, [low, high], DIFFERENT)) return OK;
+    noteDifferentPages(this.#context.store, bucket, this.#damage, DIFFERENT);
     // The companions were computed from the wrong keys, so one repair replaces them too.
     const cause = caught(() => this.#context.store.undecided.checkBucket(bucket));
     if (cause instanceof EnvelopeError) this.#companions.damaged(owningBucket(bucket), cause);
@@ -129,8 +131,9 @@ function hashPage({ store, fences, nowMs }: CommandContext, { from, to, isWide, 
 }
 
 /** Returns the bytes of key and value. */
-function addKey(part: PagePart, key: Uint8Array, { value, expiryMs }: VersionCursor, isListed: boolean): number {
+function addKey(part: PagePart, key: Uint8Array, { kind, value, expiryMs }: VersionCursor, isListed: boolean): number {
   hashed.reset(BYTES_MAX);
+  if (isCollection(kind)) hashed.u64(Number.MAX_SAFE_INTEGER - kind);
   hashed.u64(expiryMs);
   hashed.raw(sha256(value, hash));
   hashed.raw(key);

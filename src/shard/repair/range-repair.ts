@@ -227,6 +227,7 @@ export class RangeRepair {
     this.#repair = null;
     store.readPoints.forgetPast(store.lastStamp);
     store.pins.keepOnlyDurable();
+    store.pages.noteTables(store.tree);
     if (coversRange(ranges, SESSION_RANGE)) quarantine.sessionsRepaired();
     quarantine.keysRepaired(ranges);
     quarantine.sweep();

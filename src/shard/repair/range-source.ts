@@ -100,7 +100,7 @@ export class RangeSources {
     source.usedMs = this.#clock.monotonicMs();
     store.readPoints.check(source.point.stamp, store.lastStamp);
     if (quarantine.concerns(source.ranges)) throw new EnvelopeError("CORRUPTION", "damage was found in these ranges");
-    source.piece ??= this.#piece(store, source, source.from);
+    source.piece ??= this.#piece(store, source, source.from, false);
     return source.piece;
   }
 
@@ -119,10 +119,11 @@ export class RangeSources {
     for (const [id, { usedMs }] of this.#sources) if (usedMs < before) this.close(id);
   }
 
-  #piece(store: VersionStore, source: Source, from: Place): Uint8Array {
+  /** A member without collections may run an earlier release, so format 3 is used only where it is needed. */
+  #piece(store: VersionStore, source: Source, from: Place, withKinds: boolean): Uint8Array {
     const writer = this.#writer;
     const survivors = survivorsOfPast(store);
-    writer.begin(source.ordinal, source.index, survivors !== null);
+    writer.begin(source.ordinal, source.index, withKinds ? 3 : survivors === null ? 1 : 2);
     using cursor = store.cursor();
     cursor.seek(from.bucket, from.key);
     let range = from.range;
@@ -141,6 +142,7 @@ export class RangeSources {
       }
       if (survivors === null) this.#takeKey(cursor, source.late);
       else this.#takeVersions(cursor, source.late, survivors);
+      if (writer.isTooOld) return this.#piece(store, source, from, true);
     }
     source.next = null;
     return writer.end(true);
@@ -158,7 +160,8 @@ export class RangeSources {
       const value = fate === "keep" ? cursor.value : EMPTY_BYTES;
       const expiryMs = fate === "keep" ? cursor.expiryMs : tombstoneExpiry(fate);
       survivors.noteKept(key.length + value.length);
-      this.#writer.add({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, isTombstone: fate !== "keep" });
+      const kind = fate === "keep" ? cursor.kind : VersionKind.tombstone;
+      this.#writer.add({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, kind });
     }
   }
 

@@ -2,12 +2,14 @@
  * The settings of buckets as of the applied log: a copy in memory of the system bucket's `settings/` keys. Shard
  * thread.
  */
+import { owningBucket, pageSpaceOf } from "../../core/companions.ts";
 import { firstStampAt, laterStamp, type Stamp } from "../../core/stamp.ts";
 import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 
 type Listener = (bucket: number, settings: ShardSettings) => void;
 
 export class AppliedSettings {
+  /** The buckets with a history, and the spaces of their pages. */
   readonly withHistory = new Set<number>();
   /** The buckets with a unique index; indexes/shard-indexes.ts keeps the set. */
   readonly withUnique = new Set<number>();
@@ -25,14 +27,16 @@ export class AppliedSettings {
 
   set(settings: ShardSettings): void {
     this.#buckets.set(settings.bucket, settings);
-    if (settings.historyMs > 0) this.withHistory.add(settings.bucket);
-    else this.withHistory.delete(settings.bucket);
+    for (const id of [settings.bucket, pageSpaceOf(settings.bucket)]) {
+      if (settings.historyMs > 0) this.withHistory.add(id);
+      else this.withHistory.delete(id);
+    }
     for (const listener of this.#listeners) listener(settings.bucket, settings);
   }
 
   /** The oldest stamp that the bucket's history covers at this time; null if it has none. */
   historyStart(bucket: number, nowMs: number): Stamp | null {
-    const settings = this.#buckets.get(bucket);
+    const settings = this.#buckets.get(owningBucket(bucket));
     if (settings === undefined || settings.historyMs === 0) return null;
     return laterStamp(settings.historySince, firstStampAt(nowMs - settings.historyMs));
   }

@@ -25,6 +25,7 @@ import { ChangingValue } from "../../keys/changing-value.ts";
 import type { FoundValue } from "../../keys/key-context.ts";
 import { AppliedSettings } from "./applied-settings.ts";
 import { OpenVersions, type ShardVersion } from "./open-versions.ts";
+import { PageCounts } from "./page-counts.ts";
 import { Pins } from "./pins.ts";
 import { type HeldReadPoint, type ReadPointLimits, ReadPoints } from "./read-points.ts";
 import { UndecidedKeys } from "./undecided-keys.ts";
@@ -53,6 +54,7 @@ export class VersionStore implements FoundValue {
   readonly memtables: MemtableSet;
   readonly readPoints: ReadPoints;
   readonly pins: Pins;
+  readonly pages: PageCounts;
   readonly settings = new AppliedSettings();
   /** Where the values of the memtables lie in the log; null when tables hold every value. */
   readonly places: ValuePlaces | null;
@@ -99,6 +101,7 @@ export class VersionStore implements FoundValue {
     this.places = places;
     this.#state = state;
     this.undecided = new UndecidedKeys(state);
+    this.pages = new PageCounts(state, tree);
     this.readPoints = new ReadPoints(clock, limits, () => this.#keep());
     this.pins = new Pins(clock, limits, () => this.#keep());
     this.settings.onChange(() => this.#keep());
@@ -312,6 +315,7 @@ export class VersionStore implements FoundValue {
     if (!this.arenas.rotate()) return false;
     this.#rotatedStamp = later(this.#active.newestStamp, this.#rotatedStamp);
     this.places?.freeze(frozen);
+    this.pages.droppedCount = 0;
     this.#active = this.arenas.active;
     this.#keep();
     return true;

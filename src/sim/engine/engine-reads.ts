@@ -39,6 +39,7 @@ export function judgeRead(
     case "feed":
     case "estimate":
     case "pages":
+    case "garbage":
     case "stamped":
       return `a ${read.type} was answered, and nobody here asks for one`;
   }

@@ -13,7 +13,7 @@
  *
  * An expired value becomes a tombstone instead of being dropped for the same reason. One job, one thread.
  */
-import { isUserBucket } from "../../core/companions.ts";
+import { isPageSpace, isUserBucket } from "../../core/companions.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isAbove, type Stamp, stampMs } from "../../core/stamp.ts";
 import { isCommitKey } from "../../record/system/commit-format.ts";
@@ -116,7 +116,7 @@ export class Survivors {
 
 /** Sessions, feeds and the records of commits are rewritten all the time, and the archive reads none of them. */
 function hasPast({ bucket, key }: VersionCursor): boolean {
-  return bucket === SYSTEM_BUCKET ? !isCommitKey(key) : isUserBucket(bucket);
+  return bucket === SYSTEM_BUCKET ? !isCommitKey(key) : isUserBucket(bucket) || isPageSpace(bucket);
 }
 
 /** The expiry of the tombstone that takes the place of a version. */

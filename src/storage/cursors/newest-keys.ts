@@ -8,7 +8,8 @@
  *
  * One thread.
  */
-import { compareVersions, type TwoWayCursor, VersionKind } from "../../record/version.ts";
+import { collectionBytes } from "../../record/collections/head-format.ts";
+import { compareVersions, isCollection, type TwoWayCursor, VersionKind } from "../../record/version.ts";
 import { BUCKET_BYTES, sharedBytes, tableKeyBucket, writeTableKey } from "../table/block-format.ts";
 import { headOf } from "../table/key-head.ts";
 import { RunCursor } from "./run-cursor.ts";
@@ -70,10 +71,11 @@ class KeySource {
 
 export class NewestKeys {
   valid = false;
-  /** Of a value or a tombstone, never of a pointer. */
+  /** Never that of a pointer. */
   kind: VersionKind = VersionKind.tombstone;
   expiryMs = 0;
   keyBytes = 0;
+  /** Of a collection, the size of the whole. */
   valueBytes = 0;
   /** The sources that have keys left. The last is at the current version. */
   readonly #sources: KeySource[];
@@ -153,6 +155,7 @@ export class NewestKeys {
     this.kind = entry === null ? cursor.kind : entry.kind;
     this.expiryMs = entry === null ? cursor.expiryMs : entry.expiryMs;
     this.valueBytes = entry === null ? cursor.value.length : entry.valueEnd - entry.suffixEnd;
+    if (isCollection(this.kind)) this.valueBytes = collectionBytes(cursor.value);
     if (this.kind !== VersionKind.pointer) return;
     this.kind = VersionKind.value;
     this.valueBytes = this.#separateBytes(cursor.value);

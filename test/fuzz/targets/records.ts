@@ -118,11 +118,11 @@ function anyConfiguration(random: Random): Uint8Array {
 
 function anyPiece(random: Random): Uint8Array {
   const writer = new RangePieceWriter();
-  writer.begin(random.u32(), anySize(random));
+  writer.begin(random.u32(), anySize(random), random.pick([1, 2, 3]));
   for (let left = random.below(3); left > 0; left--) {
     const [key, value] = [chanceBytes(random.below(9), random), chanceBytes(random.below(9), random)];
     const stamp = { stampHigh: random.u32(), stampLow: random.u32(), origin: random.below(9) };
-    writer.add({ bucket: 1, key, value, ...stamp, expiryMs: anySize(random) });
+    writer.add({ bucket: 1, key, value, kind: random.pick([1, 2, 0x21]), ...stamp, expiryMs: anySize(random) });
   }
   return writer.end(random.chance(0.5));
 }

@@ -28,6 +28,7 @@ import {
 import { errorOf, SYNTAX } from "../../command/texts.ts";
 import { replyLater, status } from "../../command/replies.ts";
 import { administer } from "../../admin/login-actor.ts";
+import { isPageSpace } from "../../../core/companions.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
 /** The limit for the number of buckets times the number of shards in one request. */
@@ -61,6 +62,9 @@ export const BACKUP_COMMANDS: readonly CommandEntry[] = [
   ]),
   keyCommand("restorerecord <key> <record>", 3, "Adds a record of a backup to a ledger, with its number and time",
     (client, request) => client.writeValue(CommandType.restoreRecord, request, 1, rangeOf(request.view(2))),
+    { rights: { kind: "everywhere", rights: Right.cluster | Right.write }, flags: "write admin noscript" }),
+  keyCommand("restorecollection <key> <part>", 3, "Stores the head or a page of a collection from a backup",
+    (client, request) => client.writeValue(CommandType.restoreCollection, request, 1, rangeOf(request.view(2))),
     { rights: { kind: "everywhere", rights: Right.cluster | Right.write }, flags: "write admin noscript" }),
 ];
 
@@ -134,7 +138,8 @@ function read(client: ConnectedClient, request: RequestArguments): void {
   const { coordinator } = client;
   const span = spanOf(request);
   const shard = numberAt(request, 4, 0, coordinator.status.shardCount - 1);
-  const bucket = numberAt(request, 5, 0, BUCKET_ID_MAX);
+  const id = numberAt(request, 5, 0, Number.MAX_SAFE_INTEGER) ?? -1;
+  const bucket = (id >= 0 && id <= BUCKET_ID_MAX) || isPageSpace(id) ? id : null;
   const beforeMs = request.count === 8 ? numberAt(request, 7, 0, Number.MAX_SAFE_INTEGER) : null;
   if (span === null || shard === null || bucket === null) return client.replyError(SYNTAX);
   if (beforeMs === null && request.count > 6) return client.replyError(SYNTAX);

@@ -94,7 +94,10 @@ function lock(client: ConnectedClient, request: RequestArguments): void {
   open.lock(client.bucketName, keys, mode === "exclusive", (result) => done(errorOf(result)));
 }
 
-/** Replies with the key after which the next page begins, or null, and with keys and values in turn. */
+/**
+ * Replies with the key after which the next page begins, or null, and with keys and values in turn. A collection has
+ * the value null.
+ */
 function range(client: ConnectedClient, request: RequestArguments): void {
   const { open } = client.transactions;
   const query = pageQueryIn(request);
@@ -105,7 +108,7 @@ function range(client: ConnectedClient, request: RequestArguments): void {
     if (page.kind !== "entries") return answer(errorOf(page), null);
     answer(null, [
       page.isCut ? page.entries.at(-1)!.key : null,
-      page.entries.flatMap(({ key, value }) => [key, value]),
+      page.entries.flatMap(({ key, value, keyType }) => [key, keyType === undefined ? value : null]),
     ]);
   });
 }

@@ -4,20 +4,24 @@
  */
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { assert } from "../../../core/assert.ts";
-import { type Result, errorResult } from "../../../record/result.ts";
+import { type Done, type Result, errorResult } from "../../../record/result.ts";
 import type { CommandClient, ConnectedClient, Portions } from "../../command/command-client.ts";
 import { withGoneNamed } from "../../command/texts.ts";
 import { ValueReply } from "../../command/row-command.ts";
 import { valueBytesOf } from "../../port/read-estimate.ts";
 import { ReplyShape, writeResult } from "../../command/reply-shape.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
+import { WRONG_TYPE } from "../../../keys/key-context.ts";
+import { isCall } from "../../../record/collections/call-format.ts";
+
+const SEVERAL_COLLECTIONS = "ERR READ AT reads one collection at a time; read each at the same moment";
 
 /** Times to live are counted from `timeMs`, the time of the view. */
 export function pastClient(client: ConnectedClient, view: PastView, timeMs: number): CommandClient {
   const read = pacedReads(view, client.session.bucket, client.limits.outputBytesMax);
   const readFor: CommandClient["readFor"] = (request, keyIndex, metadataOnly, waiter, tag) => {
     if (!metadataOnly) client.share.willRead();
-    read(request.copy(keyIndex), metadataOnly, (result) => waiter.resolve(tag, withoutStamp(result)));
+    read(request.copy(keyIndex), metadataOnly, (result) => waiter.resolve(tag, withoutStamp(result, metadataOnly)));
   };
   return {
     limits: client.limits,
@@ -40,12 +44,18 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
       };
       readFor(request, keyIndex, !isValue, { resolve }, client.defer(isValue));
     },
-    query: (request, query) => readFor(request, 1, false, new ValueReply(client, query), client.defer(true)),
+    query(request, query, keyIndex = 1) {
+      const [reply, tag] = [new ValueReply(client, query), client.defer(true)];
+      if (!isCall(query.encoded)) return readFor(request, keyIndex, false, reply, tag);
+      client.share.willRead();
+      const done: Done = (result) => reply.resolve(tag, withoutStamp(result, false));
+      view.call(client.session.bucket, request.copy(keyIndex), query.encoded, done);
+    },
     portions: () => withoutTransaction(client.portions()),
     write: neverWrites,
     writeValue: neverWrites,
     writeFor: neverWrites,
-    transact: neverWrites,
+    transact: () => client.replyError(SEVERAL_COLLECTIONS),
   };
 }
 
@@ -96,8 +106,9 @@ function withoutTransaction(portions: Portions): Portions {
   };
 }
 
-function withoutStamp(result: Result): Result {
-  return result.kind === "stamped" ? { ...result, kind: "version" } : withGoneNamed(result);
+function withoutStamp(result: Result, metadataOnly: boolean): Result {
+  if (result.kind !== "stamped") return withGoneNamed(result);
+  return result.type === undefined || metadataOnly ? { ...result, kind: "version" } : WRONG_TYPE;
 }
 
 function neverWrites(): void {

@@ -86,6 +86,7 @@ function versions(client: ConnectedClient, request: RequestArguments): void {
   client.coordinator.moments.versions(client.session.bucket, request.copy(1), { before, entriesMax }, { resolve }, 0);
 }
 
-function versionReply({ stamp = ZERO_STAMP, change, value, expiryMs }: ScanEntry): ReplyValue {
-  return [String(stampNumber(stamp)), stampMs(stamp), change === "deleted" ? null : value.slice(), expiryMs];
+function versionReply({ stamp = ZERO_STAMP, change, value, expiryMs, keyType }: ScanEntry): ReplyValue {
+  const fields = [String(stampNumber(stamp)), stampMs(stamp), change === "deleted" ? null : value.slice(), expiryMs];
+  return keyType === undefined ? fields : [...fields, keyType];
 }

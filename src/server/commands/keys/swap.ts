@@ -4,7 +4,7 @@
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { InteractiveTransaction, PageQuery } from "../../../cluster/interactive/interactive.ts";
-import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { bytesOfString, byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../../core/errors.ts";
 import { needsOneOrder } from "../../../core/levels.ts";
 import { CommandType } from "../../../record/command-format.ts";
@@ -26,6 +26,8 @@ import { termsOf } from "./interactive.ts";
 const KEYS_MAX = 5_000;
 const TIMEOUT_MS = 10_000;
 const ATTEMPTS_MAX = 8;
+
+type Found = ScanEntry & { readonly bucket: string };
 
 // biome-ignore format: a table
 export const SWAP_COMMANDS: readonly CommandEntry[] = [
@@ -65,9 +67,9 @@ function* swap(client: ConnectedClient, buckets: readonly string[], done: Done):
   }
 }
 
-/** A failed call makes all later ones fail, so only the reads and the commit look at their results. */
+/** A failed call makes all later ones fail, but a move that is refused does not. */
 function* attempt(transaction: InteractiveTransaction, buckets: readonly string[], bytesMax: number): Waiting<Result> {
-  const found: (ScanEntry & { readonly bucket: string })[] = [];
+  const found: Found[] = [];
   yield (resume) => transaction.start(() => resume());
   for (const bucket of buckets) {
     let lower: PageQuery["lower"] = null;
@@ -85,18 +87,59 @@ function* attempt(transaction: InteractiveTransaction, buckets: readonly string[
       lower = page.isCut ? { key: page.entries.at(-1)!.key, isInclusive: false } : null;
     } while (lower !== null);
   }
-  for (const bucket of buckets) {
-    const own = found.filter((entry) => entry.bucket === bucket);
-    const others = found.filter((entry) => entry.bucket !== bucket);
-    const operations = [
-      ...own.map(({ key }) => writeOf(CommandType.delete, { key, value: EMPTY_BYTES, expiryMs: 0 })),
-      ...others.map((entry) => writeOf(CommandType.put, entry)),
-    ];
-    transaction.execute(bucket, [{ conditions: [], operations }], 0, () => undefined);
-  }
-  return yield* awaited<Result>((done) => transaction.commit(undefined, done));
+  const operations = operationsOf(found, buckets);
+  const groups = [{ conditions: [], operations }];
+  const result = yield* awaited<Result>((done) =>
+    transaction.execute(buckets[0]!, groups, Number.POSITIVE_INFINITY, done),
+  );
+  return firstError(result) ?? (yield* awaited<Result>((done) => transaction.commit(undefined, done)));
 }
 
-function writeOf(type: CommandType, { key, value, expiryMs }: ScanEntry): TransactionOperation {
-  return { kind: "write", type, modifiers: 0, key, value, expiryMs };
+/** Strings are written again, and collections are moved. A key that is one in both buckets needs a third name. */
+function operationsOf(found: readonly Found[], buckets: readonly string[]): TransactionOperation[] {
+  const other = (bucket: string): string => buckets[1 - buckets.indexOf(bucket)]!;
+  const strings = found.filter(({ keyType }) => keyType === undefined);
+  const collections = Map.groupBy(
+    found.filter(({ keyType }) => keyType !== undefined),
+    ({ key }) => byteString(key),
+  );
+  const names = new Set(found.map(({ key }) => byteString(key)));
+  let spare = "swapdb";
+  while (names.has(spare)) spare += "-";
+  const move = (bucket: string, key: Uint8Array, value: Uint8Array): TransactionOperation => {
+    return {
+      kind: "write",
+      type: CommandType.rename,
+      modifiers: 0,
+      bucket,
+      toBucket: other(bucket),
+      key,
+      value,
+      expiryMs: 0,
+    };
+  };
+  const moves = [...collections.values()].flatMap(([first, second]) => {
+    const { bucket, key } = first!;
+    if (second === undefined) return [move(bucket, key, key)];
+    const third = bytesOfString(spare);
+    return [
+      move(bucket, key, third),
+      move(second.bucket, key, key),
+      { ...move(second.bucket, third, key), toBucket: second.bucket },
+    ];
+  });
+  return [
+    ...strings.map(({ bucket, key }) => writeOf(CommandType.delete, bucket, { key, value: EMPTY_BYTES, expiryMs: 0 })),
+    ...moves,
+    ...strings.map((entry) => writeOf(CommandType.put, other(entry.bucket), entry)),
+  ];
+}
+
+function firstError(result: Result): Result | undefined {
+  if (result.kind === "results") return result.results.map(firstError).find(Boolean);
+  return result.kind === "error" ? result : undefined;
+}
+
+function writeOf(type: CommandType, bucket: string, { key, value, expiryMs }: ScanEntry): TransactionOperation {
+  return { kind: "write", type, modifiers: 0, bucket, key, value, expiryMs };
 }

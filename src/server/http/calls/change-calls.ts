@@ -4,6 +4,7 @@ import { stampMilliseconds } from "../../../core/stamp.ts";
 import type { ChangesReply } from "../../../wire/binary-reply-format.ts";
 import type { WatchRequest } from "../../../wire/binary-request-format.ts";
 import type { Caller } from "./caller.ts";
+import { type CollectionType, withKeyType } from "../../../core/key-types.ts";
 
 /** Proxies close a stream that is silent for long, and only a write finds a client that has vanished. */
 export const SILENCE_MS_MAX = 15_000;
@@ -16,6 +17,7 @@ export interface KeyVersion {
   readonly timeMs: number;
   readonly deleted: boolean;
   readonly value: Uint8Array;
+  readonly keyType?: CollectionType;
   /** 0: never. */
   readonly expiresAtMs: number;
 }
@@ -43,9 +45,9 @@ export async function versionsOf(
 ): Promise<{ versions: KeyVersion[]; more: boolean }> {
   const reply = await caller.ask({ type: "versions", deadlineMs: 0, bucket, key, before: before ?? 0n, limit });
   assert(reply.type === "versions", "a question about versions is answered with them");
-  const versions = reply.entries.map(({ version = 0n, change, value, expiryMs: expiresAtMs }) => {
+  const versions = reply.entries.map(({ version = 0n, change, value, expiryMs: expiresAtMs, keyType }) => {
     const timeMs = stampMilliseconds(Number(version >> 32n), Number(BigInt.asUintN(32, version)));
-    return { version, timeMs, deleted: change === "deleted", value, expiresAtMs };
+    return withKeyType({ version, timeMs, deleted: change === "deleted", value, expiresAtMs }, keyType);
   });
   return { versions, more: !reply.isLast };
 }

@@ -9,10 +9,12 @@ import { badRequest, errorJson, HttpError, HttpReply, jsonText, streamedReply, t
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts";
 import { TIMEOUT, VERSION } from "../json-operations.ts";
 import { type Route, route } from "../route.ts";
+import { withKeyType } from "../../../core/key-types.ts";
+import { KEY_TYPE } from "./scan.ts";
 
 const EVENTS_TYPE = "text/event-stream";
 const RECONNECT_MS = 1_000;
-const CONTENT = { version: VERSION, ...bytesFields("value"), expiresAtMs: z.int().nullable() };
+const CONTENT = { version: VERSION, ...bytesFields("value"), expiresAtMs: z.int().nullable(), ...KEY_TYPE };
 const CHANGE = z
   .object({ type: z.enum(["put", "delete", "expire"]), ...bytesFields("key"), ...CONTENT, ...bytesFields("previous") })
   .meta({ id: "Change" });
@@ -54,8 +56,8 @@ export const CHANGE_ROUTES: readonly Route[] = [
     handle: async ({ params, query, caller }) => {
       const before = query.before === undefined ? null : BigInt(query.before);
       const found = await versionsOf(caller, params.bucket, urlKey(params.key, query.keyEncoding), before, query.limit);
-      const versions = found.versions.map(({ version, timeMs, deleted, value, expiresAtMs }) => {
-        const content = deleted ? {} : bytesJson("value", value);
+      const versions = found.versions.map(({ version, timeMs, deleted, value, expiresAtMs, keyType }) => {
+        const content = deleted ? {} : withKeyType(bytesJson("value", value), keyType);
         return { version: String(version), timeMs, deleted, ...content, expiresAtMs: expiresAtMs || null };
       });
       return { versions, more: found.more };
@@ -88,10 +90,11 @@ async function* events(caller: Caller, options: WatchOptions): AsyncGenerator<st
   }
 }
 
-function changeJson({ type, key, value, previous, version, expiryMs }: WatchReplyChange): z.infer<typeof CHANGE> {
+function changeJson(change: WatchReplyChange): z.infer<typeof CHANGE> {
+  const { type, key, value, previous, version, expiryMs, keyType } = change;
   return {
     type,
-    ...bytesJson("key", key),
+    ...withKeyType(bytesJson("key", key), keyType),
     ...(value === null ? {} : bytesJson("value", value)),
     ...(previous === null ? {} : bytesJson("previous", previous)),
     version: String(version),

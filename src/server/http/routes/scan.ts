@@ -8,10 +8,14 @@ import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts"
 import { LEVEL, TIMEOUT } from "../json-operations.ts";
 import { type ScanOptions, scanPages } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
+import { COLLECTION_TYPES, withKeyType } from "../../../core/key-types.ts";
 
 const LINES_TYPE = "application/x-ndjson";
+export const KEY_TYPE = {
+  keyType: z.enum(COLLECTION_TYPES).optional().describe("Only for a collection, whose value is empty."),
+};
 export const ENTRY = z
-  .object({ ...bytesFields("key"), ...bytesFields("value"), expiresAtMs: z.int().nullable() })
+  .object({ ...bytesFields("key"), ...bytesFields("value"), expiresAtMs: z.int().nullable(), ...KEY_TYPE })
   .meta({ id: "Entry" });
 
 export const SCAN_ROUTES: readonly Route[] = [
@@ -48,8 +52,9 @@ export const SCAN_ROUTES: readonly Route[] = [
   }),
 ];
 
-export function entryJson({ key, value, expiryMs }: ScanReplyEntry, keysOnly = false): z.infer<typeof ENTRY> {
-  return { ...bytesJson("key", key), ...(keysOnly ? {} : bytesJson("value", value)), expiresAtMs: expiryMs || null };
+export function entryJson({ key, value, expiryMs, keyType }: ScanReplyEntry, keysOnly = false): z.infer<typeof ENTRY> {
+  const content = keysOnly ? {} : bytesJson("value", value);
+  return withKeyType({ ...bytesJson("key", key), ...content, expiresAtMs: expiryMs || null }, keyType);
 }
 
 async function* lines(caller: Caller, options: ScanOptions): AsyncGenerator<string> {

@@ -1,0 +1,42 @@
+/**
+ * Keeps a replica from mixing the pages of two versions of a collection. If it has refused a command for damage, or
+ * differs from the majority, it cannot tell which pages are affected. So all pages of the bucket become undecided
+ * together with the keys, and one repair replaces both (repair/quarantine.ts). Shard thread.
+ */
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { isPageSpace, owningBucket, pageSpaceOf } from "../core/companions.ts";
+import { caught } from "../core/errors.ts";
+import { isCollectionWrite } from "../keys/collections/writes.ts";
+import { plainCommands } from "../keys/command-keys.ts";
+import { CommandType } from "../record/command-format.ts";
+import type { CommandContext } from "./command-context.ts";
+import type { DamageRecords } from "./companion-writes.ts";
+import type { VersionStore } from "./store/version-store.ts";
+
+const ALL_KEYS = [EMPTY_BYTES, new Uint8Array(256).fill(0xff)];
+
+/** The present command is refused for damage. False if the consequences could not be recorded durably. */
+export function noteRefusedPages({ command, store }: CommandContext, damage: DamageRecords): boolean {
+  const { type, bucket } = command;
+  if (type !== CommandType.transaction && !isCollectionWrite(type)) return true;
+  const changesPages = (type: number): boolean =>
+    isCollectionWrite(type) || (store.pages.mayExist && (type === CommandType.rename || type === CommandType.copy));
+  if (!plainCommands(command.command()).some((one) => changesPages(one.type))) return true;
+  return damage.onUndecided(bucket, [command.key()]) && damage.onUndecided(pageSpaceOf(bucket), ALL_KEYS);
+}
+
+/**
+ * Some keys of a bucket, or of a space, differ from the majority's. Its heads may have pages that this replica lacks.
+ */
+export function noteDifferentPages(store: VersionStore, id: number, damage: DamageRecords, reason: string): void {
+  const bucket = owningBucket(id);
+  const space = pageSpaceOf(bucket);
+  const hasPages = (): boolean => {
+    using cursor = store.cursor();
+    cursor.seek(space, EMPTY_BYTES);
+    return cursor.valid && cursor.bucket === space;
+  };
+  if (isPageSpace(id) || (store.pages.mayExist && caught(hasPages) !== false))
+    damage.onUndecided(bucket, ALL_KEYS, reason);
+  damage.onUndecided(space, ALL_KEYS, reason);
+}
