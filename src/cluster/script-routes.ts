@@ -170,7 +170,7 @@ export class Peeks {
   }
 
   /** A page of the key's collection, at least as new as any head that this node has read. Null: it must be read. */
-  peekPage(bucket: BucketRef, key: Uint8Array, id: string, number: number): string | null {
+  peekPage(bucket: BucketRef, key: Uint8Array, id: string, number: number): Uint8Array | null {
     const shard = this.#shardOf(bucket, key);
     if (shard === null || shard.group.term !== shard.term) return null;
     const { port, commitIndex } = shard.group;

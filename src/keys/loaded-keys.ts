@@ -16,7 +16,7 @@ export interface Surroundings {
   areTogether(bucket: string, key: Uint8Array, other: Uint8Array): boolean;
   onlyStrings(bucket: string): OnlyStrings | null;
   /** A page that needs no read, or null. It must not be older than the loaded head. */
-  peekPage?(bucket: string, key: string, id: string, number: number): string | null;
+  peekPage?(bucket: string, key: string, id: string, number: number): Uint8Array | null;
   /** The present time, if keys expire by another. */
   clockMs?(): number;
 }
@@ -50,7 +50,7 @@ export class MissingPage {
 export class LoadedKeys implements KeyState {
   readonly versions = new Map<string, StampedResult | null>();
   /** By their keys. Null: the shard does not have the page. */
-  readonly pages = new Map<string, string | null>();
+  readonly pages = new Map<string, Uint8Array | null>();
   readonly nowMs: number;
   readonly valueBytesMax: number;
   readonly store: KeyState["store"] = this;
@@ -100,7 +100,7 @@ export class LoadedKeys implements KeyState {
     return isVisible(VersionKind.value, version.expiryMs, this.nowMs);
   }
 
-  page(key: string, id: string, number: number): string | null {
+  page(key: string, id: string, number: number): Uint8Array | null {
     const page =
       this.#terms.surroundings.peekPage?.(this.#bucket, key, id, number) ?? this.pages.get(id + u40Text(number));
     if (page === undefined) throw new MissingPage(this.#bucket, key, id, number);

@@ -3,7 +3,7 @@
  * the writes before the commit, which is one transaction: plain writes, on condition that the fetched versions are
  * still current. The callers decide how versions are fetched, and how much may be held. Any thread.
  */
-import { bytesOfString, byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { isPatch, measurePatch } from "../record/collections/patch-format.ts";
 import { CommandType, MODIFIER_XX, rangeOf } from "../record/command-format.ts";
 import type { ScanEntry, StampedResult } from "../record/result.ts";
@@ -45,7 +45,7 @@ export class Overlay extends Workspace {
   /** The version that the commit gives a key, without its stamp. Null: it removes the key, or does not write it. */
   writtenVersion(bucket: string, key: Uint8Array): Omit<StampedResult, "stampHigh" | "stampLow"> | null {
     const { value: string, collection, expiryMs = 0 } = this.changesIn(bucket).get(byteString(key)) ?? {};
-    const value = collection ? bytesOfString(collection.head) : string?.toBytes();
+    const value = collection?.head ?? string?.toBytes();
     return value ? { kind: "stamped", type: collection?.kind, valueBytes: value.length, expiryMs, value } : null;
   }
 

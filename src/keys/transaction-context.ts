@@ -10,7 +10,7 @@ import type { Patch } from "../record/collections/patch-format.ts";
 import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import type { VersionResult } from "../record/result.ts";
-import { isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
+import { copiedValue, isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import { writeRow } from "./command-table.ts";
 import { Collection, countedBytes } from "./collections/collection.ts";
@@ -37,7 +37,7 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
   isLedger(): boolean;
   onlyStrings(): OnlyStrings | null;
   /** A stored page of the key's collection, with its revision. */
-  page(key: string, id: string, number: number): string | null;
+  page(key: string, id: string, number: number): Uint8Array | null;
   /** Whether two keys lie in one shard, so that a collection can change its name without being copied. */
   areTogether(key: Uint8Array, other: Uint8Array): boolean;
   /** Two u32 that no other transaction on these keys gets: the stamp of its command, or random ones. */
@@ -204,14 +204,14 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   describeCollection(): VersionResult | null {
     const collection = this.#foundCollection();
     if (collection === null) return null;
-    const valueBytes = collectionBytes(bytesOfString(collection.head));
+    const valueBytes = collectionBytes(collection.head);
     return { kind: "version", type: collection.kind, valueBytes, expiryMs: this.expiryMs, value: EMPTY_BYTES };
   }
 
   patch({ kind, cause, events, value, pages }: Patch): void {
     let pageBytes = 0;
     for (const page of pages?.values() ?? []) pageBytes += countedBytes(page);
-    const string = kind === VersionKind.value ? ChangingValue.of(bytesOfString(value), 0, value.length) : null;
+    const string = kind === VersionKind.value ? ChangingValue.of(value, 0, value.length) : null;
     const version = isCollection(kind) ? { kind, head: value, pages, pageBytes } : string;
     this.#change(null, version, this.command.expiryMs, cause, events);
   }
@@ -239,7 +239,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     return this.presentValue();
   }
 
-  page(key: string, id: string, number: number): string | null {
+  page(key: string, id: string, number: number): Uint8Array | null {
     return this.#outer.page(key, id, number);
   }
 
@@ -256,7 +256,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     if (this.#found !== null) return this.#found.collection;
     const { store } = this.#outer;
     if (!isCollection(store.kind)) return null;
-    const head = byteString(store.valueBytes, store.valueStart, store.valueEnd);
+    const head = copiedValue(store);
     return { kind: store.kind, head, pages: null, pageBytes: 0 };
   }
 
@@ -326,7 +326,7 @@ export function patchOf({ value, collection, events, cause }: PendingVersion): P
     return { kind: collection.kind, cause, events, value: collection.head, pages: collection.pages };
   if (events === "") return null;
   const kind = value === null ? VersionKind.tombstone : VersionKind.value;
-  return { kind, cause, events, value: value === null ? "" : byteString(value.peek()), pages: null };
+  return { kind, cause, events, value: value?.peek() ?? EMPTY_BYTES, pages: null };
 }
 
 /** Whether the transaction has set or removed the expiry of this version. */

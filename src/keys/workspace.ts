@@ -123,7 +123,7 @@ export class Workspace {
     for (const { key, value } of answer.kind === "entries" ? answer.entries : []) {
       const name = byteString(key);
       if (!pages.get(name)) this.pageBytes += value.length;
-      pages.set(name, byteString(value));
+      pages.set(name, slabCopy(value));
     }
     if (this.pageBytes > RESULT_VALUES_MAX * this.#valueBytesMax) this.#readFailure ??= TOO_LARGE;
     if (answer.kind === "error") this.#readFailure ??= answer;

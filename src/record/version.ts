@@ -5,7 +5,8 @@
  *
  * so the newest version of a key comes first and older ones are its neighbours.
  */
-import { compareBytes } from "../core/bytes/bytes.ts";
+import { compareBytes, copyBytes } from "../core/bytes/bytes.ts";
+import { unclearedBytes } from "../core/bytes/slab-bytes.ts";
 import type { CollectionType } from "../core/key-types.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 
@@ -100,6 +101,14 @@ export interface FoundVersion {
   readonly valueBytes: Uint8Array;
   readonly valueStart: number;
   readonly valueEnd: number;
+}
+
+/** A short-lived copy of the value. */
+export function copiedValue(found: Pick<FoundVersion, "valueBytes" | "valueStart" | "valueEnd">): Uint8Array {
+  const { valueBytes, valueStart, valueEnd } = found;
+  const copy = unclearedBytes(valueEnd - valueStart);
+  copyBytes(valueBytes, valueStart, valueEnd, copy, 0);
+  return copy;
 }
 
 export function compareUserKeys(aBucket: number, aKey: Uint8Array, bBucket: number, bKey: Uint8Array): number {

@@ -1,6 +1,5 @@
 /** Reads and writes the heads and pages of collections in a shard's store. Shard thread. */
 import { assert } from "../core/assert.ts";
-import { byteString, writeLatin1 } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../core/companions.ts";
 import { NewVersion } from "../bridge/memtable/new-version.ts";
@@ -8,22 +7,21 @@ import type { PageReader } from "../keys/collections/reading.ts";
 import { idOf } from "../record/collections/head-format.ts";
 import { PAGE_KEY_BYTES, writePageKey } from "../record/collections/page-format.ts";
 import type { Patch } from "../record/collections/patch-format.ts";
-import { VersionKind } from "../record/version.ts";
+import { copiedValue, VersionKind } from "../record/version.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
 
 /** One set for the thread. */
 const KEY = new Uint8Array(PAGE_KEY_BYTES);
-const VALUE = new Uint8Array(16 * 1024);
 const PAGE: ShardVersion = new NewVersion();
 
 /** A page with its revision, or null. Throws CORRUPTION. */
-export function storedPage(store: VersionStore, bucket: number, id: string, number: number): string | null {
+export function storedPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
   const space = companionId(COMPANIONS.pages, bucket);
   writePageKey(id, number, KEY);
   const isFound = store.find(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space));
   if (!isFound || store.kind === VersionKind.tombstone) return null;
-  return byteString(store.valueBytes, store.valueStart, store.valueEnd);
+  return copiedValue(store);
 }
 
 export function pageReader(store: VersionStore, bucket: number, clockMs: number, valueBytesMax: number): PageReader {
@@ -43,7 +41,7 @@ export function writePatch(store: VersionStore, head: ShardVersion, patch: Patch
     PAGE.setStamp(head.stampHigh, head.stampLow, head.origin);
     for (const [number, page] of pages) {
       writePageKey(id, number, KEY);
-      setText(PAGE.setKey(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space)), page, 0);
+      setBytes(PAGE.setKey(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space)), page, 0);
       assert(store.write(PAGE), "the caller has checked that there is room");
     }
     writeHead(store, head, patch, expiryMs);
@@ -51,16 +49,14 @@ export function writePatch(store: VersionStore, head: ShardVersion, patch: Patch
 }
 
 function writeHead(store: VersionStore, head: ShardVersion, { kind, cause, events, value }: Patch, expiryMs: number) {
-  setText(head, kind === VersionKind.tombstone ? null : value, expiryMs);
+  setBytes(head, kind === VersionKind.tombstone ? null : value, expiryMs);
   head.kind = kind;
   head.cause = cause;
   head.events = events;
   assert(store.write(head), "the caller has checked that there is room");
 }
 
-function setText(version: ShardVersion, text: string | null, expiryMs: number): void {
-  if (text === null) return void version.setTombstone();
-  const bytes = text.length > VALUE.length ? new Uint8Array(text.length) : VALUE;
-  writeLatin1(text, bytes, 0);
-  version.setValue(bytes, 0, text.length, expiryMs);
+function setBytes(version: ShardVersion, bytes: Uint8Array | null, expiryMs: number): void {
+  if (bytes === null) version.setTombstone();
+  else version.setValue(bytes, 0, bytes.length, expiryMs);
 }

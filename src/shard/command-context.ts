@@ -88,7 +88,7 @@ export class CommandContext implements KeyContext {
     return this.#find(this.command.bucket, bytes, 0, name.length);
   }
 
-  page(_key: string, id: string, number: number): string | null {
+  page(_key: string, id: string, number: number): Uint8Array | null {
     return storedPage(this.store, this.command.bucket, id, number);
   }
 

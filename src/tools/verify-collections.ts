@@ -25,12 +25,12 @@ import type { Check } from "./check.ts";
 /** The first collections with a fault are named, and the others counted. */
 const NAMED_MAX = 16;
 
-type PageReader = (number: number) => string | null;
+type PageReader = (number: number) => Uint8Array | null;
 
 export function verifyCollections(check: Check, directory: string, tree: Tree): void {
-  const stored = (bucket: number, key: Uint8Array): string | null => {
+  const stored = (bucket: number, key: Uint8Array): Uint8Array | null => {
     const found = tree.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket), MAX_STAMP);
-    return found === null || found.kind === VersionKind.tombstone ? null : byteString(found.value);
+    return found === null || found.kind === VersionKind.tombstone ? null : found.value.slice();
   };
   const nowMs = stampMs(stampOf(tree.flushed));
   let faultCount = 0;
@@ -52,7 +52,8 @@ export function verifyCollections(check: Check, directory: string, tree: Tree): 
 }
 
 function faultOf(head: Head, key: string, page: PageReader): string | null {
-  if (head.id !== "" && contentOf(page(OWNER_PAGE) ?? "") !== key) return "page 0 is missing, or names another key";
+  if (head.id !== "" && contentOf(page(OWNER_PAGE) ?? EMPTY_BYTES) !== key)
+    return "page 0 is missing, or names another key";
   for (const { root, height, count } of [head.first, head.second]) {
     let foundCount = 0;
     for (const open = [{ content: root, height }]; open.length > 0; ) {
@@ -62,7 +63,7 @@ function faultOf(head: Head, key: string, page: PageReader): string | null {
         const child = page(number);
         if (child === null) return `page ${number} is missing`;
         if (revisionOf(child) > head.revision) return `page ${number} is newer than the head`;
-        open.push({ content: contentOf(child), height: height - 1 });
+        open.push({ content: child, height: height - 1 });
       }
     }
     if (foundCount !== count) return `its pages have ${foundCount} entries instead of ${count}`;

@@ -20,7 +20,7 @@ export class RestoredRows {
   readonly ofKey = (row: Row): KeyWrite => {
     const { key, value: head, expiryMs, keyType } = row;
     if (keyType === undefined || head === null) return row;
-    const id = idOf(byteString(head));
+    const id = idOf(head);
     // The id is copied, because a part of a string keeps the whole in memory.
     if (id !== "") this.#owners.set(byteString(bytesOfString(id)), byteString(key));
     const value = encodeWhole(RESTORED_PART, { part: "head", kind: kindOfType(keyType), expiryMs, head });

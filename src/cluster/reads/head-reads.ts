@@ -3,14 +3,13 @@
  * the head, so such a read goes to the shard, like one that needs a table or many pages. Main thread only.
  */
 import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
-import { byteString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { type PageReader, readCollection } from "../../keys/collections/reading.ts";
 import { PAGE_KEY_BYTES, writePageKey } from "../../record/collections/page-format.ts";
 import type { Result } from "../../record/result.ts";
-import { VersionKind } from "../../record/version.ts";
+import { copiedValue, VersionKind } from "../../record/version.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 import type { KeyRead } from "./read-batch.ts";
 
@@ -22,7 +21,7 @@ export function peekPage({ memtables }: Pick<ShardPort, "memtables">, bucket: nu
   writePageKey(id, number, KEY);
   const found = memtables.find(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space));
   if (found === null || found.kind === VersionKind.tombstone) return null;
-  return byteString(found.valueBytes, found.valueStart, found.valueEnd);
+  return copiedValue(found);
 }
 
 export class HeadReads implements PageReader {
@@ -44,7 +43,7 @@ export class HeadReads implements PageReader {
     return result === INCOMPLETE || (result.kind === "error" && result.code === "TOO_LARGE") ? null : result;
   }
 
-  page(_key: string, id: string, number: number): string | null {
+  page(_key: string, id: string, number: number): Uint8Array | null {
     return peekPage(this.#port, this.#bucket, id, number);
   }
 }

@@ -3,8 +3,12 @@
  * command to its own pages, and a patch or a repair relies on equal outcomes. Changing them needs a new version of the
  * head. Any thread.
  */
+import { equalBytes } from "../../core/bytes/bytes.ts";
 import {
+  contentOf,
   EntryCursor,
+  encodePage,
+  PAGE_START,
   encodeChild,
   encodeEntry,
   entriesIn,
@@ -21,10 +25,11 @@ const SPLIT_CHILDREN_MIN = 4;
 
 export type Order = "hashed" | "sorted" | "positional";
 
-/** The pages of one collection, without their revisions. Each method may refuse the command. */
+/** The pages of one collection. Each method may refuse the command. */
 export interface PageStore {
-  read(number: number): string;
-  write(number: number, page: string): void;
+  read(number: number): Uint8Array;
+  /** The page must be a new array. */
+  write(number: number, page: Uint8Array): void;
   /** An unused number. */
   allocate(): number;
   /** Gives up a page, and at a height above 0 also all pages below it. */
@@ -49,7 +54,7 @@ interface Shape {
 interface Piece {
   /** The key of its entry in the parent. */
   readonly key: string;
-  readonly page: string;
+  readonly page: Uint8Array;
 }
 
 /** The text that orders a key among the pages. */
@@ -58,36 +63,47 @@ export function sortKey(order: Order, key: string): string {
 }
 
 /** Stores the new content of the child that `at` names. Returns the parent's new content, or null if it stays. */
-export function settleChild(tree: Shape, at: EntryCursor, height: number, page: string, change: Change): string | null {
+export function settleChild(
+  tree: Shape,
+  at: EntryCursor,
+  height: number,
+  page: Uint8Array,
+  change: Change,
+): Uint8Array | null {
   const { pages, order } = tree;
   const { child } = at;
-  const replaced = (entries: string): string => at.page.slice(0, at.start) + entries + at.page.slice(at.end);
-  if (page === "") {
+  if (page.length === PAGE_START) {
     pages.discard(child, 0);
-    return replaced("");
+    return replaced(at, at, "");
   }
   if (page.length > PAGE_BYTES) {
     const old = pages.read(child);
+    const isOld = (piece: Piece): boolean => equalBytes(piece.page.subarray(PAGE_START), old.subarray(PAGE_START));
     const pieces = split(order, page, height, at.key, change.edge);
     // A piece that equals the old page, such as a long entry, is not written again.
-    const heir = pieces.find((piece) => piece.page === old) ?? pieces[0];
+    const heir = pieces.find(isOld) ?? pieces[0];
     const entries = pieces.map((piece) => {
       const number = piece === heir ? child : pages.allocate();
-      if (piece !== heir || piece.page !== old) pages.write(number, piece.page);
+      if (piece !== heir || !isOld(piece)) pages.write(number, piece.page);
       return childEntry(order, piece, number, height);
     });
-    return replaced(entries.join(""));
+    return replaced(at, at, entries.join(""));
   }
   const isSparse = page.length < MERGED_BELOW_BYTES && change.byteChange < 0 && change.edge === null;
   const merged = isSparse ? mergeChild(tree, at, height, page) : null;
   if (merged !== null) return merged;
   pages.write(child, page);
   if (order === "hashed" || (change.countChange === 0 && change.byteChange === 0)) return null;
-  return replaced(encodeChild(at.key, child, at.childCount + change.countChange, at.childBytes + change.byteChange));
+  return at.withChildGrown(change.countChange, change.byteChange);
+}
+
+/** The page of two cursors, with other entries instead of those from the first to the second. */
+function replaced({ page, start }: EntryCursor, { end }: EntryCursor, entries: string): Uint8Array {
+  return encodePage(contentOf(page, PAGE_START, start) + entries + contentOf(page, end));
 }
 
 /** Moves a root that is too long into pages. Returns the root above them, or null if it cannot be split. */
-export function splitRoot({ order, height, pages }: Shape, root: string, edge: Change["edge"]): string | null {
+export function splitRoot({ order, height, pages }: Shape, root: Uint8Array, edge: Change["edge"]): Uint8Array | null {
   const pieces = split(order, root, height, "", edge);
   if (height > 0 && pieces.length === 1) return null;
   const entries = pieces.map((piece) => {
@@ -95,33 +111,30 @@ export function splitRoot({ order, height, pages }: Shape, root: string, edge: C
     pages.write(number, piece.page);
     return childEntry(order, piece, number, height);
   });
-  return entries.join("");
+  return encodePage(entries.join(""));
 }
 
 /** Joins a child with its next sibling, or the last child with the one before. Null if the two exceed a page. */
-function mergeChild({ order, pages }: Shape, at: EntryCursor, height: number, page: string): string | null {
+function mergeChild({ order, pages }: Shape, at: EntryCursor, height: number, page: Uint8Array): Uint8Array | null {
   const sibling = new EntryCursor(at.page, at.end);
   if (!sibling.next()) {
-    if (at.start === 0) return null;
-    for (sibling.moveTo(0); sibling.end < at.start; ) sibling.next();
+    if (at.start === PAGE_START) return null;
+    for (sibling.moveTo(PAGE_START); sibling.end < at.start; ) sibling.next();
   }
   const [left, right] = sibling.start < at.start ? [sibling, at] : [at, sibling];
   const other = pages.read(sibling.child);
   if (page.length + other.length > PAGE_BYTES) return null;
-  let rightPage = right === at ? page : other;
-  if (height > 0) {
-    // The first key of an inner page has no meaning, but now it comes into the middle.
-    const first = new EntryCursor(rightPage);
-    first.next();
-    rightPage = encodeEntry(right.key, first.value) + rightPage.slice(first.end);
-  }
-  const joined = { key: left.key, page: (left === at ? page : other) + rightPage };
+  const first = new EntryCursor(right === at ? page : other);
+  first.next();
+  // The first key of an inner page has no meaning, but now it comes into the middle.
+  const rest = encodeEntry(height > 0 ? right.key : first.key, first.value) + contentOf(first.page, first.end);
+  const joined = { key: left.key, page: encodePage(contentOf(left === at ? page : other) + rest) };
   pages.write(left.child, joined.page);
   pages.discard(right.child, 0);
-  return at.page.slice(0, left.start) + childEntry(order, joined, left.child, height) + at.page.slice(right.end);
+  return replaced(left, right, childEntry(order, joined, left.child, height));
 }
 
-function split(order: Order, page: string, height: number, firstKey: string, edge: Change["edge"]): Piece[] {
+function split(order: Order, page: Uint8Array, height: number, firstKey: string, edge: Change["edge"]): Piece[] {
   const entries = entriesIn(page).map(({ key, value }) => ({
     key: height === 0 ? sortKey(order, key) : key,
     encoded: encodeEntry(key, value),
@@ -133,16 +146,16 @@ function split(order: Order, page: string, height: number, firstKey: string, edg
   const pieces: Piece[] = [];
   let [key, piece, count] = [firstKey, "", 0];
   for (const [i, entry] of entries.entries()) {
-    const isFull = piece.length >= fullBytes || piece.length + entry.encoded.length > PAGE_BYTES;
+    const isFull = piece.length >= fullBytes || PAGE_START + piece.length + entry.encoded.length > PAGE_BYTES;
     if ((isFull && count >= countMin) || (edge === "first" && i === 1)) {
-      pieces.push({ key, page: piece });
+      pieces.push({ key, page: encodePage(piece) });
       key = order === "positional" ? "" : height > 0 ? entry.key : shortestAbove(entries[i - 1]!.key, entry.key);
       [piece, count] = ["", 0];
     }
     piece += entry.encoded;
     count += 1;
   }
-  return [...pieces, { key, page: piece }];
+  return [...pieces, { key, page: encodePage(piece) }];
 }
 
 /** The shortest prefix of `high` that sorts after `low`. */

@@ -4,12 +4,13 @@
  */
 import { decodeHead, EMPTY_HEAD, encodeHead, type Head } from "../../record/collections/head-format.ts";
 import {
-  contentOf,
   encodePage,
   encodeTrash,
   OWNER_PAGE,
   type Pages,
   revisionOf,
+  setRevision,
+  withGap,
   TRASH_FIRST,
 } from "../../record/collections/page-format.ts";
 import { PAGE_OVERHEAD_BYTES } from "../../record/collections/patch-format.ts";
@@ -28,6 +29,9 @@ const ORDERS: Record<CollectionKind, readonly [Order, Order]> = {
   [VersionKind.zset]: ["hashed", "sorted"],
   [VersionKind.stream]: ["sorted", "sorted"],
 };
+
+/** Most commands read a few pages once, and a Map would cost more than that. */
+const UNKEPT_READS = 8;
 
 /** In a shard it means that a restore has not finished. Elsewhere the head has changed since it was read. */
 export const INCOMPLETE = errorResult(
@@ -55,8 +59,11 @@ export class Collection implements PageStore {
   #nextPage: number;
   #isChanged = false;
   #trash = "";
-  /** The contents of the pages that this command has read, and of those that it has written or deleted. */
-  #read: Map<number, string> | null = null;
+  #trashPage = 0;
+  #writtenBytes = 0;
+  /** The pages that this command has read, except the first few, and those that it has written or deleted. */
+  #read: Pages | null = null;
+  #readCount = 0;
   #written: Pages | null = null;
   readonly #head: Head;
   readonly #key: string;
@@ -88,36 +95,40 @@ export class Collection implements PageStore {
     return this.first.count === 0 && this.kind !== VersionKind.stream;
   }
 
-  read(number: number): string {
+  read(number: number): Uint8Array {
     const known = this.#written?.get(number) ?? this.#read?.get(number);
-    if (known !== undefined) return known;
+    if (known) return known;
     const page = this.#stored?.pages?.get(number) ?? this.#host.page(this.#key, this.#id, number);
     if (page === null || revisionOf(page) > this.#head.revision) throw new Refusal(INCOMPLETE);
     this.#host.spend(page.length);
-    const content = contentOf(page);
-    this.#read ??= new Map();
-    this.#read.set(number, content);
-    return content;
+    if (++this.#readCount > UNKEPT_READS) this.#read ??= new Map();
+    this.#read?.set(number, page);
+    return page;
   }
 
-  write(number: number, content: string | null): void {
+  write(number: number, page: Uint8Array | null): void {
     this.#written ??= new Map();
-    this.#host.spendOnWrite(countedBytes(content) - countedBytes(this.#written.get(number)));
-    this.#written.set(number, content);
+    const byteCount = countedBytes(page) - countedBytes(this.#written.get(number));
+    this.#host.spendOnWrite(byteCount);
+    this.#writtenBytes += byteCount;
+    if (page !== null) setRevision(page, this.#head.revision + 1);
+    this.#written.set(number, page);
     this.#isChanged = true;
   }
 
   allocate(): number {
     if (this.#id === "") {
       this.#id = this.#host.newId(this.#key);
-      this.write(OWNER_PAGE, this.#key);
+      this.write(OWNER_PAGE, encodePage(this.#key));
     }
     return this.#nextPage++;
   }
 
   discard(number: number, height: number): void {
-    if (height > 0) this.#trash += encodeTrash(number, height);
-    else this.write(number, null);
+    if (height === 0) return this.write(number, null);
+    this.#trash += encodeTrash(number, height);
+    this.#trashPage ||= TRASH_FIRST + this.allocate();
+    this.write(this.#trashPage, encodePage(this.#trash));
   }
 
   changed(): void {
@@ -130,7 +141,7 @@ export class Collection implements PageStore {
 
   /** The collection under another key of the same shard. Only the page that names the owner changes. */
   renamed(key: string): StoredCollection {
-    if (this.#id !== "") this.write(OWNER_PAGE, key);
+    if (this.#id !== "") this.write(OWNER_PAGE, encodePage(key));
     return this.finish();
   }
 
@@ -144,7 +155,7 @@ export class Collection implements PageStore {
     for (const name of ["first", "second"] as const) {
       const { height, count, byteCount, root } = this[name];
       Object.assign(copy[name], { height, count, byteCount, root });
-      for (const number of this[name].pageNumbers()) copy.write(number, this.read(number));
+      for (const number of this[name].pageNumbers()) copy.write(number, withGap(this.read(number), 0, 0, 0));
     }
     return copy.finish();
   }
@@ -154,14 +165,12 @@ export class Collection implements PageStore {
     const revision = this.#head.revision + 1;
     let pages = this.#stored?.pages ?? null;
     let pageBytes = this.#stored?.pageBytes ?? 0;
-    const put = (number: number, content: string | null): void => {
-      const page = content === null ? null : encodePage(revision, content);
-      pages ??= new Map();
-      pageBytes += countedBytes(page) - countedBytes(pages.get(number));
-      pages.set(number, page);
-    };
-    if (this.#trash !== "") put(TRASH_FIRST + this.allocate(), this.#trash);
-    if (this.#written !== null) for (const [number, content] of this.#written) put(number, content);
+    if (pages === null) [pages, pageBytes] = [this.#written, this.#writtenBytes];
+    else
+      for (const [number, page] of this.#written ?? []) {
+        pageBytes += countedBytes(page) - countedBytes(pages.get(number));
+        pages.set(number, page);
+      }
     const { kind, meta, first, second } = this;
     const head = encodeHead({ revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
     return { kind, head, pages, pageBytes };
@@ -169,6 +178,6 @@ export class Collection implements PageStore {
 }
 
 /** The bytes that a page or its deletion counts towards the limit of a transaction. */
-export function countedBytes(page: string | null | undefined): number {
+export function countedBytes(page: Uint8Array | null | undefined): number {
   return page === undefined ? 0 : PAGE_OVERHEAD_BYTES + (page?.length ?? 0);
 }

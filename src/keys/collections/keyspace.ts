@@ -143,7 +143,7 @@ export class Keyspace implements CollectionHost {
     this.#writeBytesLeft -= byteCount;
   }
 
-  page(key: string, id: string, number: number): string | null {
+  page(key: string, id: string, number: number): Uint8Array | null {
     return this.#versions.page(key, id, number);
   }
 

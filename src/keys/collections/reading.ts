@@ -1,11 +1,11 @@
 /** Answers a read of one key that has found a collection, in a memtable or in a shard. Any thread. */
 import { assert } from "../../core/assert.ts";
-import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { isCall } from "../../record/collections/call-format.ts";
 import { collectionBytes, FIXED_BYTES } from "../../record/collections/head-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { CollectionKind, FoundVersion } from "../../record/version.ts";
+import { copiedValue, type CollectionKind, type FoundVersion } from "../../record/version.ts";
 import { WRONG_TYPE } from "../key-context.ts";
 import { type Call, decodeCall, runCall } from "./commands.ts";
 import type { KeyVersion, KeyVersions } from "./versions.ts";
@@ -27,7 +27,7 @@ let readCount = 0;
 /** Only a stamped read gets the head, and a plain one is refused. The result owns its bytes. */
 export function readCollection(found: Found, { metadataOnly, isStamped, query }: KeyRead, pages: PageReader): Result {
   if (!isCall(query)) return metadataOnly || isStamped ? describe(found, metadataOnly, isStamped === true) : WRONG_TYPE;
-  const head = byteString(found.valueBytes, found.valueStart, found.valueEnd);
+  const head = copiedValue(found);
   const collection = { kind: found.kind as CollectionKind, head, pages: null, pageBytes: 0 };
   return readOneKey({ expiryMs: found.expiryMs, collection }, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
 }

@@ -39,7 +39,7 @@ function applyPart(context: SeveralKeysContext): Result {
   const name = byteString(context.command.key());
   const part = decodeWhole(RESTORED_PART, context.command.value());
   if (part?.part === "head") {
-    const head = byteString(part.head);
+    const { head } = part;
     const isValid = keyTypeOf(part.kind) !== undefined && [0, ID_BYTES].includes(decodeHead(head)?.id.length ?? -1);
     if (!isValid) return NO_PART;
     context.change(name, { kind: part.kind as CollectionKind, head, pages: null, pageBytes: 0 }, part.expiryMs, "");
@@ -49,9 +49,9 @@ function applyPart(context: SeveralKeysContext): Result {
   const { id, number } = decodePageKey(part.key);
   const { collection = null, expiryMs = 0 } = context.versionOf(name) ?? {};
   if (collection === null || idOf(collection.head) !== id) return OK;
-  let page = part.page && byteString(part.page);
+  let { page } = part;
   // In an archived log the collection may have had another key, which the collector would take for its owner.
-  if (page !== null && number === OWNER_PAGE) page = encodePage(revisionOf(page), name);
+  if (page !== null && number === OWNER_PAGE) page = encodePage(name, revisionOf(page));
   const pageBytes = collection.pageBytes + countedBytes(page) - countedBytes(collection.pages?.get(number));
   const pages = (collection.pages ?? new Map()).set(number, page);
   context.change(name, { ...collection, pages, pageBytes }, expiryMs, "");

@@ -1,6 +1,6 @@
 /**
  * The B+tree of all five types of collections. Its root lies in the head, and its other pages in a `PageStore`. A page
- * is an immutable string of entries (record/collections/page-format.ts), so a change builds new pages along one path.
+ * is an immutable array of entries (record/collections/page-format.ts), so a change builds new pages along one path.
  *
  *   hashed       found by key. Pages are ordered by the key's hash, and a leaf keeps the order of insertion
  *   sorted       found by key or by rank, in the order of the keys' bytes
@@ -15,7 +15,12 @@ import {
   type Entry,
   EntryCursor,
   encodeChild,
-  encodeEntry,
+  encodePage,
+  entryBytes,
+  contentOf,
+  PAGE_START,
+  withGap,
+  writeEntry,
   entriesIn,
   memberHash,
   u32At,
@@ -49,7 +54,7 @@ export class BTree implements TreeRoot {
   count: number;
   /** The encoded size of all entries. */
   byteCount: number;
-  root: string;
+  root: Uint8Array;
   readonly order: Order;
   readonly pages: PageStore;
 
@@ -73,7 +78,7 @@ export class BTree implements TreeRoot {
   set(key: string, value: string): string | null {
     const step = this.#seekKey(key);
     const previous = isAt(step.at, key) ? step.at.value : null;
-    if (previous !== value) this.#splice(step, previous !== null, encodeEntry(key, value));
+    if (previous !== value) this.#splice(step, previous !== null, key, value);
     return previous;
   }
 
@@ -82,7 +87,7 @@ export class BTree implements TreeRoot {
     const step = this.#seekKey(key);
     if (!isAt(step.at, key)) return null;
     const { value } = step.at;
-    this.#splice(step, true, "");
+    this.#splice(step, true, null);
     return value;
   }
 
@@ -156,18 +161,18 @@ export class BTree implements TreeRoot {
 
   /** `rank` may equal `count`. */
   insertAt(rank: number, key: string, value = ""): void {
-    this.#splice(this.#seekRank(rank), false, encodeEntry(key, value));
+    this.#splice(this.#seekRank(rank), false, key, value);
   }
 
   replaceAt(rank: number, key: string, value = ""): void {
-    this.#splice(this.#seekRank(rank), true, encodeEntry(key, value));
+    this.#splice(this.#seekRank(rank), true, key, value);
   }
 
   /** Removes the entry of an existing rank, and returns it. */
   removeAt(rank: number): Entry {
     const step = this.#seekRank(rank);
     const { key, value } = step.at;
-    this.#splice(step, true, "");
+    this.#splice(step, true, null);
     return { key, value };
   }
 
@@ -202,7 +207,7 @@ export class BTree implements TreeRoot {
     let step: Step | null = null;
     for (let height = this.height, rank = 0; height > 0; height--) {
       const at: EntryCursor = new EntryCursor(step === null ? this.root : this.pages.read(step.at.child));
-      let start = 0;
+      let start = PAGE_START;
       at.next();
       for (let count = hasRanks ? at.childCount : 0; at.next() && at.compare(sought) <= 0; ) {
         start = at.start;
@@ -228,25 +233,26 @@ export class BTree implements TreeRoot {
     return { at, rank, parent };
   }
 
-  #collect(page: string, height: number, from: number, to: number, into: Entry[]): void {
+  #collect(page: Uint8Array, height: number, from: number, to: number, into: Entry[]): void {
+    if (height === 0) return void entriesIn(page, from, to, into);
     for (let at = new EntryCursor(page), rank = 0; rank < to && at.next(); ) {
       // A hashed tree is only collected as a whole.
-      const count = height === 0 ? 1 : this.order === "hashed" ? 0 : at.childCount;
-      if (height === 0 && rank >= from) into.push({ key: at.key, value: at.value });
-      else if (height > 0 && (count === 0 || rank + count > from))
+      const count = this.order === "hashed" ? 0 : at.childCount;
+      if (count === 0 || rank + count > from)
         this.#collect(this.pages.read(at.child), height - 1, from - rank, to - rank, into);
       rank += count;
     }
   }
 
-  /** Puts an encoded entry, or nothing, before the entry of the step or in its place. */
-  #splice({ at, rank, parent }: Step, replaces: boolean, entry: string): void {
+  /** Puts an entry, or with a null key nothing, before the entry of the step or in its place. */
+  #splice({ at, rank, parent }: Step, replaces: boolean, key: string | null, value = ""): void {
     const end = replaces ? at.end : at.start;
-    const countChange = (entry === "" ? 0 : 1) - (replaces ? 1 : 0);
+    const countChange = (key === null ? 0 : 1) - (replaces ? 1 : 0);
     const isLast = rank >= this.count - (replaces ? 1 : 0);
     const edge = this.order === "hashed" ? null : isLast ? "last" : rank === 0 ? "first" : null;
-    const change: Change = { countChange, byteChange: entry.length - (end - at.start), edge };
-    let page = at.page.slice(0, at.start) + entry + at.page.slice(end);
+    let page = withGap(at.page, at.start, end, key === null ? 0 : entryBytes(key.length, value.length));
+    if (key !== null) writeEntry(page, at.start, key, value);
+    const change: Change = { countChange, byteChange: page.length - at.page.length, edge };
     this.count += countChange;
     this.byteCount += change.byteChange;
     this.pages.changed();
@@ -258,11 +264,11 @@ export class BTree implements TreeRoot {
     this.#setRoot(page, edge);
   }
 
-  #cut(page: string, height: number, from: number, to: number): string {
+  #cut(page: Uint8Array, height: number, from: number, to: number): Uint8Array {
     let kept = "";
     for (let at = new EntryCursor(page), rank = 0; at.next(); ) {
       const [count, byteCount] = height === 0 ? [1, at.end - at.start] : [at.childCount, at.childBytes];
-      if (rank + count <= from || rank >= to) kept += page.slice(at.start, at.end);
+      if (rank + count <= from || rank >= to) kept += contentOf(page, at.start, at.end);
       else if (rank >= from && rank + count <= to) {
         this.count -= count;
         this.byteCount -= byteCount;
@@ -276,13 +282,13 @@ export class BTree implements TreeRoot {
       rank += count;
     }
     this.pages.changed();
-    return kept;
+    return encodePage(kept);
   }
 
-  #setRoot(page: string, edge: Change["edge"]): void {
+  #setRoot(page: Uint8Array, edge: Change["edge"]): void {
     const above = page.length > (this.height === 0 ? HEAD_BYTES : PAGE_BYTES) ? splitRoot(this, page, edge) : null;
     this.root = above ?? page;
-    this.height = page === "" ? 0 : this.height + (above === null ? 0 : 1);
+    this.height = page.length === PAGE_START ? 0 : this.height + (above === null ? 0 : 1);
     while (above === null && this.height > 0) {
       const at = new EntryCursor(this.root);
       if (!at.next() || at.end < this.root.length) return;

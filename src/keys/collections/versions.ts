@@ -6,7 +6,7 @@ import type { OnlyStrings } from "./only-strings.ts";
 /** A collection between commands. */
 export interface StoredCollection {
   readonly kind: CollectionKind;
-  readonly head: string;
+  readonly head: Uint8Array;
   /** The pages that earlier commands of the transaction have changed. */
   readonly pages: Pages | null;
   /** The bytes that these pages count towards the limit of the transaction. */
@@ -27,7 +27,7 @@ export interface KeyVersions {
   nextSeed(): readonly [number, number, number];
   versionOf(key: string): KeyVersion | null;
   /** A stored page, with its revision, from the shard of the key. */
-  page(key: string, id: string, number: number): string | null;
+  page(key: string, id: string, number: number): Uint8Array | null;
   /** Absent for a read. */
   onlyStrings?(): OnlyStrings | null;
   stringOf(key: string): Uint8Array;

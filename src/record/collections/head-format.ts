@@ -13,20 +13,30 @@
  *
  * page-format.ts describes numbers and entries. Any thread.
  */
-import { byteString } from "../../core/bytes/bytes.ts";
-import { EntryCursor, encodeEntry, U40_BYTES, u40At, u40Text } from "./page-format.ts";
+import { copyBytes } from "../../core/bytes/bytes.ts";
+import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
+import {
+  EMPTY_PAGE,
+  EntryCursor,
+  entryBytes,
+  PAGE_START,
+  setU40,
+  U40_BYTES,
+  u40At,
+  writeEntry,
+  writeLengths,
+} from "./page-format.ts";
 
-const VERSION = "\x01";
+const VERSION = 1;
 const FIRST_TREE = 11;
 const SECOND_TREE = 22;
 export const FIXED_BYTES = 33;
-const NO_TREE = "\0".repeat(SECOND_TREE - FIRST_TREE);
 
 export interface TreeRoot {
   readonly height: number;
   readonly count: number;
   readonly byteCount: number;
-  readonly root: string;
+  readonly root: Uint8Array;
 }
 
 export interface Head {
@@ -38,35 +48,49 @@ export interface Head {
   readonly second: TreeRoot;
 }
 
-const EMPTY_TREE: TreeRoot = { height: 0, count: 0, byteCount: 0, root: "" };
+const EMPTY_TREE: TreeRoot = { height: 0, count: 0, byteCount: 0, root: EMPTY_PAGE };
 export const EMPTY_HEAD: Head = { revision: 0, nextPage: 1, id: "", meta: "", first: EMPTY_TREE, second: EMPTY_TREE };
 
-export function encodeHead({ revision, nextPage, id, meta, first, second }: Head): string {
-  const fixed = VERSION + u40Text(revision) + u40Text(nextPage) + encodeTree(first) + encodeTree(second);
-  return fixed + encodeEntry(id, meta) + encodeEntry(first.root, second.root);
+export function encodeHead({ revision, nextPage, id, meta, first, second }: Head): Uint8Array {
+  const firstBytes = first.root.length - PAGE_START;
+  const secondBytes = second.root.length - PAGE_START;
+  const head = unclearedBytes(FIXED_BYTES + entryBytes(id.length, meta.length) + entryBytes(firstBytes, secondBytes));
+  head[0] = VERSION;
+  setU40(head, 1, revision);
+  setU40(head, 1 + U40_BYTES, nextPage);
+  writeTree(head, FIRST_TREE, first);
+  writeTree(head, SECOND_TREE, second);
+  const rootStart = writeLengths(head, writeEntry(head, FIXED_BYTES, id, meta), firstBytes, secondBytes);
+  copyBytes(first.root, PAGE_START, first.root.length, head, rootStart);
+  copyBytes(second.root, PAGE_START, second.root.length, head, rootStart + firstBytes);
+  return head;
 }
 
-function encodeTree({ height, count, byteCount }: TreeRoot): string {
-  return count === 0 ? NO_TREE : String.fromCharCode(height) + u40Text(count) + u40Text(byteCount);
+function writeTree(head: Uint8Array, at: number, { height, count, byteCount }: TreeRoot): void {
+  head[at] = height;
+  setU40(head, at + 1, count);
+  setU40(head, at + 1 + U40_BYTES, byteCount);
 }
 
-/** Null if it is no head of this version. */
-export function decodeHead(head: string): Head | null {
+/** Null if it is no head of this version. The roots are views. */
+export function decodeHead(head: Uint8Array): Head | null {
   const at = new EntryCursor(head, FIXED_BYTES);
   if (head[0] !== VERSION || !at.next()) return null;
   const { key: id, value: meta } = at;
   if (!at.next() || at.end !== head.length) return null;
-  const [first, second] = [treeAt(head, FIRST_TREE, at.key), treeAt(head, SECOND_TREE, at.value)];
+  const first = treeAt(head, FIRST_TREE, at.keyStart, at.keyEnd);
+  const second = treeAt(head, SECOND_TREE, at.keyEnd, at.end);
   return { revision: u40At(head, 1), nextPage: u40At(head, 1 + U40_BYTES), id, meta, first, second };
 }
 
-function treeAt(head: string, at: number, root: string): TreeRoot {
-  if (root === "") return EMPTY_TREE;
-  return { height: head.charCodeAt(at), count: u40At(head, at + 1), byteCount: u40At(head, at + 1 + U40_BYTES), root };
+function treeAt(head: Uint8Array, at: number, rootStart: number, rootEnd: number): TreeRoot {
+  if (rootStart === rootEnd) return EMPTY_TREE;
+  const root = head.subarray(rootStart - PAGE_START, rootEnd);
+  return { height: head[at]!, count: u40At(head, at + 1), byteCount: u40At(head, at + 1 + U40_BYTES), root };
 }
 
 /** The id of the pages; empty if there are none. */
-export function idOf(head: string): string {
+export function idOf(head: Uint8Array): string {
   const at = new EntryCursor(head, FIXED_BYTES);
   return at.next() ? at.key : "";
 }
@@ -74,7 +98,6 @@ export function idOf(head: string): string {
 /** The size of the whole collection whose head begins at `start`, as quotas count it. Results hold a u32. */
 export function collectionBytes(bytes: Uint8Array, start = 0): number {
   if (start + FIXED_BYTES > bytes.length) return FIXED_BYTES;
-  const fixed = byteString(bytes, start, start + FIXED_BYTES);
-  const byteCount = u40At(fixed, FIRST_TREE + 1 + U40_BYTES) + u40At(fixed, SECOND_TREE + 1 + U40_BYTES);
-  return Math.min(FIXED_BYTES + byteCount, 2 ** 32 - 1);
+  const sizes = start + 1 + U40_BYTES;
+  return Math.min(FIXED_BYTES + u40At(bytes, sizes + FIRST_TREE) + u40At(bytes, sizes + SECOND_TREE), 2 ** 32 - 1);
 }

@@ -12,26 +12,26 @@
  *
  * The key of an inner entry is the lowest that its child may hold; that of the first entry has no meaning. Numbers are
  * big-endian, and varints are LEB128. Page numbers are never reused, so a page belongs to a head unless its revision is
- * greater. A page is handled as a string with one character for each byte. Any thread.
+ * greater. A page never changes once it is stored. Its *content* is the part after the revision. Keys, values and
+ * contents are strings with one character for each byte. Any thread.
  */
-import { byteString, writeLatin1 } from "../../core/bytes/bytes.ts";
+import { byteString, copyBytes, writeLatin1 } from "../../core/bytes/bytes.ts";
+import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
 
 export const ID_BYTES = 16;
 export const U40_BYTES = 5;
 export const PAGE_KEY_BYTES = ID_BYTES + U40_BYTES;
 export const OWNER_PAGE = 0;
 export const TRASH_FIRST = 2 ** 39;
+/** The offset of the content. A root in a head has so many meaningless bytes before it, to be read like a page. */
+export const PAGE_START = U40_BYTES;
+export const EMPTY_PAGE: Uint8Array = new Uint8Array(PAGE_START);
 
-/** The changed pages of a collection by their numbers, as they are stored. Null: the page is deleted. */
-export type Pages = Map<number, string | null>;
+/** The changed pages of a collection by their numbers. Null: the page is deleted. */
+export type Pages = Map<number, Uint8Array | null>;
 
 export function u32Text(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
-}
-
-export function u40Text(value: number): string {
-  const top = Math.floor(value / 2 ** 32);
-  return String.fromCharCode(top, value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
 }
 
 export function u32At(text: string, at: number): number {
@@ -39,9 +39,25 @@ export function u32At(text: string, at: number): number {
   return ((high << 16) | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)) >>> 0;
 }
 
-export function u40At(text: string, at: number): number {
-  const top = text.charCodeAt(at);
-  return top === 0 ? u32At(text, at + 1) : top * 2 ** 32 + u32At(text, at + 1);
+export function u40Text(value: number): string {
+  return String.fromCharCode(Math.floor(value / 2 ** 32)) + u32Text(value);
+}
+
+function u40In(text: string): number {
+  return text.charCodeAt(0) * 2 ** 32 + u32At(text, 1);
+}
+
+export function u40At(bytes: Uint8Array, at: number): number {
+  const low = ((bytes[at + 1]! << 24) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 8) | bytes[at + 4]!) >>> 0;
+  return bytes[at] === 0 ? low : bytes[at]! * 2 ** 32 + low;
+}
+
+export function setU40(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value < 2 ** 32 ? 0 : Math.floor(value / 2 ** 32);
+  bytes[at + 1] = value >>> 24;
+  bytes[at + 2] = value >>> 16;
+  bytes[at + 3] = value >>> 8;
+  bytes[at + 4] = value;
 }
 
 export function pageKey(id: string, number: number): Uint8Array {
@@ -52,35 +68,65 @@ export function pageKey(id: string, number: number): Uint8Array {
 
 export function writePageKey(id: string, number: number, key: Uint8Array): void {
   writeLatin1(id, key, 0);
-  key[ID_BYTES] = Math.floor(number / 2 ** 32);
-  for (let i = 1; i < U40_BYTES; i++) key[ID_BYTES + i] = number >>> (32 - 8 * i);
+  setU40(key, ID_BYTES, number);
 }
 
 export function decodePageKey(key: Uint8Array): { readonly id: string; readonly number: number } {
-  const text = byteString(key);
-  return { id: text.slice(0, ID_BYTES), number: u40At(text, ID_BYTES) };
+  return { id: byteString(key, 0, Math.min(key.length, ID_BYTES)), number: u40At(key, ID_BYTES) };
 }
 
-export function encodePage(revision: number, content: string): string {
-  return u40Text(revision) + content;
+export function encodePage(content: string, revision = 0): Uint8Array {
+  const page = unclearedBytes(PAGE_START + content.length);
+  setRevision(page, revision);
+  writeLatin1(content, page, PAGE_START);
+  return page;
 }
 
-export function revisionOf(page: string): number {
+export function revisionOf(page: Uint8Array): number {
   return u40At(page, 0);
 }
 
-export function contentOf(page: string): string {
-  return page.slice(U40_BYTES);
+/** Only for a page that is not stored yet. */
+export function setRevision(page: Uint8Array, revision: number): void {
+  setU40(page, 0, revision);
+}
+
+export function contentOf(page: Uint8Array, start = PAGE_START, end = page.length): string {
+  return start < end && end <= page.length ? byteString(page, start, end) : "";
+}
+
+function varintBytes(value: number): number {
+  return value < 128 ? 1 : 1 + varintBytes(value >>> 7);
 }
 
 function varint(value: number): string {
   return value < 128 ? String.fromCharCode(value) : String.fromCharCode((value & 127) | 128) + varint(value >>> 7);
 }
 
+export function entryBytes(keyBytes: number, valueBytes: number): number {
+  return varintBytes(keyBytes) + varintBytes(valueBytes) + keyBytes + valueBytes;
+}
+
+/** Writes the start of an entry, and returns the offset of its key. */
+export function writeLengths(bytes: Uint8Array, offset: number, keyBytes: number, valueBytes: number): number {
+  if ((keyBytes | valueBytes) >= 128) writeLatin1(varint(keyBytes) + varint(valueBytes), bytes, offset);
+  else {
+    bytes[offset] = keyBytes;
+    bytes[offset + 1] = valueBytes;
+  }
+  return offset + varintBytes(keyBytes) + varintBytes(valueBytes);
+}
+
+/** Returns the offset after the entry. */
+export function writeEntry(bytes: Uint8Array, offset: number, key: string, value: string): number {
+  const keyStart = writeLengths(bytes, offset, key.length, value.length);
+  writeLatin1(key, bytes, keyStart);
+  writeLatin1(value, bytes, keyStart + key.length);
+  return keyStart + key.length + value.length;
+}
+
 export function encodeEntry(key: string, value: string): string {
-  const isShort = (key.length | value.length) < 128;
-  const lengths = isShort ? String.fromCharCode(key.length, value.length) : varint(key.length) + varint(value.length);
-  return lengths + key + value;
+  return varint(key.length) + varint(value.length) + key + value;
 }
 
 /** Without `count`, the child is one of a tree without ranks. */
@@ -92,13 +138,15 @@ export function encodeTrash(number: number, height: number): string {
   return encodeEntry(u40Text(number), String.fromCharCode(height));
 }
 
-export function decodeTrash(content: string): { readonly number: number; readonly height: number }[] {
-  return entriesIn(content).map(({ key, value }) => ({ number: u40At(key, 0), height: value.charCodeAt(0) }));
+export function decodeTrash(page: Uint8Array): { readonly number: number; readonly height: number }[] {
+  return entriesIn(page).map(({ key, value }) => ({ number: u40In(key), height: value.charCodeAt(0) }));
 }
 
 /** The numbers of the children of an inner page. */
-export function childrenIn(content: string): number[] {
-  return entriesIn(content).map(({ value }) => u40At(value, 0));
+export function childrenIn(page: Uint8Array): number[] {
+  const children: number[] = [];
+  for (const at = new EntryCursor(page); at.next(); ) children.push(at.child);
+  return children;
 }
 
 export interface Entry {
@@ -106,22 +154,33 @@ export interface Entry {
   readonly value: string;
 }
 
-export function entriesIn(content: string): Entry[] {
-  const entries: Entry[] = [];
-  for (const at = new EntryCursor(content); at.next(); ) entries.push({ key: at.key, value: at.value });
+/** Adds the entries at the positions [from, to). They are parts of one string, which costs less than one for each. */
+export function entriesIn(page: Uint8Array, from = 0, to = page.length, entries: Entry[] = []): Entry[] {
+  const text = contentOf(page, 0);
+  for (let at = new EntryCursor(page), i = 0; i < to && at.next(); i++)
+    if (i >= from) entries.push({ key: text.slice(at.keyStart, at.keyEnd), value: text.slice(at.keyEnd, at.end) });
   return entries;
+}
+
+/** A copy of a page in which [start, end) is replaced by so many bytes of arbitrary content. */
+export function withGap(page: Uint8Array, start: number, end: number, gapBytes: number): Uint8Array {
+  const rest = Math.min(end, page.length);
+  const copy = unclearedBytes(start + gapBytes + page.length - rest);
+  copyBytes(page, 0, start, copy, 0);
+  copyBytes(page, rest, page.length, copy, start + gapBytes);
+  return copy;
 }
 
 /** Walks entries without creating strings. Invalid lengths give wrong entries, but every walk ends. */
 export class EntryCursor {
-  readonly page: string;
+  readonly page: Uint8Array;
   start = 0;
   keyStart = 0;
   keyEnd = 0;
   /** The offset of the next entry. */
   end: number;
 
-  constructor(page: string, offset = 0) {
+  constructor(page: Uint8Array, offset = PAGE_START) {
     this.page = page;
     this.end = offset;
   }
@@ -130,9 +189,9 @@ export class EntryCursor {
   next(): boolean {
     const { page, end } = this;
     this.start = end;
-    if (end >= page.length) return false;
-    let keyBytes = page.charCodeAt(end);
-    let valueBytes = page.charCodeAt(end + 1) | 0;
+    if (end + 1 >= page.length) return false;
+    let keyBytes = page[end]!;
+    let valueBytes = page[end + 1]!;
     this.keyStart = end + 2;
     if ((keyBytes | valueBytes) >= 128) {
       this.keyStart = end;
@@ -151,11 +210,11 @@ export class EntryCursor {
   }
 
   get key(): string {
-    return this.page.slice(this.keyStart, this.keyEnd);
+    return contentOf(this.page, this.keyStart, this.keyEnd);
   }
 
   get value(): string {
-    return this.page.slice(this.keyEnd, this.end);
+    return contentOf(this.page, this.keyEnd, this.end);
   }
 
   /** The fields of an inner entry. */
@@ -171,12 +230,20 @@ export class EntryCursor {
     return u40At(this.page, this.keyEnd + 2 * U40_BYTES);
   }
 
+  /** A copy of the page in which the child of this entry has grown by so much. */
+  withChildGrown(count: number, byteCount: number): Uint8Array {
+    const copy = withGap(this.page, this.page.length, this.page.length, 0);
+    setU40(copy, this.keyEnd + U40_BYTES, this.childCount + count);
+    setU40(copy, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
+    return copy;
+  }
+
   /** Negative if the entry's key sorts before this one. */
   compare(key: string): number {
     const { page, keyStart } = this;
     const length = this.keyEnd - keyStart;
     for (let i = 0, shared = Math.min(length, key.length); i < shared; i++) {
-      const difference = page.charCodeAt(keyStart + i) - key.charCodeAt(i);
+      const difference = page[keyStart + i]! - key.charCodeAt(i);
       if (difference !== 0) return difference;
     }
     return length - key.length;
@@ -186,14 +253,14 @@ export class EntryCursor {
   hasKey(key: string): boolean {
     const { page, keyStart } = this;
     if (this.keyEnd - keyStart !== key.length) return false;
-    for (let i = key.length - 1; i >= 0; i--) if (page.charCodeAt(keyStart + i) !== key.charCodeAt(i)) return false;
+    for (let i = key.length - 1; i >= 0; i--) if (page[keyStart + i] !== key.charCodeAt(i)) return false;
     return true;
   }
 
   #varint(): number {
     let value = 0;
     for (let shift = 0, byte = 128; byte >= 128 && shift < 28; shift += 7) {
-      byte = this.page.charCodeAt(this.keyStart++);
+      byte = this.page[this.keyStart++]!;
       value |= (byte & 127) << shift;
     }
     return value;

@@ -31,7 +31,7 @@ export interface Patch {
   readonly cause: number;
   /** Keyspace events: see `eventCode`. */
   readonly events: string;
-  readonly value: string;
+  readonly value: Uint8Array;
   readonly pages: Pages | null;
 }
 
@@ -45,26 +45,24 @@ export function encodePatch({ kind, cause, events, value, pages }: Patch): Uint8
   WRITER.u8(kind);
   WRITER.u8(cause);
   WRITER.latin1(events);
-  WRITER.latin1(value);
+  WRITER.blob(value);
   WRITER.u32(pages?.size ?? 0);
   for (const [number, page] of pages ?? []) {
     WRITER.u64(number);
-    WRITER.u8(page === null ? 0 : 1);
-    if (page !== null) WRITER.latin1(page);
+    WRITER.optionalBlob(page);
   }
   return slabCopy(WRITER.written());
 }
 
-/** Throws PROTOCOL. */
+/** Throws PROTOCOL. The value and the pages are views. */
 export function decodePatch({ bytes, start, end }: ByteRange): Patch {
   const from = READER.over(bytes, start, end);
-  const text = (): string => byteString(bytes, from.skip(from.u32()), from.offset);
-  const [kind, cause, events, value] = [from.u8() as VersionKind, from.u8(), text(), text()];
+  const [kind, cause, events, value] = [from.u8() as VersionKind, from.u8(), byteString(from.blob()), from.blob()];
   if (kind === VersionKind.pointer || !Object.values(VersionKind).includes(kind)) throw from.invalid("an unknown kind");
   const count = from.count(PAGE_BYTES_MIN);
   if (count > 0 && !(isCollection(kind) && idOf(value).length === ID_BYTES)) throw from.invalid("pages without an id");
   const pages: Pages | null = count === 0 ? null : new Map();
-  for (let i = 0; i < count; i++) pages?.set(from.u64(), from.flag() ? text() : null);
+  for (let i = 0; i < count; i++) pages?.set(from.u64(), from.optionalBlob());
   from.finish();
   return { kind, cause, events, value, pages };
 }

@@ -12,7 +12,7 @@
  * A name in brackets is the key of an entry without a value, so no name is the prefix of another. Numbers are
  * big-endian, and times are milliseconds since 1970. Any thread.
  */
-import { EntryCursor, encodeEntry, u32At, u32Text } from "./page-format.ts";
+import { encodeEntry, encodePage, entriesIn, u32At, u32Text } from "./page-format.ts";
 
 /** The 16 bytes of an id. Ids compare as strings. */
 export type StreamId = string & { readonly brand: "StreamId" };
@@ -91,7 +91,7 @@ export function encodeFields(words: readonly string[]): string {
 
 export function decodeFields(encoded: string): string[] {
   const words: string[] = [];
-  for (const at = new EntryCursor(encoded); at.next(); ) words.push(at.key, at.value);
+  for (const { key, value } of entriesIn(encodePage(encoded))) words.push(key, value);
   return words;
 }
 

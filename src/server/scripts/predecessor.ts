@@ -33,7 +33,7 @@ export class Predecessor {
   }
 
   /** A page that the commit writes, or null. */
-  page(id: string, number: number): string | null {
+  page(id: string, number: number): Uint8Array | null {
     this.#pages ??= this.#workspace.changedPages();
     return this.#pages.get(id)?.get(number) ?? null;
   }

@@ -4,12 +4,13 @@
  */
 import { PAST_PAGE, type PastEntry, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { unreachable } from "../../core/assert.ts";
-import { byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { isAbove, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { errorResult, NIL, OK, type Result, stampedResult } from "../../record/result.ts";
 import {
+  copiedValue,
   type FoundVersion,
   isCollection,
   isVisible,
@@ -106,9 +107,9 @@ function get(store: VersionStore, bucket: number, key: Uint8Array, point: Point,
 function call({ store, valueBytesMax }: ReadState, bucket: number, query: Query<"call">): Result {
   const found = versionAt(store, bucket, query.key, query);
   if (found === null || !isCollection(found.kind)) return get(store, bucket, query.key, query, false);
-  const page = (_key: string, id: string, number: number): string | null => {
+  const page = (_key: string, id: string, number: number): Uint8Array | null => {
     const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), query);
-    return stored && byteString(stored.valueBytes, stored.valueStart, stored.valueEnd);
+    return stored && copiedValue(stored);
   };
   const pages = { clockMs: stampMs(query.stamp), valueBytesMax, page };
   return readCollection(found, { metadataOnly: false, query: query.call }, pages);

@@ -8,7 +8,7 @@
  *
  * A page that is unreachable stays so, because ids and page numbers are never reused. Shard thread.
  */
-import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { COMPANIONS, isPageSpace, owningBucket } from "../../core/companions.ts";
 import { GARBAGE_STEP, type GarbageRead, type GarbageStep } from "../../record/collections/garbage-format.ts";
@@ -24,7 +24,7 @@ import {
 } from "../../record/collections/page-format.ts";
 import { PAGE_OVERHEAD_BYTES } from "../../record/collections/patch-format.ts";
 import type { Result } from "../../record/result.ts";
-import { isCollection, isVisible, type VersionCursor, VersionKind } from "../../record/version.ts";
+import { copiedValue, isCollection, isVisible, type VersionCursor, VersionKind } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
 import { skipKey } from "./reads.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -96,7 +96,7 @@ class GarbageWalk {
     if (!store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket)) || !isCollection(store.kind))
       return false;
     const { kind, expiryMs } = store;
-    const head = byteString(store.valueBytes, store.valueStart, store.valueEnd);
+    const head = copiedValue(store);
     if (!isVisible(kind, expiryMs, this.#read.settledMs) || idOf(head) !== id) return false;
     if (expiryMs !== 0) this.#dueMs = Math.min(expiryMs, this.#dueMs || expiryMs);
     return true;
@@ -124,20 +124,20 @@ class GarbageWalk {
 
   /** False if the step is full before all subtrees are taken. */
   #takeTrash(key: Uint8Array): boolean {
-    const roots = decodeTrash(contentOf(this.#page(decodePageKey(key).number)!));
+    const roots = decodeTrash(this.#page(decodePageKey(key).number)!);
     return roots.every(({ number, height }) => this.#takeSubtree(number, height));
   }
 
   #takeSubtree(number: number, height: number): boolean {
     const page = this.#page(number);
     if (page === null) return true;
-    if (height > 0 && !childrenIn(contentOf(page)).every((child) => this.#takeSubtree(child, height - 1))) return false;
+    if (height > 0 && !childrenIn(page).every((child) => this.#takeSubtree(child, height - 1))) return false;
     if (this.#pages.length >= this.#pagesMax) return false;
     this.#pages.push({ space: this.#space, key: pageKey(this.#id, number) });
     return true;
   }
 
-  #page(number: number): string | null {
+  #page(number: number): Uint8Array | null {
     return storedPage(this.#context.store, owningBucket(this.#space), this.#id, number);
   }
 

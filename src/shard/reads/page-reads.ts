@@ -2,7 +2,7 @@
  * Answers the read `pages`, for a command on collections that runs away from the shard. The command runs here too,
  * without effect, to learn all pages that it needs. Shard thread.
  */
-import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { owningBucket } from "../../core/companions.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
@@ -11,7 +11,7 @@ import type { KeyVersion, KeyVersions } from "../../keys/collections/versions.ts
 import { pageKey } from "../../record/collections/page-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { isCollection } from "../../record/version.ts";
+import { copiedValue, isCollection } from "../../record/version.ts";
 import { storedPage } from "../collection-versions.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
@@ -23,9 +23,9 @@ type PagesRead = Extract<ReadRequest, { type: "pages" }>;
 export function readPages(store: VersionStore, read: PagesRead, clockMs: number): Result {
   const bucket = owningBucket(read.bucket);
   const [name, id] = [byteString(read.key), byteString(read.id)];
-  const pages = new Map<number, string | null>();
+  const pages = new Map<number, Uint8Array | null>();
   let byteCount = 0;
-  const take = (number: number): string | null => {
+  const take = (number: number): Uint8Array | null => {
     const page = byteCount < ANSWER_BYTES ? storedPage(store, bucket, id, number) : null;
     byteCount += page?.length ?? 0;
     pages.set(number, page);
@@ -50,7 +50,7 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number)
   // The asker's run depends on other keys, or on its own writes. Pages with neighbouring numbers are a guess.
   for (let i = 1; !isNeeded && i <= read.aheadCount && byteCount < ANSWER_BYTES; i++) take(read.number + i);
   const entries = [...pages].flatMap(([number, page]) =>
-    page === null ? [] : [{ key: pageKey(id, number), expiryMs: 0, value: bytesOfString(page) }],
+    page === null ? [] : [{ key: pageKey(id, number), expiryMs: 0, value: page }],
   );
   return { kind: "entries", entries, isCut: false };
 }
@@ -58,6 +58,6 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number)
 function collectionAt(store: VersionStore, bucket: number, key: Uint8Array): KeyVersion | null {
   const isFound = store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
   if (!isFound || !isCollection(store.kind)) return null;
-  const head = byteString(store.valueBytes, store.valueStart, store.valueEnd);
+  const head = copiedValue(store);
   return { expiryMs: store.expiryMs, collection: { kind: store.kind, head, pages: null, pageBytes: 0 } };
 }

@@ -10,7 +10,7 @@ import { logTypeOf } from "../../../src/keys/collections/writes.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { DROPPED_PAGES, GARBAGE_STEP } from "../../../src/record/collections/garbage-format.ts";
 import { decodeHead } from "../../../src/record/collections/head-format.ts";
-import { childrenIn, contentOf, pageKey } from "../../../src/record/collections/page-format.ts";
+import { childrenIn, pageKey } from "../../../src/record/collections/page-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
@@ -37,21 +37,18 @@ function grow(replicas: Replicas, key: string, rounds: number): void {
 function storedPages(replica: Replica): Map<string, string> {
   const range = { prefix: utf8(""), lower: null, upper: null, isReverse: false, asOf: null, keysOnly: false };
   const { entries } = replica.read({ type: "scan", bucket: SPACE, ...range, entriesMax: 1e6, bytesMax: 1e9 });
-  return new Map(entries.map(({ key, value }) => [byteString(key), byteString(value)]));
+  return new Map(entries.map(({ key, value }) => [byteString(key), value]));
 }
 
 function reachablePages(replica: Replica): string[] {
   const pages = storedPages(replica);
   return KEYS.flatMap((key) => {
     const found = replica.read({ type: "stamped", bucket: BUCKET, key: utf8(key), metadataOnly: false });
-    const head = found.type === undefined ? null : decodeHead(byteString(found.value));
+    const head = found.type === undefined ? null : decodeHead(found.value);
     if (!head?.id) return [];
     const name = (number) => byteString(pageKey(head.id, number));
     const below = (page, height) =>
-      (height === 0 ? [] : childrenIn(page)).flatMap((n) => [
-        name(n),
-        ...below(contentOf(pages.get(name(n))), height - 1),
-      ]);
+      (height === 0 ? [] : childrenIn(page)).flatMap((n) => [name(n), ...below(pages.get(name(n)), height - 1)]);
     return [name(0), ...below(head.first.root, head.first.height)];
   }).sort();
 }
