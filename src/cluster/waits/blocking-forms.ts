@@ -2,8 +2,9 @@
  * What the waiting needs to know about each blocking command. The rows of these commands never wait, and they alone
  * report bad arguments: a command that is not understood here runs as an ordinary one. Any thread.
  */
-import { integerIn, wordAt } from "../../keys/collections/arguments.ts";
+import { integerIn } from "../../keys/collections/arguments.ts";
 import type { Args } from "../../keys/collections/command.ts";
+import { streamReadIn } from "../../keys/collections/streams/read-commands.ts";
 import { type CollectionKind, VersionKind } from "../../record/version.ts";
 
 export interface BlockingForm {
@@ -57,26 +58,13 @@ function popForm(kind: CollectionKind, seconds: string, first: number, count: nu
 }
 
 function streamForm(args: Args): BlockingForm | null {
-  const isGroup = args[0] === "xreadgroup";
-  let [at, timeoutMs, entriesMax] = [1, -1, 0];
-  let group: string | null = null;
-  for (; wordAt(args, at) !== "streams"; at++) {
-    const word = wordAt(args, at);
-    if (word === "block" || word === "count") {
-      const value = integerIn(args[++at]);
-      if (value === null || (word === "block" && value < 0)) return null;
-      if (word === "block") timeoutMs = value;
-      else entriesMax = value;
-    } else if (isGroup && word === "group") {
-      group = args[at + 1] ?? null;
-      at += 2;
-    } else if (!isGroup || word !== "noack") return null;
-  }
-  const [first, count] = [at + 1, (args.length - at - 1) / 2];
-  if (timeoutMs < 0 || count < 1 || !Number.isInteger(count)) return null;
+  const read = streamReadIn(args);
+  if (read === null || read.timeoutMs === null) return null;
+  const { timeoutMs, group, keysAt: first, keyCount: count } = read;
   // The history of a consumer is answered at once, even if it is empty.
-  if (isGroup && (group === null || args.slice(first + count).some((id) => id !== ">"))) return null;
-  const options = [...args.slice(0, at), ...(entriesMax > 0 ? [] : ["count", WOKEN_ENTRIES_MAX]), "streams"];
+  if (group !== null && args.slice(first + count).some((id) => id !== ">")) return null;
+  const limit = Number.isFinite(read.count) ? [] : ["count", WOKEN_ENTRIES_MAX];
+  const options = [...args.slice(0, first - 1), ...limit, "streams"];
   const alone = (all: Args, key: number): Args => [...options, all[key]!, all[key + count]!];
   return { kind: VersionKind.stream, timeoutMs, first, count, group, alone };
 }

@@ -9,7 +9,7 @@
  */
 import { u32At, u32Text } from "./page-format.ts";
 
-const SCORE_BYTES = 8;
+export const SCORE_BYTES = 8;
 const SIGN = 0x8000_0000;
 const BITS = new DataView(new ArrayBuffer(SCORE_BYTES));
 

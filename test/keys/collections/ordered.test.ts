@@ -9,7 +9,7 @@ import { COLLECTION_COMMANDS, nameOf, runCall } from "../../../src/keys/collecti
 import { distanceBetween, placeOfScore } from "../../../src/keys/collections/sorted-sets/geohash.ts";
 import { doubleOf, fixedText, scoreText } from "../../../src/keys/collections/sorted-sets/scores.ts";
 import { arcSine, cosine, sine } from "../../../src/keys/collections/sorted-sets/trigonometry.ts";
-import { parseStreamRead } from "../../../src/keys/collections/streams/read-commands.ts";
+import { streamReadIn } from "../../../src/keys/collections/streams/read-commands.ts";
 import { idOf, neighbourOf } from "../../../src/keys/collections/streams/stream-ids.ts";
 import { hasArity } from "../../../src/keys/command.ts";
 import { magnitudeText, numberText } from "../../../src/lua/numbers.ts";
@@ -93,6 +93,21 @@ test("ranks, counts and ranges of a large sorted set read a few pages", () => {
     expect([line, store.run(line), store.pageReads < 16]).toEqual([line, reply, true]);
 });
 
+test("a command far beyond its limit is refused before it has read much", () => {
+  const store = newStore();
+  store.run(`geoadd z ${times(4_000, (i) => `1 ${i / 100} m${i}`).join(" ")}`);
+  for (let i = 0; i < 1_000; i++) store.run(`xadd s * field ${"v".repeat(20)}`);
+  store.run("xgroup create s g 0");
+  store.valueBytesMax = 2 ** 13;
+  // biome-ignore format: a list
+  const lines = ["zrange z 0 -1", "zunion 2 z z", "zinter 2 z z", "zrangestore u z 0 500", "zpopmin z 500",
+    "geosearch z fromlonlat 1 1 byradius 9000 km count 1", "xreadgroup group g c count 500 streams s >"];
+  for (const line of lines)
+    expect([line, store.run(line), store.pageReads < 12]).toEqual([line, expect.stringContaining("nothing was"), true]);
+  expect(store.run(`xread count 20 streams ${"s ".repeat(200)}${"0 ".repeat(199)}0`)).toContain("nothing was");
+  expect(store.run("zintercard 2 z z limit 3")).toBe(3);
+});
+
 test("a range of members is found among different scores if the members are in order", () => {
   const store = newStore();
   store.run("zadd z 1 a 2 b 3 c 4 d");
@@ -149,7 +164,7 @@ test(`stream ids keep all 128 bits, seed ${SEED}`, () => {
     expect(idText(next)).toBe(sequence === 2n ** 64n - 1n ? `${ms + 1n}-0` : `${ms}-${sequence + 1n}`);
     expect([next > id, neighbourOf(next, -1)]).toEqual([true, id]);
   }
-  const read = parseStreamRead("xreadgroup group streams c block 5 streams a b > >".split(" "));
+  const read = streamReadIn("xreadgroup group streams c block 5 streams a b > >".split(" "));
   expect(read).toMatchObject({ group: "streams", timeoutMs: 5, keysAt: 7, keyCount: 2 });
 });
 

@@ -12,31 +12,31 @@ import { scoredReply, storeScored } from "./sorted-set.ts";
 // biome-ignore format: a table
 export const SORTED_SET_ALGEBRA_COMMANDS: readonly CollectionCommand[] = [
   { number: 110, syntax: "zunion <numkeys> <key> ... [WEIGHTS <weight> ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]",
-    arity: -3, summary: "Returns the union of sorted sets", flags: "readonly @sortedset",
+    arity: -3, summary: "Returns the union of sorted sets", flags: "readonly movablekeys @sortedset",
     docs: "sorted-set 6.2.0 O(N)+O(M*log(M))", keys: countedKeys(1),
     run: (keys, args) => combine(keys, args, "union") },
   { number: 111, syntax: "zunionstore <target> <numkeys> <key> ... [WEIGHTS <weight> ...] [AGGREGATE SUM|MIN|MAX]",
-    arity: -4, summary: "Stores the union of sorted sets", flags: "write denyoom @sortedset",
+    arity: -4, summary: "Stores the union of sorted sets", flags: "write denyoom movablekeys @sortedset",
     docs: "sorted-set 2.0.0 O(N)+O(M*log(M))", keySpecs: "OW update; RO access", keys: countedKeys(2, 1), target: 1,
     run: (keys, args) => combine(keys, args, "union", "store") },
   { number: 112, syntax: "zinter <numkeys> <key> ... [WEIGHTS <weight> ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]",
-    arity: -3, summary: "Returns the intersection of sorted sets", flags: "readonly @sortedset",
+    arity: -3, summary: "Returns the intersection of sorted sets", flags: "readonly movablekeys @sortedset",
     docs: "sorted-set 6.2.0 O(N*K)+O(M*log(M))", keys: countedKeys(1),
     run: (keys, args) => combine(keys, args, "inter") },
   { number: 113, syntax: "zinterstore <target> <numkeys> <key> ... [WEIGHTS <weight> ...] [AGGREGATE SUM|MIN|MAX]",
-    arity: -4, summary: "Stores the intersection of sorted sets", flags: "write denyoom @sortedset",
+    arity: -4, summary: "Stores the intersection of sorted sets", flags: "write denyoom movablekeys @sortedset",
     docs: "sorted-set 2.0.0 O(N*K)+O(M*log(M))", keySpecs: "OW update; RO access", keys: countedKeys(2, 1), target: 1,
     run: (keys, args) => combine(keys, args, "inter", "store") },
   { number: 114, syntax: "zdiff <numkeys> <key> ... [WITHSCORES]", arity: -3,
-    summary: "Returns the difference of sorted sets", flags: "readonly @sortedset",
+    summary: "Returns the difference of sorted sets", flags: "readonly movablekeys @sortedset",
     docs: "sorted-set 6.2.0 O(N*K)+O(M*log(M))", keys: countedKeys(1),
     run: (keys, args) => combine(keys, args, "diff") },
   { number: 115, syntax: "zdiffstore <target> <numkeys> <key> ...", arity: -4,
-    summary: "Stores the difference of sorted sets", flags: "write denyoom @sortedset",
+    summary: "Stores the difference of sorted sets", flags: "write denyoom movablekeys @sortedset",
     docs: "sorted-set 6.2.0 O(N*K)+O(M*log(M))", keySpecs: "OW update; RO access", keys: countedKeys(2, 1), target: 1,
     run: (keys, args) => combine(keys, args, "diff", "store") },
   { number: 116, syntax: "zintercard <numkeys> <key> ... [LIMIT <limit>]", arity: -3,
-    summary: "Counts the members of the intersection of sorted sets", flags: "readonly @sortedset",
+    summary: "Counts the members of the intersection of sorted sets", flags: "readonly movablekeys @sortedset",
     docs: "sorted-set 7.0.0 O(N*K)", keys: countedKeys(1), run: (keys, args) => combine(keys, args, "inter", "count") },
 ];
 
@@ -90,19 +90,22 @@ function combine(keys: Keyspace, args: Args, operation: "union" | "inter" | "dif
   }
   // The smallest set drives an intersection. The order also decides how sums are rounded.
   if (operation !== "diff") sources.sort((a, b) => (a.tree?.count ?? 0) - (b.tree?.count ?? 0));
+  const sizes = sources.map(({ tree }) => (tree === null ? 0 : tree.byteCount + LOOKUP_BYTES * tree.count));
+  if (operation === "union") keys.spend(sizes.reduce((sum, size) => sum + size));
+  else if (limit === 0) keys.willRead(sizes[0]!);
+  if (operation === "union" && to === "store") keys.willWrite(2 * (sources.at(-1)!.tree?.byteCount ?? 0));
   const members =
     operation === "union"
-      ? union(keys, sources, aggregate!)
+      ? union(sources, aggregate!)
       : filtered(keys, sources, operation === "inter" ? aggregate! : null, limit);
   if (to === "count") return members.length;
   members.sort((a, b) => (a.score < b.score || (a.score === b.score && a.member < b.member) ? -1 : 1));
   return to === "store" ? storeScored(keys, args[1]!, members, `z${operation}store`) : scoredReply(members, withScores);
 }
 
-function union(keys: Keyspace, sources: readonly Source[], aggregate: Aggregate): Scored[] {
+function union(sources: readonly Source[], aggregate: Aggregate): Scored[] {
   const totals = new Map<string, number>();
   for (const { tree, weight } of sources) {
-    keys.spend(LOOKUP_BYTES * (tree?.count ?? 0));
     for (const { key, value } of tree?.entries() ?? []) {
       const [total, score] = [totals.get(key), zeroForNaN(weight * scoreIn(value))];
       totals.set(key, total === undefined ? score : aggregate(total, score));
@@ -120,7 +123,7 @@ function filtered(keys: Keyspace, sources: readonly Source[], aggregate: Aggrega
     for (const { key, value } of page.entries) {
       let score = zeroForNaN(weight * scoreIn(value));
       const isKept = others.every((other) => {
-        keys.spend(LOOKUP_BYTES);
+        keys.spend(LOOKUP_BYTES + key.length);
         const found = other.tree?.get(key) ?? null;
         if (found !== null && aggregate !== null) score = aggregate(score, other.weight * scoreIn(found));
         return (found === null) === (aggregate === null);

@@ -45,14 +45,14 @@ export const GEO_COMMANDS: readonly CollectionCommand[] = [
     summary: "Stores the members within a circle or a box", flags: "write denyoom @geo", docs: "geo 6.2.0 O(N+log(M))",
     keySpecs: "OW update; RO access", keys: [1, 2, 1], target: 1, run: (keys, args) => searchPlaces(keys, args, 3) },
   { number: 156, syntax: `georadius <key> <longitude> <latitude> <radius> <unit> ${DETAILS} ${STORE}`, arity: -6,
-    summary: "Returns or stores the members around a place", flags: "write denyoom @geo", docs: "geo 3.2.0 O(N+log(M))",
-    keySpecs: "RO access; OW update; OW update", keys: radiusKeys(6),
+    summary: "Returns or stores the members around a place", flags: "write denyoom movablekeys @geo",
+    docs: "geo 3.2.0 O(N+log(M))", keySpecs: "RO access; OW update; OW update", keys: radiusKeys(6),
     run: (keys, args) => searchPlaces(keys, args, 6) },
   { number: 157, syntax: `georadius_ro <key> <longitude> <latitude> <radius> <unit> ${DETAILS}`, arity: -6,
     summary: "Returns the members around a place", flags: "readonly @geo", docs: "geo 3.2.10 O(N+log(M))",
     run: (keys, args) => searchPlaces(keys, args, 6) },
   { number: 158, syntax: `georadiusbymember <key> <member> <radius> <unit> ${DETAILS} ${STORE}`, arity: -5,
-    summary: "Returns or stores the members around a member", flags: "write denyoom @geo",
+    summary: "Returns or stores the members around a member", flags: "write denyoom movablekeys @geo",
     docs: "geo 3.2.0 O(N+log(M))", keySpecs: "RO access; OW update; OW update", keys: radiusKeys(5),
     run: (keys, args) => searchPlaces(keys, args, 5) },
   { number: 159, syntax: `georadiusbymember_ro <key> <member> <radius> <unit> ${DETAILS}`, arity: -5,
@@ -62,7 +62,7 @@ export const GEO_COMMANDS: readonly CollectionCommand[] = [
 
 const METRES = new Map(Object.entries({ m: 1, km: 1000, ft: 0.3048, mi: 1609.34 }));
 /** The work of computing a distance, counted as so many bytes read. */
-const DISTANCE_BYTES = 32;
+const DISTANCE_BYTES = 128;
 
 function placeAt(args: Args, at: number): Place {
   const place: Place = [doubleOf(args[at]!), doubleOf(args[at + 1]!)];
@@ -209,8 +209,12 @@ interface Found extends Scored {
 /** `limit` 0: all of them. */
 function placesWithin(keys: Keyspace, set: SortedSet, centre: Place, area: Area, limit: number): Found[] {
   const found: Found[] = [];
-  for (const [from, to] of scoreRangesAround(centre, area))
-    for (const { member, score } of set.range(set.countBelow(from), set.countBelow(to))) {
+  const ranges = scoreRangesAround(centre, area).map(
+    ([from, to]) => [set.countBelow(from), set.countBelow(to)] as const,
+  );
+  if (limit === 0) keys.willRead(ranges.reduce((sum, [from, to]) => sum + (to - from) * DISTANCE_BYTES, 0));
+  for (const [from, to] of ranges)
+    for (const { member, score } of set.range(from, to)) {
       keys.spend(DISTANCE_BYTES);
       const metres = distanceWithin(centre, area, placeOfScore(score));
       if (metres !== null && found.push({ member, score, metres }) === limit) return found;

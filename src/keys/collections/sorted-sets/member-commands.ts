@@ -47,21 +47,21 @@ export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
     summary: "Removes and returns the members with the highest scores", flags: "write fast @sortedset",
     docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", run: (keys, args) => pop(keys, args, true) },
   { number: 82, syntax: "zmpop <numkeys> <key> ... MIN|MAX [COUNT <count>]", arity: -4,
-    summary: "Pops members from the first sorted set that exists", flags: "write @sortedset",
+    summary: "Pops members from the first sorted set that exists", flags: "write movablekeys @sortedset",
     docs: "sorted-set 7.0.0 O(K)+O(M*log(N))", keySpecs: "RW access delete", keys: countedKeys(1),
     run: (keys, args) => popMany(keys, args, false) },
   { number: 83, syntax: "bzpopmin <key> ... <timeout>", arity: -3,
     summary: "Pops the member with the lowest score, or waits for one",
-    flags: "write noscript blocking fast @sortedset", docs: "sorted-set 5.0.0 O(log(N))", keySpecs: "RW access delete",
-    keys: [1, -2, 1], run: (keys, args) => blockingPop(keys, args, false) },
+    flags: "write noscript blocking fast @sortedset @blocking", docs: "sorted-set 5.0.0 O(log(N))",
+    keySpecs: "RW access delete", keys: [1, -2, 1], run: (keys, args) => blockingPop(keys, args, false) },
   { number: 84, syntax: "bzpopmax <key> ... <timeout>", arity: -3,
     summary: "Pops the member with the highest score, or waits for one",
-    flags: "write noscript blocking fast @sortedset", docs: "sorted-set 5.0.0 O(log(N))", keySpecs: "RW access delete",
-    keys: [1, -2, 1], run: (keys, args) => blockingPop(keys, args, true) },
+    flags: "write noscript blocking fast @sortedset @blocking", docs: "sorted-set 5.0.0 O(log(N))",
+    keySpecs: "RW access delete", keys: [1, -2, 1], run: (keys, args) => blockingPop(keys, args, true) },
   { number: 85, syntax: "bzmpop <timeout> <numkeys> <key> ... MIN|MAX [COUNT <count>]", arity: -5,
-    summary: "Pops members from the first sorted set that exists, or waits for one", flags: "write blocking @sortedset",
-    docs: "sorted-set 7.0.0 O(K)+O(M*log(N))", keySpecs: "RW access delete", keys: countedKeys(2),
-    run: (keys, args) => popMany(keys, args, true) },
+    summary: "Pops members from the first sorted set that exists, or waits for one",
+    flags: "write blocking movablekeys @sortedset @blocking", docs: "sorted-set 7.0.0 O(K)+O(M*log(N))",
+    keySpecs: "RW access delete", keys: countedKeys(2), run: (keys, args) => popMany(keys, args, true) },
 ];
 
 const ADD_OPTIONS = ["nx", "xx", "gt", "lt", "ch", "incr"];
@@ -126,7 +126,8 @@ function popFirst(keys: Keyspace, names: Args, isMax: boolean, count: number): [
     const set = findSortedSet(keys, key);
     if (set === null) continue;
     if (count > 0) keys.notify(key, isMax ? "zpopmax" : "zpopmin");
-    return [key, isMax ? set.take(Math.max(0, set.count - count), set.count).reverse() : set.take(0, count)];
+    const length = Math.min(count, set.count);
+    return [key, isMax ? set.take(keys, set.count - length, set.count).reverse() : set.take(keys, 0, length)];
   }
   return null;
 }

@@ -93,7 +93,7 @@ function remove(keys: Keyspace, args: Args, by: By): Reply {
   if (set === null || from === to) return 0;
   keys.notify(args[1]!, `zremrangeby${by}`);
   if (to - from === set.count) keys.remove(args[1]!);
-  else set.take(from, to);
+  else set.take(keys, from, to);
   return to - from;
 }
 
@@ -117,6 +117,7 @@ function range(keys: Keyspace, args: Args, by?: By, isReverse?: boolean): Reply 
   if (by === "rank") offset = 0;
   const length = offset < 0 ? 0 : Math.min(to - from - offset, limit < 0 ? to : limit);
   const start = isReverse ? to - offset - length : from + offset;
+  if (isStore && set !== null) keys.willWrite(2 * set.bytesOf(length));
   const members = set === null || length <= 0 ? [] : set.slice(start, start + length, isReverse);
   return isStore ? storeScored(keys, args[1]!, members, "zrangestore") : scoredReply(members, withScores);
 }

@@ -1,8 +1,15 @@
 /** A sorted set over the two trees of its collection, and the replies that several commands share. Any thread. */
 import { formed, type Reply } from "../../../record/collections/reply-format.ts";
-import { decodeScore, decodeScored, encodeScore, type Scored } from "../../../record/collections/sorted-set-format.ts";
+import {
+  decodeScore,
+  decodeScored,
+  encodeScore,
+  SCORE_BYTES,
+  type Scored,
+} from "../../../record/collections/sorted-set-format.ts";
 import type { KeyEvent } from "../../../record/notice-format.ts";
 import { VersionKind } from "../../../record/version.ts";
+import { PAGE_BYTES } from "../balance.ts";
 import type { Collection } from "../collection.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { BTree } from "../tree.ts";
@@ -75,8 +82,15 @@ export class SortedSet {
     for (const { key } of this.#byScore.range(from, to)) yield decodeScored(key);
   }
 
+  /** The size of so many average members in one of the trees. */
+  bytesOf(count: number): number {
+    return (count * this.#byMember.byteCount) / this.count;
+  }
+
   /** Removes the members with ranks in [from, to), and returns them. */
-  take(from: number, to: number): Scored[] {
+  take(keys: Keyspace, from: number, to: number): Scored[] {
+    // The members are spread over all pages of the first tree. This is a low estimate of the pages that remain.
+    keys.willWrite(Math.min((to - from) * PAGE_BYTES, this.bytesOf(this.count - (to - from))) / 3);
     const taken = this.slice(from, to);
     this.#byScore.removeRange(from, to);
     for (const { member } of taken) this.#byMember.delete(member);
@@ -95,6 +109,7 @@ export function findSortedSet(keys: Keyspace, key: string): SortedSet | null {
 
 /** Replaces the key, of any type, and returns the number of members. Without members the key is removed. */
 export function storeScored(keys: Keyspace, key: string, members: readonly Scored[], event: KeyEvent): number {
+  keys.willWrite(members.reduce((sum, { member }) => sum + 2 * (SCORE_BYTES + member.length), 0));
   const set = new SortedSet(keys.replace(key, VersionKind.zset));
   for (const { member, score } of members) set.set(member, score);
   if (members.length > 0) keys.notify(key, event);

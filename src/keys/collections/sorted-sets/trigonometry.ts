@@ -24,9 +24,13 @@ export function arcSine(x: number): number {
 function series(x: number, first: number, divisor: (k: number) => number, isArc = false): number {
   const square = x * x;
   const squareRest = productRest(x, x);
-  let [sum, sumRest, term, termRest] = [first, 0, first, 0];
+  let sum = first;
+  let term = first;
+  let sumRest = 0;
+  let termRest = 0;
   for (let k = 2; Math.abs(term) > 1e-21 * Math.abs(sum); k += 2) {
-    const [up, down] = [isArc ? (k - 1) * (k - 1) : 1, divisor(k)];
+    const up = isArc ? (k - 1) * (k - 1) : 1;
+    const down = divisor(k);
     const power = term * square;
     const powerRest = productRest(term, square) + term * squareRest + termRest * square;
     term = (power * up) / down;

@@ -18,14 +18,13 @@ export const STREAM_GROUP_COMMANDS: readonly CollectionCommand[] = [
     docs: "stream 5.0.0 O(N)", tips: "nondeterministic_output", run: listPending },
   { number: 132,
     syntax: "xclaim <key> <group> <consumer> <idle-ms> <id> ... [IDLE <ms>] [TIME <ms>] " +
-      "[RETRYCOUNT <count>] [FORCE] [JUSTID] [LASTID <id>]",
-    arity: -6, summary: "Gives pending entries to another consumer", flags: "write fast @stream",
-    docs: "stream 5.0.0 O(log(N))", keySpecs: "RW update", tips: "nondeterministic_output",
-    showsContents: ALWAYS, run: claimGiven },
+      "[RETRYCOUNT <count>] [FORCE] [JUSTID] [LASTID <id>]", arity: -6,
+    summary: "Gives pending entries to another consumer", flags: "write fast @stream", docs: "stream 5.0.0 O(log(N))",
+    keySpecs: "RW update", tips: "nondeterministic_output", showsContents: ALWAYS, run: claimGiven },
   { number: 133, syntax: "xautoclaim <key> <group> <consumer> <idle-ms> <start> [COUNT <count>] [JUSTID]", arity: -6,
     summary: "Gives the next idle pending entries to another consumer", flags: "write fast @stream",
-    docs: "stream 6.2.0 O(1)", keySpecs: "RW delete", tips: "nondeterministic_output",
-    showsContents: ALWAYS, run: claimIdle },
+    docs: "stream 6.2.0 O(1)", keySpecs: "RW delete", tips: "nondeterministic_output", showsContents: ALWAYS,
+    run: claimIdle },
   { number: 134, syntax: "xgroup|create <key> <group> <id>|$ [MKSTREAM] [ENTRIESREAD <count>]", arity: -5,
     summary: "Creates a consumer group", flags: "write denyoom @stream", docs: "stream 5.0.0 O(1)",
     keySpecs: "RW insert", keys: [2, 2, 1], run: (keys, args) => placeGroup(keys, args, true) },
@@ -124,6 +123,7 @@ function deleteConsumer(keys: Keyspace, args: Args): Reply {
 
 function acknowledge(keys: Keyspace, args: Args): Reply {
   const group = findStream(keys, args[1]!)?.group(args[2]!);
+  keys.spend((args.length - 3) * (group?.pendingBytes("") ?? 0));
   return args.slice(3).filter((text) => group?.acknowledge(idOf(text))).length;
 }
 
@@ -170,6 +170,7 @@ function claimEach(keys: Keyspace, args: Args, claim: Claim, ids: readonly Strea
   while (looked < ids.length && claimed.length + deleted.length < countMax) {
     const id = ids[looked++]!;
     const [value, before] = [stream.entries.get(id), group.deliveryOf(id)];
+    keys.spend(group.pendingBytes(consumer) + (value?.length ?? 0));
     if (value === null && group.acknowledge(id)) deleted.push(idText(id));
     const isDue = before === null ? claim.isForced : Math.max(0, keys.nowMs - before.timeMs) >= claim.idleMsMin;
     if (value === null || !isDue) continue;

@@ -1,6 +1,7 @@
 /** XREAD and XREADGROUP. They check BLOCK but never wait; the RESP layer adds the waiting. */
 import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
 import { ID_MAX, idInKey, type StreamId } from "../../../record/collections/stream-format.ts";
+import { Refusal } from "../../key-context.ts";
 import { integerOf, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
@@ -13,11 +14,13 @@ const OPTIONS = "[COUNT <count>] [BLOCK <milliseconds>]";
 // biome-ignore format: a table
 export const STREAM_READ_COMMANDS: readonly CollectionCommand[] = [
   { number: 127, syntax: `xread ${OPTIONS} STREAMS <key> ... <id> ...`, arity: -4,
-    summary: "Returns the entries of streams after given ids, or waits for some", flags: "readonly blocking @stream",
-    docs: "stream 5.0.0 O(N)", keys: streamKeys, run: readStreams },
+    summary: "Returns the entries of streams after given ids, or waits for some",
+    flags: "readonly blocking movablekeys @stream @blocking", docs: "stream 5.0.0 O(N)", keys: streamKeys,
+    run: readStreams },
   { number: 128, syntax: `xreadgroup GROUP <group> <consumer> ${OPTIONS} [NOACK] STREAMS <key> ... <id> ...`, arity: -7,
-    summary: "Delivers entries to a consumer of a group, or waits for some", flags: "write blocking @stream",
-    docs: "stream 5.0.0 O(M)", keySpecs: "RO access", keys: streamKeys, run: readStreams },
+    summary: "Delivers entries to a consumer of a group, or waits for some",
+    flags: "write blocking movablekeys @stream @blocking", docs: "stream 5.0.0 O(M)", keySpecs: "RO access",
+    keys: streamKeys, run: readStreams },
 ];
 
 export interface StreamRead {
@@ -34,8 +37,17 @@ export interface StreamRead {
   keyCount: number;
 }
 
-/** Throws the refusal of invalid options. The ids are only checked when the command runs. */
-export function parseStreamRead(args: Args): StreamRead {
+/** Null if the options are invalid. The ids are only checked when the command runs. */
+export function streamReadIn(args: Args): StreamRead | null {
+  try {
+    return parseStreamRead(args);
+  } catch (cause) {
+    if (cause instanceof Refusal) return null;
+    throw cause;
+  }
+}
+
+function parseStreamRead(args: Args): StreamRead {
   const count = Number.POSITIVE_INFINITY;
   const read: StreamRead = {
     timeoutMs: null,
@@ -66,14 +78,9 @@ export function parseStreamRead(args: Args): StreamRead {
   return read;
 }
 
-const OPTION_WORDS = new Map(Object.entries({ block: 2, count: 2, group: 3, noack: 1 }));
-
 function streamKeys(args: Args): readonly number[] {
-  let at = 1;
-  while (OPTION_WORDS.has(wordAt(args, at))) at += OPTION_WORDS.get(wordAt(args, at))!;
-  const count = (args.length - 1 - at) / 2;
-  const isValid = wordAt(args, at) === "streams" && Number.isInteger(count);
-  return isValid ? Array.from({ length: count }, (_, i) => at + 1 + i) : [];
+  const read = streamReadIn(args);
+  return read === null ? [] : Array.from({ length: read.keyCount }, (_, i) => read.keysAt + i);
 }
 
 /** The id after which entries are wanted. `ID_MAX` stands for the new entries of a group, and gives XREAD nothing. */
@@ -114,9 +121,11 @@ function readNew(
   after: StreamId,
 ): Reply[] {
   const from = stream.countUpTo(group?.position.lastId ?? after);
-  const entries = stream.entries.slice(from, from + read.count);
+  const count = Math.min(read.count, stream.length - from);
+  if (group !== null && read.needsAck) keys.willWrite(count * group.pendingBytes(read.consumer));
+  const entries = stream.entries.slice(from, from + count);
   // A key may be named many times, and its pages count only once.
-  keys.spend(entries.length * ID_MAX.length);
+  for (const { key, value } of entries) keys.spend(key.length + value.length);
   if (group !== null && entries.length > 0) {
     let { lastId, entriesRead } = group.position;
     for (const { key } of entries) {
@@ -133,7 +142,7 @@ function readNew(
 function readAgain(keys: Keyspace, stream: Stream, group: ConsumerGroup, read: StreamRead, after: StreamId): Reply[] {
   return firstOf(group.pending(read.consumer, neighbourOf(after, 1)), read.count).map(({ id, consumer, count }) => {
     const value = stream.entries.get(id);
-    keys.spend(id.length);
+    keys.spend(group.pendingBytes(consumer) + (value?.length ?? 0));
     if (value !== null) group.deliver(id, { consumer, timeMs: keys.nowMs, count: count + 1n });
     return entryReply({ key: id, value });
   });

@@ -222,6 +222,11 @@ export class ConsumerGroup {
     }
   }
 
+  /** A little less than the size of one pending entry, which is also the work of finding it. */
+  pendingBytes(consumer: string): number {
+    return 2 * (this.name.length + consumer.length) + 3 * ID_MAX.length;
+  }
+
   deliveryOf(id: StreamId): Delivery | null {
     const value = this.#tree.get(this.#sections.pending.start + id);
     return value === null ? null : decodeDelivery(value);
