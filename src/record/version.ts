@@ -6,7 +6,7 @@
  * so the newest version of a key comes first and older ones are its neighbours.
  */
 import { compareBytes, copyBytes } from "../core/bytes/bytes.ts";
-import { unclearedBytes } from "../core/bytes/slab-bytes.ts";
+import { scratchBytes } from "../core/bytes/slab-bytes.ts";
 import type { CollectionType } from "../core/key-types.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 
@@ -106,7 +106,7 @@ export interface FoundVersion {
 /** A short-lived copy of the value. */
 export function copiedValue(found: Pick<FoundVersion, "valueBytes" | "valueStart" | "valueEnd">): Uint8Array {
   const { valueBytes, valueStart, valueEnd } = found;
-  const copy = unclearedBytes(valueEnd - valueStart);
+  const copy = scratchBytes(valueEnd - valueStart);
   copyBytes(valueBytes, valueStart, valueEnd, copy, 0);
   return copy;
 }

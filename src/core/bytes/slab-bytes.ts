@@ -33,6 +33,32 @@ export function slabCopy(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
+// A command on a collection copies several pages, and needs none of them afterwards. Memory that is used again stays in
+// the processor's cache, while a new slab has to be allocated and cleared.
+
+const SCRATCH_BYTES = 128 * 1024;
+
+let scratch: ArrayBuffer | null = null;
+let scratchLeft = 0;
+
+/** Like `unclearedBytes`. Within `withScratch`, the array is valid only until that call returns. */
+export function scratchBytes(byteCount: number): Uint8Array {
+  if (byteCount >= scratchLeft) return unclearedBytes(byteCount);
+  scratchLeft -= byteCount;
+  return new Uint8Array(scratch!, scratchLeft, byteCount);
+}
+
+/** Calls must not be nested. */
+export function withScratch<Value>(work: () => Value): Value {
+  scratch ??= new ArrayBuffer(SCRATCH_BYTES);
+  scratchLeft = SCRATCH_BYTES;
+  try {
+    return work();
+  } finally {
+    scratchLeft = 0;
+  }
+}
+
 // Large arrays that one owner grows and frees. JavaScriptCore frees an object that has survived one collection only
 // after it has allocated as much as the heap is large, mapped files included. A transferred buffer is freed at once. No
 // other part of the program may still have a view of such an array.

@@ -1,6 +1,7 @@
 /** Answers a read of one key that has found a collection, in a memtable or in a shard. Any thread. */
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { withScratch } from "../../core/bytes/slab-bytes.ts";
 import { isCall } from "../../record/collections/call-format.ts";
 import { collectionBytes, FIXED_BYTES } from "../../record/collections/head-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -27,9 +28,11 @@ let readCount = 0;
 /** Only a stamped read gets the head, and a plain one is refused. The result owns its bytes. */
 export function readCollection(found: Found, { metadataOnly, isStamped, query }: KeyRead, pages: PageReader): Result {
   if (!isCall(query)) return metadataOnly || isStamped ? describe(found, metadataOnly, isStamped === true) : WRONG_TYPE;
-  const head = copiedValue(found);
-  const collection = { kind: found.kind as CollectionKind, head, pages: null, pageBytes: 0 };
-  return readOneKey({ expiryMs: found.expiryMs, collection }, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
+  return withScratch(() => {
+    const head = copiedValue(found);
+    const collection = { kind: found.kind as CollectionKind, head, pages: null, pageBytes: 0 };
+    return readOneKey({ expiryMs: found.expiryMs, collection }, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
+  });
 }
 
 /** The version of a collection, with its type and whole size. The metadata include the start of its head. */

@@ -14,7 +14,7 @@
  * page-format.ts describes numbers and entries. Any thread.
  */
 import { copyBytes } from "../../core/bytes/bytes.ts";
-import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
+import { scratchBytes } from "../../core/bytes/slab-bytes.ts";
 import {
   EMPTY_PAGE,
   EntryCursor,
@@ -54,7 +54,7 @@ export const EMPTY_HEAD: Head = { revision: 0, nextPage: 1, id: "", meta: "", fi
 export function encodeHead({ revision, nextPage, id, meta, first, second }: Head): Uint8Array {
   const firstBytes = first.root.length - PAGE_START;
   const secondBytes = second.root.length - PAGE_START;
-  const head = unclearedBytes(FIXED_BYTES + entryBytes(id.length, meta.length) + entryBytes(firstBytes, secondBytes));
+  const head = scratchBytes(FIXED_BYTES + entryBytes(id.length, meta.length) + entryBytes(firstBytes, secondBytes));
   head[0] = VERSION;
   setU40(head, 1, revision);
   setU40(head, 1 + U40_BYTES, nextPage);

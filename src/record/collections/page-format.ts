@@ -16,7 +16,7 @@
  * contents are strings with one character for each byte. Any thread.
  */
 import { byteString, copyBytes, writeLatin1 } from "../../core/bytes/bytes.ts";
-import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
+import { scratchBytes } from "../../core/bytes/slab-bytes.ts";
 
 export const ID_BYTES = 16;
 export const U40_BYTES = 5;
@@ -76,7 +76,7 @@ export function decodePageKey(key: Uint8Array): { readonly id: string; readonly 
 }
 
 export function encodePage(content: string, revision = 0): Uint8Array {
-  const page = unclearedBytes(PAGE_START + content.length);
+  const page = scratchBytes(PAGE_START + content.length);
   setRevision(page, revision);
   writeLatin1(content, page, PAGE_START);
   return page;
@@ -165,7 +165,7 @@ export function entriesIn(page: Uint8Array, from = 0, to = page.length, entries:
 /** A copy of a page in which [start, end) is replaced by so many bytes of arbitrary content. */
 export function withGap(page: Uint8Array, start: number, end: number, gapBytes: number): Uint8Array {
   const rest = Math.min(end, page.length);
-  const copy = unclearedBytes(start + gapBytes + page.length - rest);
+  const copy = scratchBytes(start + gapBytes + page.length - rest);
   copyBytes(page, 0, start, copy, 0);
   copyBytes(page, rest, page.length, copy, start + gapBytes);
   return copy;

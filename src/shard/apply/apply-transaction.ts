@@ -5,6 +5,7 @@
 import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { withScratch } from "../../core/bytes/slab-bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { CONFLICT, Evaluation } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
@@ -52,9 +53,11 @@ function applyOperations(context: CommandContext, transaction: EncodedTransactio
 
 /** A command on one collection writes its head and pages as a transaction does. */
 export function applyOnCollection(context: CommandContext): Result | null {
-  const run = new Evaluation(context, context.command);
-  const result = run.executeCommand(false);
-  return writeChanges(context, run, run.changes.isTooLarge ? TOO_LARGE : result);
+  return withScratch(() => {
+    const run = new Evaluation(context, context.command);
+    const result = run.executeCommand(false);
+    return writeChanges(context, run, run.changes.isTooLarge ? TOO_LARGE : result);
+  });
 }
 
 function writeChanges(context: CommandContext, { changes }: Evaluation, result: Result): Result | null {
