@@ -4,7 +4,8 @@
  *
  *   u8 type   1 get     u32 bucket, blob key, u8 metadata only
  *             2 page    u32 bucket, optional blob after, u32 examine max, u32 bytes max, optional blob pattern,
- *                       u8 mode: 0 keys, 1 count, 2 expiries (Feature.keyCounts)
+ *                       u8 mode: 0 keys, 1 count, 2 expiries (Feature.keyCounts); from 3 on the keys of one type,
+ *                       in the order of PAGE_TYPES (Feature.collections)
  *             3 sample  u32 bucket, u32 random
  *             4 scan    u32 bucket, blob prefix, bound lower, bound upper, u8 reverse, u8 keys only, u32 entries max,
  *                       u32 bytes max, u8 as of a stamp: then u32 high, u32 low
@@ -21,6 +22,7 @@
  *            60 index   u32 bucket, a query of index-read-format.ts (Feature.indexes)
  *            70 garbage record/collections/garbage-format.ts; only from a leader to its own shard
  */
+import { COLLECTION_TYPES } from "../core/key-types.ts";
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -50,6 +52,7 @@ const READ = {
 const READ_WATCHED = 6;
 const READ_QUERY = 7;
 const PAGE_MODES = ["keys", "count", "expiries"] as const;
+const PAGE_TYPES = ["string", ...COLLECTION_TYPES] as const;
 const ESTIMATE = record({ bucket: u32, buckets: list(u32, 4) });
 const PAGES = record({ bucket: u32, key: blob, id: blob, number: u64, aheadCount: u32, call: blob });
 const FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
@@ -76,7 +79,7 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
       into.u32(read.examineMax);
       into.u32(read.bytesMax);
       into.optionalBlob(read.pattern);
-      into.u8(PAGE_MODES.indexOf(read.mode));
+      into.u8(read.only ? PAGE_MODES.length + PAGE_TYPES.indexOf(read.only) : PAGE_MODES.indexOf(read.mode));
       break;
     case "estimate":
       ESTIMATE.write(read, into);
@@ -144,7 +147,7 @@ export function decodeRead(from: ByteReader): ReadRequest {
         examineMax: from.u32(),
         bytesMax: from.u32(),
         pattern: from.optionalBlob(),
-        mode: decodePageMode(from),
+        ...decodePageMode(from),
       };
     case READ.estimate:
       return { type: "estimate", ...ESTIMATE.read(from) };
@@ -173,10 +176,12 @@ export function decodeRead(from: ByteReader): ReadRequest {
   }
 }
 
-function decodePageMode(from: ByteReader): (typeof PAGE_MODES)[number] {
-  const mode = PAGE_MODES[from.u8()];
+function decodePageMode(from: ByteReader): Pick<Extract<ReadRequest, { type: "page" }>, "mode" | "only"> {
+  const code = from.u8();
+  const [mode, only] = [PAGE_MODES[code], PAGE_TYPES[code - PAGE_MODES.length]];
+  if (only !== undefined) return { mode: "keys", only };
   if (mode === undefined) throw from.invalid("a page of unknown mode");
-  return mode;
+  return { mode };
 }
 
 function encodeScan(scan: ScanRequest, into: ByteWriter): void {

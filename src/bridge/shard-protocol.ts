@@ -8,6 +8,7 @@ import type { Stamp } from "../core/stamp.ts";
 import type { Result } from "../record/result.ts";
 import type { BackupRead } from "./backup-read-format.ts";
 import type { IndexRead } from "./index-read-format.ts";
+import type { TypeName } from "../record/version.ts";
 import type { IntegrityRead } from "./integrity-read-format.ts";
 import type { PastQuery } from "./past-read-format.ts";
 import type {
@@ -71,6 +72,8 @@ export type ReadRequest =
       readonly pattern: Uint8Array | null;
       /** `expiries` is `count` with the field `expiries` in its result (Feature.keyCounts). */
       readonly mode: "keys" | "count" | "expiries";
+      /** With the mode `keys`: only keys of this type (Feature.collections). */
+      readonly only?: TypeName | undefined;
     }
   /** Result: bytes, the KEY_COUNTS of `buckets` (record/key-count.ts). `bucket` is the system bucket. */
   | { readonly type: "estimate"; readonly bucket: number; readonly buckets: readonly number[] }

@@ -39,6 +39,10 @@ export function kindOfType(keyType: CollectionType | undefined): VersionKind {
   return keyType === undefined ? VersionKind.value : COLLECTION_KINDS[keyType];
 }
 
+export function isTypeName(name: string): name is TypeName {
+  return name === "string" || Object.hasOwn(COLLECTION_KINDS, name);
+}
+
 export function typeName(kind: number | undefined): TypeName {
   return TYPE_NAMES.get(kind ?? 0) ?? "string";
 }

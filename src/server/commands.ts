@@ -1,5 +1,6 @@
 /** The list of all commands. */
 import { COLLECTION_COMMANDS } from "../keys/collections/commands.ts";
+import { ENCODING_COMMAND } from "../keys/collections/encoding.ts";
 import { collectionCommands } from "./command/collection-command.ts";
 import { type CommandEntry, CommandTable, type KeyCommand } from "./command/command-table.ts";
 import { ACL_COMMANDS } from "./commands/admin/acl.ts";
@@ -32,6 +33,7 @@ import { SERVER_COMMANDS } from "./commands/admin/server.ts";
 import { SNAPSHOT_COMMANDS } from "./commands/keys/snapshots.ts";
 import { JSON_COMMANDS } from "./commands/strings/json.ts";
 import { COUNTER_COMMANDS, STRING_COMMANDS } from "./commands/strings/strings.ts";
+import { withSorting } from "./commands/keys/sort.ts";
 import { SWAP_COMMANDS } from "./commands/keys/swap.ts";
 import { TRANSACTION_COMMANDS } from "./commands/keys/transactions.ts";
 import { TOKEN_COMMANDS } from "./commands/admin/tokens.ts";
@@ -47,11 +49,11 @@ export const COMMANDS_ON_KEYS: readonly KeyCommand[] = [
   ...RENAMING_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...JSON_COMMANDS,
-  ...collectionCommands(COLLECTION_COMMANDS),
+  ...collectionCommands(COLLECTION_COMMANDS.filter((row) => row !== ENCODING_COMMAND)),
 ];
 
 const ALL: readonly CommandEntry[] = [
-  ...COMMANDS_ON_KEYS,
+  ...withSorting(COMMANDS_ON_KEYS),
   ...TRANSACTION_COMMANDS,
   ...INTERACTIVE_COMMANDS,
   ...SCAN_COMMANDS,

@@ -134,7 +134,7 @@ export class QuorumKeys {
     const resultOf: PageQuery["resultOf"] = (entries, next) => {
       const matches = pattern === null ? entries : entries.filter(({ key }) => globMatches(pattern, key));
       const byteCount = matches.reduce((sum, { key, valueBytes }) => sum + key.length + valueBytes, 0);
-      const keys = mode === "keys" ? matches.map(({ key }) => key) : [];
+      const keys = mode === "keys" && (page.only ?? "string") === "string" ? matches.map(({ key }) => key) : [];
       const counted: PageResult = { kind: "page", keys, matchCount: matches.length, byteCount, next };
       if (mode !== "expiries") return counted;
       const nowMs = this.timeOf();

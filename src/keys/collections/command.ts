@@ -35,7 +35,7 @@ export interface CollectionCommand {
    */
   readonly keys?: readonly [first: number, last: number, step: number] | ((args: Args) => readonly number[]);
   /** The position of the only key that the command writes, if it just reads the others. It needs no other rights. */
-  readonly target?: number;
+  readonly target?: number | ((args: Args) => number);
   /** Whether the reply shows contents of the key, for a write whose `keySpecs` do not say `access`. */
   readonly showsContents?: (args: Args) => boolean;
   /**

@@ -7,11 +7,13 @@ import { errorResult, type Result } from "../../record/result.ts";
 import { hasArity, invalid } from "../command.ts";
 import { Refusal } from "../key-context.ts";
 import { type Args, type CollectionCommand, keyPositions } from "./command.ts";
+import { ENCODING_COMMAND } from "./encoding.ts";
 import { HASH_COMMANDS } from "./hashes.ts";
 import { HYPERLOGLOG_COMMANDS } from "./hyperloglog.ts";
 import { Keyspace } from "./keyspace.ts";
 import { LIST_COMMANDS } from "./lists.ts";
 import { SET_COMMANDS } from "./sets.ts";
+import { SORT_COMMANDS } from "./sort.ts";
 import { SORTED_SET_ALGEBRA_COMMANDS } from "./sorted-sets/algebra-commands.ts";
 import { GEO_COMMANDS } from "./sorted-sets/geo-commands.ts";
 import { SORTED_SET_MEMBER_COMMANDS } from "./sorted-sets/member-commands.ts";
@@ -32,6 +34,8 @@ export const COLLECTION_COMMANDS: readonly CollectionCommand[] = [
   ...STREAM_ENTRY_COMMANDS, ...STREAM_READ_COMMANDS, ...STREAM_GROUP_COMMANDS, ...STREAM_INFO_COMMANDS,
   ...GEO_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
+  ...SORT_COMMANDS,
+  ENCODING_COMMAND,
 ];
 
 export interface Call {

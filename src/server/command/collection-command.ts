@@ -48,7 +48,7 @@ function container(name: string, entries: readonly KeyCommand[]): KeyCommand {
   return { ...entry, handler: entry.handler as KeyHandler, isWrite, isOnKeys: true };
 }
 
-function collectionCommand(row: CollectionCommand): KeyCommand {
+export function collectionCommand(row: CollectionCommand): KeyCommand {
   const { syntax, arity, summary, flags, docs, keySpecs, tips, keys = ONE_KEY, target, showsContents } = row;
   const name = nameOf(row);
   const writes = isWrite(row);
@@ -57,10 +57,12 @@ function collectionCommand(row: CollectionCommand): KeyCommand {
   // A writer that may not read learns only how many members it has changed.
   const tellsMembers = !writes || !/^RW (insert|update|delete)|^OW/.test(keySpecs ?? "");
   const rights = (writes ? Right.write : 0) | (tellsMembers ? Right.read : 0);
-  const need: Need = { kind: "keys", rights: target === undefined ? rights : Right.read, target };
+  const writing = (at: number): Need => ({ kind: "keys", rights: Right.read, target: at });
+  const need: Need = typeof target === "number" ? writing(target) : { kind: "keys", rights };
   const withRead: Need = { kind: "keys", rights: rights | Right.read };
   const facts: CommandFacts = {
     rights: showsContents === undefined ? need : (request) => (showsContents(argsOf(name, request)) ? withRead : need),
+    ...(typeof target === "function" ? { rights: (request) => writing(target(argsOf(name, request))) } : {}),
     ...{ flags, docs, takesList: true, collection: row },
     ...(typeof keys === "function" ? { findKeys: positionsIn } : { keys }),
     ...(keySpecs === undefined ? {} : { keySpecs }),

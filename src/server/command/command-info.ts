@@ -73,6 +73,8 @@ export interface CommandFacts {
   readonly selectsBucket?: boolean;
   /** EVAL or a relative; see `scriptKeys`. */
   readonly isScript?: boolean;
+  /** Whether the handler submits this request as a script, so that it is ordered like one. */
+  readonly needsScript?: (request: RequestArguments) => boolean;
   /** The command takes a list of any length: channels, patterns, or the keys of a command that it contains. */
   readonly takesList?: boolean;
   /** How the metrics count a command on data whose keys have no fixed place. */
@@ -116,6 +118,10 @@ export interface CommandList {
 /** Whether the command takes any number of keys. All others have fewer arguments, unless `takesList`. */
 export function takesManyKeys({ keys }: CommandInfo): boolean {
   return keys[1] < 0;
+}
+
+export function runsAsScript({ isScript, needsScript }: CommandInfo, request: RequestArguments): boolean {
+  return isScript === true || needsScript?.(request) === true;
 }
 
 /** Whether the command fails while Redis's `maxmemory` is exceeded. */

@@ -39,7 +39,7 @@ export const ALL_KEYS: CommandKeys = [1, -1, 1];
 const ABSENT_FACTS: object = Object.fromEntries([
   "rights", "flags", "audit", "keys", "docs", "keySpecs", "tips", "exclusive", "ordered", "immediate", "afterBegin",
   "whileSubscribed", "selectsBucket", "isScript", "takesList", "timedAs", "hasNoSecrets", "hidden", "forms",
-  "findKeys", "collection",
+  "findKeys", "needsScript", "collection",
 ].map((fact) => [fact, undefined]));
 
 /** `syntax` is the name and the usage, as in "expire <key> <seconds>". */

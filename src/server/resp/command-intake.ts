@@ -18,7 +18,7 @@ import type { ClientTransactions } from "./client-transactions.ts";
 import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "./command-timer.ts";
 import { ClientWait, type WaitingClient } from "./client-wait.ts";
-import { type CommandInfo, longKey, takesManyKeys, addsData } from "../command/command-info.ts";
+import { type CommandInfo, longKey, takesManyKeys, addsData, runsAsScript } from "../command/command-info.ts";
 import { chosenSubcommand, type CommandEntry, subcommandProblem } from "../command/command-table.ts";
 import { quorumRefusal } from "../command/quorum-refusals.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
@@ -144,14 +144,14 @@ export class CommandIntake {
       return this.#refuse(notWhileSubscribed(fullName(entry, request)));
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
-    else if (this.#replies.openCount > 0 && (count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry)))
+    else if (this.#replies.openCount > 0 && (count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry, request)))
       this.#waiting = entry;
     else this.#run(entry, request);
   }
 
   /** Scripts keep their order among each other, but their keys are not known in advance. */
-  #mustFollow(entry: CommandEntry): boolean {
-    return this.#isExclusive(entry) || entry.ordered === true || (entry.isScript === true) !== this.#isAfterScript;
+  #mustFollow(entry: CommandEntry, request: RequestArguments): boolean {
+    return this.#isExclusive(entry) || entry.ordered === true || runsAsScript(entry, request) !== this.#isAfterScript;
   }
 
   #isExclusive({ exclusive, name }: CommandEntry): boolean {
@@ -251,7 +251,7 @@ export class CommandIntake {
     const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
     this.#handle(entry, request);
     if (this.#client.tracker !== null) this.#afterTracked(this.#client.tracker, entry);
-    this.#isAfterScript = entry.isScript === true;
+    this.#isAfterScript = runsAsScript(entry, request);
     if (this.#isAfterScript) this.#exclusive ||= this.#client.port.scripts.isBusyWith(this.#client);
     run.awaited = this.#replies.lastTag;
     if (this.#client.session.replies !== "on") this.#afterSilence();

@@ -5,7 +5,7 @@
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient, QueuedCommands } from "../command/command-client.ts";
-import type { CommandInfo } from "../command/command-info.ts";
+import { type CommandInfo, runsAsScript } from "../command/command-info.ts";
 import { pastKeyCount } from "../commands/keys/read-past.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { bucketName, selectedName } from "../access/bucket-name.ts";
@@ -51,7 +51,7 @@ export class CommandQueue implements QueuedCommands {
     if (problem === null) {
       const own = request.detached();
       this.requests.push(own);
-      this.isOnKeys &&= entry.isOnKeys;
+      this.isOnKeys &&= entry.isOnKeys && !runsAsScript(entry, request);
       this.heldBytes += COMMAND_BYTES + own.bytes.length + own.starts.byteLength + own.ends.byteLength;
     } else this.isSpoiled = true;
     return problem;

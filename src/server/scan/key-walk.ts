@@ -23,6 +23,7 @@ export interface KeyWalk {
   readonly bucket: BucketRef;
   readonly pattern: Uint8Array | null;
   readonly mode: ShardPage["mode"];
+  readonly only?: ShardPage["only"];
   /** The tenant to charge; null: none. */
   readonly pace: Pace | null;
   /** Default: all shards. A single bucket is always read in its own shard. */
@@ -46,7 +47,7 @@ function* walking(
   onPage: (page: PageResult) => boolean,
   done: (error: ErrorResult | null) => void,
 ): Waiting {
-  const { coordinator, bucket, pattern, mode, pace, level, partition } = walk;
+  const { coordinator, bucket, pattern, mode, only, pace, level, partition } = walk;
   const lastShard = walk.shard ?? coordinator.status.shardCount - 1;
   let shard = walk.shard ?? 0;
   let after: Uint8Array | null = null;
@@ -55,7 +56,7 @@ function* walking(
   while (!isOver) {
     yield* untilShare(pace);
     const asked = bucket.shard ?? shard;
-    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX[mode]), pattern, mode, level, partition };
+    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX[mode]), pattern, mode, only, level, partition };
     yield (resume) => {
       const resolve = (_: number, result: Result): void => {
         const page = result.kind === "page" ? result : null;

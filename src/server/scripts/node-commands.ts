@@ -12,11 +12,13 @@ import type { Program, Task } from "../../lua/functions.ts";
 import { allocate, spend } from "../../lua/meter.ts";
 import { LuaTable } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
+import { typeName } from "../../record/version.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { lengthProblem } from "../commands/connection/pubsub.ts";
 import { scanCursor, scanOptions, scanPage } from "../commands/keys/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity, NO_SUCH_DATABASE } from "../command/texts.ts";
 import { bytesOf, errorTable, luaString, statusTable } from "./conversions.ts";
+import { completed } from "./pattern-sort.ts";
 import type { ScriptProgram } from "./script-client.ts";
 import { notInQuorumBucket } from "../command/quorum-refusals.ts";
 import { numberedBucket } from "../access/bucket-name.ts";
@@ -111,13 +113,12 @@ function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
   if (cursor === null) return errorTable("ERR invalid cursor");
   const options = scanOptions(request);
   if (typeof options === "string") return errorTable(options);
-  if (options.type !== "string") return new LuaTable(["0", new LuaTable()]);
   const { host, view, bucketName } = program.client;
   const pattern = options.pattern ?? EVERY_KEY;
   const all = host.cursors.isWithin(bucketName, cursor, host.coordinator.status.shardCount)
     ? null
     : yield* listed(program, pattern, true);
-  if (all !== null) return new LuaTable(["0", yield* matchesAmong(all, pattern)]);
+  if (all !== null) return new LuaTable(["0", yield* ofType(program, yield* matchesAmong(all, pattern), options.type)]);
   const bucket = host.coordinator.buckets.ref(bucketName);
   const query = { ...options, count: Math.max(options.count, PAGE_KEYS_MIN), bucket, cursor };
   let page = { error: null as string | null, next: 0, keys: [] as Uint8Array[] };
@@ -131,10 +132,22 @@ function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
   yield program.waitFor(fetchPage());
   if (page.error !== null) return errorTable(page.error);
   allocate(page.keys.reduce((sum, { length }) => sum + length, 0));
-  return new LuaTable([
-    String(page.next),
-    yield* matchesAmong(view.listings.page(bucketName, page.keys, page.next === 0), pattern),
-  ]);
+  const matches = yield* matchesAmong(view.listings.page(bucketName, page.keys, page.next === 0), pattern);
+  return new LuaTable([String(page.next), yield* ofType(program, matches, options.type)]);
+}
+
+/** A listing has no types, so the keys are read. */
+function* ofType(program: ScriptProgram, keys: LuaTable, type: string | null): Task<LuaTable> {
+  if (type === null) return keys;
+  const { view, bucketName } = program.client;
+  const names = keys.array as string[];
+  for (const name of names) view.has(bucketName, bytesOf(name));
+  const chosen: string[] = [];
+  for (const name of names) {
+    const result = yield* completed(program, { kind: "read", key: bytesOf(name), metadataOnly: true });
+    if (result.kind === "version" && typeName(result.type) === type) chosen.push(name);
+  }
+  return new LuaTable(chosen);
 }
 
 function* countKeys(program: ScriptProgram): Task<Value> {

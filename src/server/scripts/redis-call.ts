@@ -19,10 +19,12 @@ import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../command/texts.ts";
 import { errorTable, EXACT_DIGITS, writeString } from "./conversions.ts";
 import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
+import { sortByPatterns } from "./pattern-sort.ts";
 import type { ScriptProgram } from "./script-client.ts";
 import { hasArity } from "../../keys/command.ts";
 
 const ARGUMENT_STEPS = 40;
+const NOT_IN_SCRIPTS = "ERR This Redis command is not allowed from script";
 const KEY_HANDLERS = new Map(COMMANDS_ON_KEYS.map(({ name, handler }) => [name, handler]));
 /** One for the thread. */
 const REQUEST = new RequestArguments();
@@ -59,12 +61,17 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
   const { client } = program;
   const entry = commandIn(program, args) ?? "ERR Unknown Redis command called from script";
   if (typeof entry === "string") return errorTable(entry);
-  const problem = problemWith(program, entry);
+  if (entry.collection !== undefined && entry.flags.includes("noscript")) return errorTable(NOT_IN_SCRIPTS);
+  const problem = problemWith(program, entry) ?? (entry.name.startsWith("xread") ? blockProblem(entry) : null);
   if (problem !== null) return errorTable(problem);
   const handler = KEY_HANDLERS.get(entry.name);
   if (handler === undefined) return withoutKeys(program, args, entry);
   const { view } = client;
   const { collection } = formOf(entry)!;
+  if (entry.needsScript?.(REQUEST) === true) {
+    const call = { row: collection!, args: TEXTS.with(0, entry.name) };
+    return () => sortByPatterns(program, call);
+  }
   // DEL must not remove its first key before it misses the second. Commands with values between their keys need no such
   // care.
   if (collection !== undefined) client.call(collection, REQUEST, TEXTS);
@@ -85,11 +92,23 @@ function* fetchAndRepeat(program: ScriptProgram, args: Args): Task<Value> {
   return typeof reply === "function" ? yield* reply() : reply;
 }
 
+/** Redis 7.0 refuses the option BLOCK in scripts. */
+function blockProblem({ name }: CommandEntry): string | null {
+  for (let at = 1; at + 1 < REQUEST.count; at++) {
+    const option = REQUEST.word(at);
+    if (option === "block") return `ERR ${REQUEST.text(0)} command is not allowed with BLOCK option from scripts`;
+    if (option === "count") at += 1;
+    else if (option === "group" && name === "xreadgroup") at += 2;
+    else if (option !== "noack") break;
+  }
+  return null;
+}
+
 function withoutKeys(program: ScriptProgram, args: Args, { name }: CommandEntry): Value | Later {
   const command = NODE_COMMANDS.get(name);
   if (command !== undefined) return command(program, REQUEST);
   const listing = LISTING_COMMANDS.get(name);
-  if (listing === undefined) return errorTable("ERR This Redis command is not allowed from script");
+  if (listing === undefined) return errorTable(NOT_IN_SCRIPTS);
   return () => {
     // Another script may have used the request during a pause.
     commandIn(program, args);

@@ -13,7 +13,7 @@ import { readCollection } from "../../keys/collections/reading.ts";
 import { ANY_VALUE_BYTES, answerQuery } from "../../keys/query.ts";
 import { meanMs } from "../../record/key-count.ts";
 import { NIL, type PageResult, type Result, stampedResult } from "../../record/result.ts";
-import { isCollection, isVisible, type VersionCursor } from "../../record/version.ts";
+import { isCollection, isVisible, typeName, type VersionCursor } from "../../record/version.ts";
 import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
 import { pageReader } from "../collection-versions.ts";
@@ -80,7 +80,7 @@ function get(store: VersionStore, read: GetRequest, nowMs: number, valueBytesMax
 
 /** Allocates nothing for a key that it only counts. */
 function page(cursor: TreeCursor, request: PageRequest, nowMs: number): PageResult {
-  const { bucket, after, examineMax, bytesMax, pattern, mode } = request;
+  const { bucket, after, examineMax, bytesMax, pattern, mode, only } = request;
   const prefix = pattern === null ? EMPTY_BYTES : globPrefix(pattern);
   const keys: Uint8Array[] = [];
   const isListing = mode === "keys";
@@ -90,7 +90,8 @@ function page(cursor: TreeCursor, request: PageRequest, nowMs: number): PageResu
   for (let left = examineMax; found.valid && left > 0; left--) {
     if (isListing && matchCount > 0 && keyBytes + found.keyBytes > bytesMax) break;
     if (isListing || left === 1) last = found.key.slice();
-    if (isVisible(found.kind, found.expiryMs, nowMs) && (pattern === null || globMatches(pattern, found.key))) {
+    const isWanted = isVisible(found.kind, found.expiryMs, nowMs) && (!only || typeName(found.kind) === only);
+    if (isWanted && (pattern === null || globMatches(pattern, found.key))) {
       matchCount += 1;
       keyBytes += found.keyBytes;
       valueBytes += found.valueBytes;

@@ -39,9 +39,36 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
   },
   {
     // Redis tells how a value came to be: APPEND leaves raw behind, INCRBYFLOAT no int.
-    what: "ENCODING says int, embstr or raw by the value alone.",
+    what: "ENCODING follows from the present value and Redis's default settings.",
     admits: (step, redis, ours) =>
       wordAt(step, 0) === "object" && wordAt(step, 1) === "encoding" && isEncoding(redis) && isEncoding(ours),
+  },
+  {
+    // Redis keeps it in a large sorted set, and drops it in a small one.
+    what: "A score of -0 is stored as 0.",
+    admits: (_, redis, ours) => withoutNegativeZero(redis) === withoutNegativeZero(ours),
+  },
+  {
+    // `strcoll` ends at a zero byte, so Redis takes such elements for equal.
+    what: "ALPHA compares all bytes, whatever the locale.",
+    admits: (step, redis, ours) => hasWord(step, "alpha") && (redis + ours).includes("\0"),
+  },
+  {
+    what: "It never stores the count in the value, so read-only scripts may call it",
+    omits: (step) => nameOf(step) === "eval_ro" && hasWord(step, "pfcount"),
+  },
+  {
+    // Redis shows the bytes up to the first zero.
+    what: "An error shows the name of a key or a group as UTF-8 text.",
+    admits: (step, redis, ours) =>
+      step.args.some((word) => word.some((byte) => byte === 0 || byte > 127)) &&
+      redis.replace(/'.*'/s, "") === ours.replace(/'.*'/s, "") &&
+      redis.includes("-NOGROUP"),
+  },
+  {
+    // Redis cannot negate this number.
+    what: "LPOS with RANK -9223372036854775808 finds nothing.",
+    omits: (step) => hasWord(step, "lpos") && hasWord(step, "-9223372036854775808"),
   },
   {
     // In Redis several do not, by an oversight.
@@ -106,8 +133,17 @@ function isPartOfPage(part: string, whole: string): boolean {
   return whole.startsWith("*2") && keys?.every((key) => whole.includes(key)) === true;
 }
 
+/** It also finds the words of the commands in a script. */
+export function hasWord(step: Step, word: string): boolean {
+  return step.args.some((_, i) => wordAt(step, i) === word);
+}
+
+export function withoutNegativeZero(reply: string): string {
+  return reply.replaceAll("$2\r\n-0\r\n", "$1\r\n0\r\n").replaceAll(",-0\r\n", ",0\r\n");
+}
+
 function isEncoding(reply: string): boolean {
-  return /^\$\d+\r\n(int|embstr|raw)\r\n$/.test(reply);
+  return /^\$\d+\r\n(int|embstr|raw|listpack|intset|hashtable|skiplist)\r\n$/.test(reply);
 }
 
 /** Whether a step is never sent, because its effect differs on purpose. */

@@ -154,6 +154,7 @@ const REDIS_TUNING: ReadonlyMap<string, string> = new Map([
   ["hash-max-listpack-value", "64"],
   ["hash-max-ziplist-entries", "512"],
   ["hash-max-ziplist-value", "64"],
+  ["hll-sparse-max-bytes", "3000"],
   ["hz", "10"],
   ["jemalloc-bg-thread", "yes"],
   ["latency-monitor-threshold", "0"],

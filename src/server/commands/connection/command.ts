@@ -7,7 +7,7 @@ import { globMatches } from "../../../core/text/glob.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandInfo, type CommandKeys, scriptKeys } from "../../command/command-info.ts";
+import { type CommandInfo, type CommandKeys, keysIn, scriptKeys } from "../../command/command-info.ts";
 import {
   command,
   type CommandEntry,
@@ -95,13 +95,14 @@ function infoOf(entry: CommandInfo): ReplyValue {
     setOf([]),
   ]);
   if (subcommands.length > 0) return [...infoFields(entry, entry.name, NO_KEYS), subcommands];
-  return [...infoFields(entry, entry.name, entry.keys), setOf([])];
+  return [...infoFields(entry, entry.name, fixedKeys(entry)), setOf([])];
 }
 
-const COUNTED_KEYS = {
-  begin_search: { type: "index", spec: { index: 2 } },
-  find_keys: { type: "keynum", spec: { keynumidx: 0, firstkey: 1, keystep: 1 } },
-};
+/** Of movable keys, old clients learn only one that is always the first argument. */
+function fixedKeys(entry: CommandInfo): CommandKeys {
+  const isFirstMovable = /^<(key-count|numkeys|seconds|timeout)>|STREAMS/.test(entry.usage);
+  return entry.findKeys !== undefined && isFirstMovable ? NO_KEYS : entry.keys;
+}
 
 /** The first nine fields of Redis 7. The tenth has the subcommands. */
 function infoFields(entry: CommandInfo, name: string, keys: CommandKeys): ReplyValue[] {
@@ -110,9 +111,8 @@ function infoFields(entry: CommandInfo, name: string, keys: CommandKeys): ReplyV
   const specs = keySpecs.map((spec) => ({
     notes: spec.notes ?? undefined,
     flags: setOf(spec.flags.map(status)),
-    begin_search: { type: "index", spec: { index: spec.first } },
-    find_keys: { type: "range", spec: { lastkey: spec.last, keystep: spec.step, limit: 0 } },
-    ...(entry.isScript === true && COUNTED_KEYS),
+    begin_search: spec.search[0],
+    find_keys: spec.search[1],
   }));
   return [name, entry.arity, setOf(flags.map(status)), ...keys, setOf(marked), setOf(tips), setOf(specs)];
 }
@@ -133,18 +133,18 @@ function getKeys(client: ConnectedClient, request: RequestArguments): void {
   INNER.take(request, 2);
   const found = innerCommand(client);
   if (typeof found === "string") return client.replyError(found);
-  const keys = found.isScript === true ? scriptKeys(INNER) : found.keys;
-  const flags = detailsOf(found).keySpecs.map((spec) => spec.flags);
-  const [first, end, step] = keys;
-  const last = end < 0 ? INNER.count + end : end;
+  const positions = keysIn(found.isScript === true ? { keys: scriptKeys(INNER) } : found, INNER);
+  if (positions.length === 0 && found.isScript !== true)
+    return client.replyError("ERR Invalid arguments specified for command");
+  const { keySpecs } = detailsOf(found);
   const withFlags = request.word(1) === "getkeysandflags";
   const to = client.begin();
-  to.array(Math.floor((last - first) / step) + 1);
-  for (let i = first; i <= last; i += step) {
+  to.array(positions.length);
+  for (const [place, at] of positions.entries()) {
     if (withFlags) to.array(2);
-    to.bulk(INNER.view(i));
+    to.bulk(INNER.view(at));
     if (!withFlags) continue;
-    const own = flags[Math.min((i - first) / step, flags.length - 1)] ?? [];
+    const own = keySpecs.at(place === 0 ? 0 : -1)?.flags ?? [];
     writeReply(to, setOf(own.map(status)));
   }
   client.end();
@@ -178,10 +178,27 @@ export interface CommandDetails {
 interface KeySpec {
   readonly flags: readonly string[];
   readonly notes: string | null;
-  readonly first: number;
-  /** Counted from the first one; −1: to the last argument. */
-  readonly last: number;
-  readonly step: number;
+  readonly search: KeySearch;
+}
+
+/** Where the search for keys begins, and how it finds them from there. */
+type KeySearch = readonly [begin: ReplyValue, find: ReplyValue];
+
+const UNKNOWN = { type: "unknown", spec: {} };
+const atIndex = (index: number) => ({ type: "index", spec: { index } });
+const afterWord = (keyword: string, startfrom: number) => ({ type: "keyword", spec: { keyword, startfrom } });
+/** `lastkey` is counted from the first key; −1: to the last argument. */
+const inRange = (lastkey = 0, keystep = 1, limit = 0) => ({ type: "range", spec: { lastkey, keystep, limit } });
+
+/** The search of a specification of a command with movable keys, which follows from the command's usage. */
+function movableSearch({ name, usage, arity }: CommandInfo, place: number, isLast: boolean): KeySearch {
+  const countAt = 1 + usage.split(" ").findIndex((word) => word === "<key-count>" || word === "<numkeys>");
+  if (countAt > 0 && isLast)
+    return [atIndex(countAt), { type: "keynum", spec: { keynumidx: 0, firstkey: 1, keystep: 1 } }];
+  // The word comes before at least one key and its id.
+  if (usage.includes("STREAMS")) return [afterWord("STREAMS", -arity - 3), inRange(-1, 1, 2)];
+  if (place === 0) return [atIndex(1), inRange()];
+  return name.startsWith("sort") ? [UNKNOWN, UNKNOWN] : [afterWord(isLast ? "STOREDIST" : "STORE", -arity), inRange()];
 }
 
 /** In the order in which Redis lists them. */
@@ -207,7 +224,9 @@ function categoriesOf(entry: CommandInfo, flags: readonly string[]): string[] {
   return CATEGORIES.filter((category) => all.includes(`@${category}`));
 }
 
-function keySpecsOf({ keys, keySpecs, isWrite, arity, subcommands }: CommandInfo): KeySpec[] {
+function keySpecsOf(entry: CommandInfo): KeySpec[] {
+  const { keys, keySpecs, isWrite, arity, subcommands } = entry;
+  const isMovable = entry.findKeys !== undefined || entry.isScript === true;
   if (keySpecs === undefined && (keys[0] === 0 || subcommands.length > 0)) return [];
   const texts = (keySpecs ?? (isWrite ? "RW access update" : "RO access")).split("; ");
   // The channels of sharded pub/sub stand where keys would.
@@ -215,8 +234,13 @@ function keySpecsOf({ keys, keySpecs, isWrite, arity, subcommands }: CommandInfo
   return texts.map((text, place) => {
     const [, flags = "", notes] = /^([^(]*?)(?: \((.*)\))?$/.exec(text) ?? [];
     // All specifications but the last stand for one argument each.
-    const last = place < texts.length - 1 ? 0 : end < 0 ? end : end - first - place;
-    return { flags: words(flags), notes: notes ?? null, first: first + place, last, step };
+    const isLast = place === texts.length - 1;
+    const fixed: KeySearch = [atIndex(first + place), inRange(!isLast ? 0 : end < 0 ? end : end - first - place, step)];
+    return {
+      flags: words(flags),
+      notes: notes ?? null,
+      search: isMovable ? movableSearch(entry, place, isLast) : fixed,
+    };
   });
 }
 

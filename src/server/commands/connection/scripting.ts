@@ -87,10 +87,18 @@ function evaluating(name: string): CommandHandler {
   const [isBySha, isReadOnly] = [name.includes("sha"), name.endsWith("_ro")];
   return (client, request) => {
     const invocation = invocationIn(client, request, isBySha, isReadOnly);
-    const byteCount = request.ends[request.count - 1]! - request.starts[0]! + request.count * ARGUMENT_BYTES;
     if (typeof invocation === "string") client.replyError(invocation);
-    else submit(client, invocation, byteCount);
+    else submit(client, invocation, request);
   };
+}
+
+/** Runs a command, whose first argument is a key, as the only call of a script. */
+export function runAsScript(client: ConnectedClient, request: RequestArguments, isReadOnly: boolean): void {
+  const script = compile(client, "return redis.pcall(unpack(ARGV))") as Script;
+  const [keys, args] = [stringsIn(request, 1, 2), stringsIn(request, 0, request.count)];
+  const { bucketName: bucket, session } = client;
+  const { version } = session;
+  submit(client, { kind: "script", sha: script.sha, script, bucket, keys, args, isReadOnly, version }, request);
 }
 
 function invocationIn(
@@ -117,7 +125,8 @@ function invocationIn(
   return { kind: "script", sha: script?.sha ?? sha, script, bucket, keys, args, isReadOnly, version: session.version };
 }
 
-function submit(client: ConnectedClient, invocation: Invocation, byteCount: number): void {
+function submit(client: ConnectedClient, invocation: Invocation, request: RequestArguments): void {
+  const byteCount = request.ends[request.count - 1]! - request.starts[0]! + request.count * ARGUMENT_BYTES;
   const tag = client.defer(true);
   const finish = (outcome: Result): void => {
     const result = outcome.kind === "results" ? outcome.results[0]! : outcome;

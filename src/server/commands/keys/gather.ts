@@ -99,7 +99,7 @@ abstract class Gather implements Waiter {
   }
 
   resolve(place: number, result: Result): void {
-    if (result.kind === "error") this.fail(errorReply(result.code, result.message));
+    if (result.kind === "error" && result.code !== "WRONGTYPE") this.fail(errorReply(result.code, result.message));
     else this.take(place, result);
     this.#missing -= 1;
     if (this.#missing > 0) return;
@@ -183,8 +183,9 @@ export class GatherOk extends Gather {
 
 type WriteValues = (reply: RespWriter, values: readonly (Uint8Array | null)[]) => void;
 
-/** The values, null for missing keys, and their conversion to the reply. */
+/** The values, null for missing keys and collections, and their conversion to the reply. */
 export class GatherValues extends Gather {
+  hasCollection = false;
   /** The values of the keys from `first` on. */
   protected values: (Uint8Array | null)[] = [];
   protected first = 0;
@@ -197,6 +198,7 @@ export class GatherValues extends Gather {
   }
 
   protected override take(place: number, result: Result): void {
+    this.hasCollection ||= result.kind === "error";
     if (result.kind !== "version") return this.keep(place, null);
     if (this.#readBytes > Math.max(BULK_READ_BYTES_MAX, this.client.limits.outputBytesMax))
       return this.fail(tooMuchRead(this.client.limits.outputBytesMax));

@@ -1,7 +1,9 @@
 /** OBJECT and MEMORY: how a value is kept. A value here has neither references nor a time of last use. */
 import type { Result, VersionResult } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { parseI64 } from "../../../core/text/integer.ts";
+import { ENCODING_COMMAND, stringEncoding } from "../../../keys/collections/encoding.ts";
+import { COLLECTIONS_FEATURE } from "../../../record/collections/call-format.ts";
+import { collectionCommand } from "../../command/collection-command.ts";
 import { LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import type { CommandKeys } from "../../command/command-info.ts";
@@ -16,7 +18,7 @@ export const OBJECT_COMMANDS: readonly CommandEntry[] = [
   containerCommand("object", "How the value of a key is kept",
     { rights: READ_KEYS, flags: "", docs: "generic 2.2.3",
       help: { rights: LOGIN, flags: "loading stale @keyspace", docs: "generic 6.2.0 O(1)" } }, [
-    subcommand("encoding <key>", 3, "int, embstr or raw, by the value alone.", about(false, encoding),
+    subcommand("encoding <key>", 3, ENCODING_COMMAND.summary, encoding,
       { flags: "readonly @keyspace", keys: SECOND, docs: "generic 2.2.3 O(1)", keySpecs: "RO",
         tips: "nondeterministic_output" }),
     subcommand("freq <key>", 3, "Refused: accesses are not counted.", about(true, noFrequency),
@@ -31,7 +33,7 @@ export const OBJECT_COMMANDS: readonly CommandEntry[] = [
   ]),
   containerCommand("memory", "Memory use of keys and of the node",
     { rights: LOGIN, flags: "", docs: "server 4.0.0", help: { flags: "loading stale", docs: "server 4.0.0 O(1)" } }, [
-    subcommand("usage <key> [SAMPLES <count>]", -3, "Bytes of a key in a memtable.", usage,
+    subcommand("usage <key> [SAMPLES <count>]", -3, "Bytes of a key in a memtable, with all members of a collection.", usage,
       { rights: READ_KEYS, flags: "readonly", keys: SECOND, docs: "server 4.0.0 O(N)", keySpecs: "RO" }),
     subcommand("doctor", 2, "Whether memory is in order.",
       (client) =>
@@ -45,9 +47,7 @@ export const OBJECT_COMMANDS: readonly CommandEntry[] = [
   ]),
 ];
 
-/** The longest text that Redis keeps in one piece with its header, and the longest that may be an integer. */
-const EMBEDDED_BYTES_MAX = 44;
-const INTEGER_BYTES_MAX = 20;
+const ANY_ENCODING = collectionCommand(ENCODING_COMMAND).handler;
 const NO_FREQUENCY =
   "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
@@ -77,9 +77,10 @@ function noFrequency(): ReplyValue {
   return (reply) => reply.error(NO_FREQUENCY);
 }
 
-function encoding({ value, valueBytes }: VersionResult): string {
-  const isInteger = valueBytes <= INTEGER_BYTES_MAX && parseI64(value, 0, value.length) !== null;
-  return isInteger ? "int" : valueBytes <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
+/** Until all nodes know collections, every key is a string. */
+function encoding(client: CommandClient, request: RequestArguments): void {
+  if (client.isAgreed(COLLECTIONS_FEATURE)) ANY_ENCODING(client, request);
+  else about(false, ({ value }) => stringEncoding(value))(client, request);
 }
 
 function usage(client: CommandClient, request: RequestArguments): void {

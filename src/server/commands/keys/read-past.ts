@@ -14,7 +14,7 @@ import { pagedKeys } from "../../scan/key-walk.ts";
 import { parsePoint, viewAt } from "../../scan/past-points.ts";
 import { ARGUMENTS_AT_ONCE } from "./gather.ts";
 import { pastClient } from "./past-client.ts";
-import { reply, replyLater } from "../../command/replies.ts";
+import { replyLater } from "../../command/replies.ts";
 import { scanOptions } from "./scan.ts";
 
 const PAGE_BYTES = 64 * 1024;
@@ -78,14 +78,14 @@ function scan(client: ConnectedClient, request: RequestArguments, view: PastView
   const options = scanOptions(request);
   if (typeof options === "string") return client.replyError(options);
   if (options.partition !== undefined) return client.replyError(`ERR ${NO_PARTITIONS}`);
-  if (options.type !== "string") return reply(client, ["0", []]);
-  const { pattern } = options;
+  const { pattern, type } = options;
   const answer = replyLater(client);
   const resolve = (_: number, result: Result): void => {
     if (result.kind !== "entries") return answer(errorOf(withGoneNamed(result)), null);
     const keys = result.entries.map(({ key }) => key.slice());
+    const hasType = (i: number): boolean => type === null || type === (result.entries[i]!.keyType ?? "string");
     const cursor = result.isCut ? `${shard}:${keys.at(-1)!.toHex()}` : String((shard + 1) % view.shardCount);
-    answer(null, [cursor, keys.filter((key) => pattern === null || globMatches(pattern, key))]);
+    answer(null, [cursor, keys.filter((key, i) => hasType(i) && (pattern === null || globMatches(pattern, key)))]);
   };
   const prefix = pattern === null ? EMPTY_BYTES : globPrefix(pattern);
   const lower = hex === undefined ? null : { key: Uint8Array.fromHex(hex), isInclusive: false };

@@ -1,8 +1,11 @@
 /** Commands that search a bucket: SCAN, KEYS, DBSIZE, RANDOMKEY. */
+import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
 import { type Level, termsProblem } from "../../../core/levels.ts";
+import { cursorIn } from "../../../keys/collections/sampling.ts";
 import type { PageResult, Result } from "../../../record/result.ts";
+import { isTypeName } from "../../../record/version.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { onBucket } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
@@ -12,7 +15,7 @@ import { LeastHashes, REPLY_KEY_BYTES } from "../../scan/hash-page.ts";
 import { countBucket, onlyInRing, pagedKeys, walkKeys } from "../../scan/key-walk.ts";
 import type { ScanCursors, ScanPosition } from "../../command/scan-cursors.ts";
 import type { Pace } from "../../port/turn-shares.ts";
-import { reply, replyLater } from "../../command/replies.ts";
+import { replyLater } from "../../command/replies.ts";
 import { gather } from "../../../core/waiting.ts";
 
 // biome-ignore format: a table
@@ -32,7 +35,6 @@ export const SCAN_COMMANDS: readonly CommandEntry[] = [
       docs: "generic 1.0.0 O(1)", tips: "request_policy:all_shards nondeterministic_output" }),
 ];
 
-const U64_RANGE = 2n ** 64n;
 const SCAN_COUNT_DEFAULT = 10;
 const SCAN_COUNT_MAX = 10_000;
 
@@ -45,7 +47,7 @@ interface ScanPort {
 interface ScanOptions {
   pattern: Uint8Array | null;
   count: number;
-  type: string;
+  type: string | null;
   partition?: number;
   level?: Level | undefined;
 }
@@ -55,26 +57,19 @@ function scan(client: ConnectedClient, request: RequestArguments): void {
   if (cursor === null) return client.replyError("ERR invalid cursor");
   const options = scanOptions(request);
   if (typeof options === "string") return client.replyError(options);
-  if (options.type !== "string") return reply(client, ["0", []]);
   const answer = replyLater(client);
   const query = { ...options, bucket: client.session.bucket, cursor, level: levelOf(client) };
   scanPage(client.port, client.share, query, (error, next, keys) => answer(error, [String(next), keys]));
 }
 
-/**
- * The cursor as Redis parses it (`strtoul`): empty text is 0, a sign is permitted, up to 64 bits. Rounded above 2^53.
- */
+/** The cursor is rounded above 2^53. */
 export function scanCursor(request: RequestArguments): number | null {
-  const [text = ""] = request.text(1).split("\0");
-  if (text === "") return 0;
-  if (!/^[+-]?\d+$/.test(text)) return null;
-  const value = BigInt(text.replace(/^\+/, ""));
-  if (value >= U64_RANGE || value <= -U64_RANGE) return null;
-  return Number(BigInt.asUintN(64, value));
+  const cursor = cursorIn(request.text(1));
+  return cursor === null ? null : Number(cursor);
 }
 
 export function scanOptions(request: RequestArguments): ScanOptions | string {
-  const options: ScanOptions = { pattern: null, count: SCAN_COUNT_DEFAULT, type: "string" };
+  const options: ScanOptions = { pattern: null, count: SCAN_COUNT_DEFAULT, type: null };
   for (let i = 2; i < request.count; i += 2) {
     if (i + 1 >= request.count) return SYNTAX;
     const word = request.word(i);
@@ -103,12 +98,17 @@ export function scanPage(
     cursor,
     pattern,
     count,
+    type,
     level,
     partition,
   }: ScanOptions & { readonly bucket: BucketRef; readonly cursor: number },
   done: (error: string | null, next: number, keys: readonly Uint8Array[]) => void,
 ): void {
   const { coordinator } = port;
+  // Until all nodes know collections, every key is a string.
+  const hasTypes = coordinator.status.features.isAgreed(Feature.collections);
+  const only = type !== null && hasTypes && isTypeName(type) ? type : undefined;
+  if (only === undefined && (type ?? "string") !== "string") return done(null, 0, []);
   const found = port.cursors.position(bucket.name, cursor);
   const isShard = found.shard < coordinator.status.shardCount;
   const shard = bucket.shard ?? (isShard ? found.shard : 0);
@@ -128,7 +128,7 @@ export function scanPage(
         hashes.next === null ? null : { order: "hashes", shard, from: hashes.next },
       );
     return walkKeys(
-      { coordinator, bucket, shard, pattern, mode: "keys", pace: share, level, partition },
+      { coordinator, bucket, shard, pattern, mode: "keys", only, pace: share, level, partition },
       (page) => hashes.addPage(page),
       done,
     );
@@ -139,7 +139,7 @@ export function scanPage(
   };
   const after = isShard ? found.after : null;
   const examineMax = pagedKeys(share, count);
-  const page = { after, examineMax, pattern, mode: "keys", level, partition } as const;
+  const page = { after, examineMax, pattern, mode: "keys", only, level, partition } as const;
   const waiter = partition === undefined ? { resolve } : onlyInRing(bucket, { resolve });
   coordinator.keysOf(bucket).page(bucket, shard, page, waiter, 0);
 }

@@ -33,9 +33,11 @@ interface LcsOptions {
 
 function lcs(client: CommandClient, request: RequestArguments): void {
   const options = optionsOf(request);
-  if (typeof options === "string") return client.replyError(options);
   const tableBytesMax = client.limits.valueBytesMax;
-  const gather = new GatherValues(client, 2, (reply, [first, second]) => {
+  const gather: GatherValues = new GatherValues(client, 2, (reply, [first, second]) => {
+    // Redis checks the types before the options.
+    if (gather.hasCollection) return reply.error("ERR The specified keys must contain string values");
+    if (typeof options === "string") return reply.error(options);
     const [a, b] = [first ?? EMPTY_BYTES, second ?? EMPTY_BYTES];
     client.portions().charge((a.length * b.length) / CELLS_PER_COST);
     if (tableBytes(a, b) > tableBytesMax) reply.error(TABLE_TOO_LARGE);
