@@ -97,7 +97,7 @@ function blockProblem({ name }: CommandEntry): string | null {
   for (let at = 1; at + 1 < REQUEST.count; at++) {
     const option = REQUEST.word(at);
     if (option === "block") return `ERR ${REQUEST.text(0)} command is not allowed with BLOCK option from scripts`;
-    if (option === "count") at += 1;
+    if (option === "count" && REQUEST.integer(at + 1) !== null) at += 1;
     else if (option === "group" && name === "xreadgroup") at += 2;
     else if (option !== "noack") break;
   }

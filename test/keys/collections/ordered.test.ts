@@ -16,47 +16,9 @@ import { magnitudeText, numberText } from "../../../src/lua/numbers.ts";
 import { decodeScore, encodeScore } from "../../../src/record/collections/sorted-set-format.ts";
 import { idText } from "../../../src/record/collections/stream-format.ts";
 import { eventCode } from "../../../src/record/notice-format.ts";
+import { newStore, times } from "./memory-store.ts";
 
 const SEED = 32;
-const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
-
-/** Keys in memory. `run` gives the reply of a line without its forms, or the message of its error. */
-function newStore() {
-  const [heads, pages] = [new Map(), new Map()];
-  const store = {
-    clockMs: 1_000,
-    valueBytesMax: 2 ** 22,
-    pageReads: 0,
-    events: "",
-    nextSeed: () => [0, 0, 0],
-    versionOf: (key) => (heads.has(key) ? { expiryMs: 0, collection: heads.get(key) } : null),
-    page(key, _, number) {
-      store.pageReads += 1;
-      return pages.get(`${key} ${number}`) ?? null;
-    },
-    change(key, value, _, events) {
-      store.events += events;
-      for (const [number, page] of value?.pages ?? []) pages.set(`${key} ${number}`, page);
-      if (value === null) heads.delete(key);
-      else heads.set(key, { ...value, pages: null, pageBytes: 0 });
-    },
-    run(line) {
-      const args = line.split(" ");
-      if (!ROWS.has(args[0])) args[0] += `|${args[1]}`;
-      [store.pageReads, store.events] = [0, ""];
-      const result = runCall(store, { row: ROWS.get(args[0]), args });
-      return result.kind === "reply" ? plain(result.reply) : result.message;
-    },
-  };
-  return store;
-}
-
-function plain(reply) {
-  if (reply?.form === "double") return reply.items[0];
-  return typeof reply === "object" && reply !== null ? (reply.items ?? reply).map(plain) : reply;
-}
-
-const times = (count, make) => Array.from({ length: count }, (_, i) => make(i));
 
 test(`scores are written as C writes them, are read back, and sort by their bytes, seed ${SEED}`, () => {
   const random = new Random(SEED);

@@ -13,7 +13,7 @@ export interface Production {
 
 type Option = () => readonly Word[];
 
-function production(weight: number, command: string, make: (words: Words) => readonly Word[]): Production {
+export function production(weight: number, command: string, make: (words: Words) => readonly Word[]): Production {
   return { command, weight, make: (words) => [command, ...make(words)] };
 }
 
@@ -153,7 +153,7 @@ const KEYS: readonly Production[] = [
     ...words.options(2, [
       () => ["MATCH", words.pattern()],
       () => ["COUNT", words.pick(["100", "1000", "0", "-1", "x"])],
-      () => ["TYPE", words.pick(["string", "STRING", "list", "nothing"])],
+      () => ["TYPE", words.pick(["string", "STRING", "list", "hash", "set", "zset", "stream", "nothing"])],
       () => ["FOO"],
     ]),
   ]),
@@ -267,14 +267,22 @@ function killFilter(words: Words): readonly Word[] {
   ]);
 }
 
+const MOVABLE_KEYS = [
+  ...["lmpop 2 a b left", "blmpop 0 1 a left", "sintercard 3 a b", "zunionstore t 2 a b", "blpop a b 0"],
+  ...["sort a by x store t", "sort_ro a", "xread count 1 streams a b 0 0", "xreadgroup group g c streams a >"],
+  ...["georadius a 1 1 1 km storedist t", "georadiusbymember a m 1 km", "pfmerge t a b", "smove a b m"],
+];
+const MOVABLE_NAMES = MOVABLE_KEYS.map((line) => line.split(" ")[0]);
+
 const SERVER: readonly Production[] = [
   production(2, "command", (words) => [
     "INFO",
-    ...words.many(1, 3, () => words.pick(["get", "SET", "mget", "nosuch", "del", "incr", "ping"])),
+    ...words.many(1, 3, () => words.pick(["get", "SET", "mget", "nosuch", "del", "incr", "ping", ...MOVABLE_NAMES])),
   ]),
   production(2, "command", (words) => [
-    "GETKEYS",
+    words.pick(["GETKEYS", "GETKEYSANDFLAGS"]),
     ...words.pick<readonly Word[]>([
+      ...MOVABLE_KEYS.map((line) => line.split(" ")),
       ["get", "a"],
       ["mset", "a", "1", "b", "2"],
       ["mget", "a", "b"],

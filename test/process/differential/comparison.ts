@@ -2,7 +2,7 @@
  * Whether two replies to the same command are the same. Byte for byte, but for what must differ between two servers: the
  * time that passes, the order of keys in a hash table, and what a server says about itself.
  */
-import { isIntended } from "./intended-differences.ts";
+import { isIntended, withoutNegativeZero } from "./intended-differences.ts";
 import { partsOf } from "./reply-frames.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";
 
@@ -24,8 +24,21 @@ const COMPARISONS: Readonly<Record<string, Same>> = {
   keys: sameMembers,
   // From the middle of a walk both may begin where they like.
   scan: (redis, ours, step) => (wordAt(step, 1) === "0" ? sameMembers(redis, ours) : sameKind(redis, ours)),
-  exec: sameParts,
+  ...each("hkeys hvals smembers sinter sunion sdiff", sameMembers),
+  ...each("georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch", sameMembersUnlessSorted),
+  ...each("hrandfield srandmember zrandmember spop", sameCount),
+  ...each("hscan sscan zscan", samePage),
+  hgetall: (redis, ours) => sameCount(redis, ours) && sortedPairs(redis) === sortedPairs(ours),
+  ...each("xinfo xpending", (redis, ours, step) => withoutTimes(redis, step) === withoutTimes(ours, step)),
 };
+
+function each(names: string, same: Same): Record<string, Same> {
+  return Object.fromEntries(names.split(" ").map((name) => [name, same]));
+}
+
+export function isComparedLoosely(name: string): boolean {
+  return Object.hasOwn(COMPARISONS, name);
+}
 
 /** By command and subcommand. */
 const SUBCOMMANDS: Readonly<Record<string, Same>> = {
@@ -42,10 +55,12 @@ const SUBCOMMANDS: Readonly<Record<string, Same>> = {
   "command count": sameKind,
 };
 
-export function isSame(step: Step, redis: Uint8Array, ours: Uint8Array): boolean {
+/** `queued`: the steps since MULTI. */
+export function isSame(step: Step, redis: Uint8Array, ours: Uint8Array, queued: readonly Step[] = []): boolean {
   const theirs = DECODER.decode(redis);
   const mine = DECODER.decode(ours);
   if (theirs === mine) return true;
+  if (nameOf(step) === "exec") return sameParts(queued, partsOf(redis), partsOf(ours));
   if (wordAt(step, 1) === "help" && sameKind(theirs, mine)) return true;
   const same = SUBCOMMANDS[`${nameOf(step)} ${wordAt(step, 1)}`] ?? COMPARISONS[nameOf(step)];
   return (same?.(theirs, mine, step) ?? false) || isIntended(step, theirs, mine);
@@ -64,7 +79,24 @@ function sameKind(redis: string, ours: string): boolean {
 }
 
 function sameMembers(redis: string, ours: string): boolean {
-  return sorted(redis) === sorted(ours);
+  return redis[0] === ours[0] && sorted(redis) === sorted(ours);
+}
+
+function sameMembersUnlessSorted(redis: string, ours: string, step: Step): boolean {
+  return !step.args.some((_, i) => ["asc", "desc"].includes(wordAt(step, i))) && sameMembers(redis, ours);
+}
+
+/** Random members: one in both replies, or equally many. */
+function sameCount(redis: string, ours: string): boolean {
+  return sameKind(redis, ours) && textParts(redis)?.length === textParts(ours)?.length;
+}
+
+/** From the middle of a walk both may begin where they like. */
+function samePage(redis: string, ours: string, step: Step): boolean {
+  if (!sameKind(redis, ours) || wordAt(step, 2) !== "0") return sameKind(redis, ours);
+  const [a, b] = [redis, ours].map((reply) => textParts(withoutNegativeZero(reply)) ?? []);
+  const order = nameOf(step) === "sscan" ? sorted : sortedPairs;
+  return a[0] === b[0] && order(a[1]) === order(b[1]);
 }
 
 function sorted(reply: string): string {
@@ -73,17 +105,22 @@ function sorted(reply: string): string {
   return parts.map(sorted).toSorted().join("");
 }
 
-/** Replies of a transaction: times among them may differ a little, everything else not at all. */
-function sameParts(redis: string, ours: string): boolean {
-  const [a, b] = [textParts(redis), textParts(ours)];
-  if (a === null || b === null || a.length !== b.length) return false;
-  return a.every((part, i) => {
-    const other = b[i] ?? "";
-    return part === other || within(TOLERANCE_MS)(part, other, EMPTY) || sameMembers(part, other);
-  });
+function sortedPairs(reply: string): string {
+  const pairs = (textParts(reply) ?? []).flatMap((part, i, parts) => (i % 2 === 0 ? part + parts[i + 1] : []));
+  return pairs.toSorted().join("");
 }
 
-const EMPTY: Step = { protocol: 2, form: "raw", args: [] };
+/** XINFO and XPENDING without moments, idle times and the sizes of Redis's radix tree. */
+function withoutTimes(reply: string, step: Step): string {
+  if (nameOf(step) === "xpending") return reply.replace(/:\d+\r\n(:\d+\r\n)/g, "$1");
+  return reply.replace(/(idle|radix-tree-\w+)\r\n:\d+/g, "$1").replace(/:\d{13}\r/g, "");
+}
+
+/** The replies of a transaction, each compared as that of its command. */
+function sameParts(queued: readonly Step[], redis: Uint8Array[] | null, ours: Uint8Array[] | null): boolean {
+  if (redis?.length !== queued.length || ours?.length !== queued.length) return false;
+  return queued.every((step, i) => isSame(step, redis[i], ours[i]));
+}
 
 /** HELLO without the number of the connection and the version. */
 function withoutOwn(reply: string): string {

@@ -52,7 +52,9 @@ export async function findDifferences(campaign: Campaign): Promise<Difference[]>
 }
 
 export function showDifference({ steps, redis, ours }: Difference): string {
-  const shown = (reply: string): string => JSON.stringify(reply).slice(0, REPLY_SHOWN_MAX);
+  // Long replies are shown from shortly before their first difference.
+  const start = Math.max(0, [...redis].findIndex((letter, i) => letter !== ours[i]) - REPLY_SHOWN_MAX / 6);
+  const shown = (reply: string): string => JSON.stringify(reply.slice(start)).slice(0, REPLY_SHOWN_MAX);
   const lines = [...steps.map((step) => `  ${showStep(step)}`), `  redis: ${shown(redis)}`];
   return [...lines, `  ours:  ${shown(ours)}`].join("\n");
 }
@@ -135,15 +137,23 @@ function compareBatch(
   const redis = splitReplies(redisBytes).replies;
   const ours = splitReplies(ourBytes).replies;
   const speaking = answered(batch);
+  const queued: Step[] = [];
   for (let i = 0; i < Math.max(redis.length, ours.length); i++) {
     const [theirs, mine] = [redis[i] ?? new Uint8Array(0), ours[i] ?? new Uint8Array(0)];
     const step = speaking[i];
-    const isEqual = step === undefined ? Buffer.compare(theirs, mine) === 0 : isSame(step, theirs, mine);
+    const isEqual = step === undefined ? Buffer.compare(theirs, mine) === 0 : isSame(step, theirs, mine, queued);
+    if (latin1(theirs) === "+QUEUED\r\n") queued.push(step);
+    else if (step !== undefined && endsQueue(step)) queued.length = 0;
     if (isEqual) continue;
     const last = step === undefined ? batch.length : batch.indexOf(step) + 1;
     return { steps: [...before, ...batch.slice(0, last)], redis: latin1(theirs), ours: latin1(mine) };
   }
   return null;
+}
+
+/** An EXEC with arguments discards the transaction. */
+function endsQueue(step: Step): boolean {
+  return nameOf(step) === "exec" || (step.args.length === 1 && ["discard", "reset"].includes(nameOf(step)));
 }
 
 /** The steps of a batch that are answered: CLIENT REPLY takes the answers of some away. */
@@ -210,7 +220,7 @@ const knownByPort = new Map<number, ReadonlySet<string>>();
 async function commandsOf(port: number): Promise<ReadonlySet<string>> {
   const cached = knownByPort.get(port);
   if (cached !== undefined) return cached;
-  const names = new Set(latin1(await ask(port, "COMMAND LIST")).match(/^[a-z][a-z0-9|:-]*$/gm) ?? []);
+  const names = new Set(latin1(await ask(port, "COMMAND LIST")).match(/^[a-z][a-z0-9_|:-]*$/gm) ?? []);
   knownByPort.set(port, names);
   return names;
 }

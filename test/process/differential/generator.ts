@@ -1,8 +1,10 @@
 /** Random sequences of steps out of the grammar: mostly right, sometimes with an argument too many, too few or wrong. */
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
+import { COLLECTION_GRAMMAR } from "./collection-grammar.ts";
 import { GRAMMAR, type Production } from "./command-grammar.ts";
-import { isFleeting, isOmitted } from "./intended-differences.ts";
+import { hasWord, isFleeting, isOmitted } from "./intended-differences.ts";
+import { ORDERED_GRAMMAR } from "./ordered-grammar.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";
 import { bytesOf, type Word, Words } from "./words.ts";
 import { isScriptable, scriptOf } from "./scripts.ts";
@@ -68,7 +70,10 @@ export class Generator {
   constructor(random: Random, known: ReadonlySet<string>) {
     this.#random = random;
     this.#words = new Words(random);
-    this.#productions = GRAMMAR.filter(({ command }) => command === UNKNOWN || known.has(command));
+    // A round has the commands on strings alone, or a part of those on collections too, so that commands meet often.
+    const families = [...COLLECTION_GRAMMAR, ...ORDERED_GRAMMAR].filter(() => random.chance(0.4)).flat();
+    const general = families.length === 0 ? GRAMMAR : GRAMMAR.map((one) => ({ ...one, weight: one.weight / 6 }));
+    this.#productions = [...general, ...families].filter(({ command }) => command === UNKNOWN || known.has(command));
     this.#weight = this.#productions.reduce((sum, { weight }) => sum + weight, 0);
   }
 
@@ -91,8 +96,8 @@ export class Generator {
       const step = this.#step(protocol, inTransaction, isWatching);
       isWatching = isStillWatching(isWatching, inTransaction, step);
       inTransaction = isInTransaction(inTransaction, step);
-      return step;
-    });
+      return withNeighbours(step);
+    }).flat();
     const isMute = made.some((step) => nameOf(step) === "client" && ["skip", "off"].includes(wordAt(step, 2)));
     const steps = isMute ? made.filter(({ form }) => form !== "raw") : made;
     // A command that ends the connection comes last: a server may drop its replies if the client keeps sending. And a
@@ -116,12 +121,13 @@ export class Generator {
       if (isHarmful(step) || isFleeting(step) || isOmitted(step)) continue;
       if (!isScriptable(step) || !this.#random.chance(SCRIPT_SHARE)) return step;
       const more = this.#words.many(0, 3, () => this.#step(protocol, inTransaction, isWatching)).filter(isScriptable);
-      return scriptOf([step, ...more], this.#random);
+      const script = scriptOf([step, ...more], this.#random);
+      if (!isOmitted(script)) return script;
     }
   }
 
   #production(): Production {
-    let left = this.#random.below(this.#weight);
+    let left = this.#random.fraction() * this.#weight;
     for (const production of this.#productions) {
       left -= production.weight;
       if (left < 0) return production;
@@ -148,6 +154,15 @@ export class Generator {
   }
 }
 
+function withNeighbours(step: Step): Step[] {
+  // The servers pop different members.
+  if (nameOf(step) === "spop" && step.args.length > 1) return [step, { ...step, args: [utf8("DEL"), step.args[1]] }];
+  // Redis's SORT fails if an earlier command has left ERANGE in `errno`. Parsing a cursor clears it.
+  if (hasWord(step, "sort") || hasWord(step, "sort_ro"))
+    return [{ ...step, args: ["SSCAN", "nothing", "0"].map(utf8) }, step];
+  return [step];
+}
+
 /** Whether keys may be watched behind a step. */
 function isStillWatching(before: boolean, inTransaction: boolean, step: Step): boolean {
   if (nameOf(step) === "watch") return true;
@@ -169,8 +184,16 @@ function isHarmful(step: Step): boolean {
     return action === "" || ((action === "docs" || action === "list" || action === "info") && value === "");
   if (name === "shutdown") return action !== "abort";
   if (name === "config" && action === "set") return /^\d+$/.test(wordAt(step, 3)) && value === "maxclients";
+  if (/^b[lrz]/.test(name)) return isLongWait(wordAt(step, name.endsWith("mpop") ? 1 : step.args.length - 1));
+  if (name.startsWith("xread"))
+    return step.args.some((_, i) => wordAt(step, i) === "block" && isLongWait(`${wordAt(step, i + 1)}e-3`));
   if (name === "debug") return action === "sleep" && value !== "";
   return name === "client" && action === "pause" && /^\d{2,}$/.test(value);
+}
+
+/** Redis waits without end if a timeout is rounded to 0 ms. */
+function isLongWait(seconds: string): boolean {
+  return /^[+-]?(\.?\d|inf)/.test(seconds) && !["0.002", "2e-3", "-1", "-1e-3"].includes(seconds);
 }
 
 function mixed(text: string): string {

@@ -39,6 +39,8 @@ try {
   process.stdout.write(`${differences.length} differences\n`);
   exitCode = differences.length === 0 ? 0 : 1;
 } finally {
+  // The log of the node names the cause if it has stopped.
+  process.stderr.write((await cluster?.end(0, "SIGKILL"))?.errors ?? "");
   await Promise.all([redis.stop(), other?.stop(), cluster?.stop()]);
 }
 process.exit(exitCode);

@@ -18,6 +18,8 @@ export async function startRedis(): Promise<RedisProcess> {
   const port = await freePort();
   const directory = mkdtempSync(join(tmpdir(), "edb-redis-"));
   const settings = ["--port", String(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
+  // Redis ends a blocking command at its next tick.
+  settings.push("--hz", "500");
   const child = Bun.spawn([REDIS_SERVER, ...settings, "--dir", directory], { stdout: "ignore", stderr: "inherit" });
   await untilListening(port);
   return {

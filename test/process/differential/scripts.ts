@@ -2,14 +2,19 @@
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { COMMANDS_ON_KEYS } from "../../../src/server/commands.ts";
+import { isComparedLoosely } from "./comparison.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";
 
-/** Replies with times differ a little, and those of scripts are compared exactly. */
-const NAMES = new Set(COMMANDS_ON_KEYS.map(({ name }) => name).filter((name) => !/ttl|expiretime|move/.test(name)));
+/** The replies of scripts are compared exactly. */
+const NAMES = new Set(COMMANDS_ON_KEYS.map(({ name }) => name).filter((name) => !isComparedLoosely(name)));
+NAMES.delete("move");
+/** A call in Lua takes at most 250 arguments. */
+const ARGUMENTS_MAX = 100;
 
 /** A script cannot copy to another DB, and the map of LCS IDX has no order in Lua. */
 export function isScriptable(step: Step): boolean {
-  return NAMES.has(nameOf(step)) && !step.args.some((_, i) => ["db", "idx"].includes(wordAt(step, i)));
+  if (!NAMES.has(nameOf(step)) || step.args.length > ARGUMENTS_MAX) return false;
+  return !step.args.some((_, i) => ["db", "idx"].includes(wordAt(step, i)));
 }
 
 export function scriptOf(steps: readonly Step[], random: Random): Step {

@@ -19,13 +19,48 @@ const TEXTS = ["", "a", "ab", "foo", "foobar", "Hello World", "foobarfoo", "OK",
 
 export class Words {
   readonly #random: Random;
+  #serial = 0;
 
   constructor(random: Random) {
     this.#random = random;
   }
 
   key(): Word {
-    return this.pick(KEYS);
+    return this.chance(0.7) ? this.pick(KEYS) : this.keyOf(this.pick([..."hlszx"]));
+  }
+
+  /** Mostly one of the two keys that begin with the letter of a type. */
+  keyOf(letter: string): Word {
+    return this.chance(0.93) ? `${letter}${this.#random.below(2)}` : this.key();
+  }
+
+  /** Members often meet each other. Some are integers, and a few are longer than a page. */
+  member(): Word {
+    const kind = this.#random.below(100);
+    if (kind < 35) return `m${this.#random.below(8)}`;
+    if (kind < 70) return String(this.#random.between(-2, 6));
+    if (kind < 90) return `m${this.#random.below(600)}`.padEnd(24, ".");
+    return kind < 99 ? this.value() : this.pick(["y", "z"]).repeat(this.pick([1_100, 5_000]));
+  }
+
+  /** Mostly a few items, and sometimes enough to spread a collection over many pages. */
+  several<Item>(make: () => Item): Item[] {
+    return this.chance(0.15) ? this.many(100, 600, make) : this.many(1, 4, make);
+  }
+
+  /** A position or a count in a small or a large collection. */
+  rank(): Word {
+    return this.chance(0.7) ? this.integer(-6, 6) : this.integer(-300, 300);
+  }
+
+  /** A number that grows by `step` with each call. */
+  serial(step: number): number {
+    this.#serial += step;
+    return this.#serial;
+  }
+
+  between(low: number, high: number): number {
+    return this.#random.between(low, high);
   }
 
   keys(countMax: number): Word[] {

@@ -1,0 +1,50 @@
+/** Runs commands on collections without a shard. */
+import { COLLECTION_COMMANDS, nameOf, runCall } from "../../../src/keys/collections/commands.ts";
+
+export const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
+
+/** Keys in memory. `run` gives the reply of a line without its forms, or the message of its error. */
+export function newStore() {
+  const [heads, pages, strings] = [new Map(), new Map(), new Map()];
+  const store = {
+    clockMs: 1_000,
+    valueBytesMax: 2 ** 22,
+    pageReads: 0,
+    events: "",
+    strings,
+    seedCount: 0,
+    nextSeed: () => [0, 0, store.seedCount++],
+    stringOf: (key) => strings.get(key),
+    versionOf: (key) => (heads.has(key) ? { expiryMs: 0, collection: heads.get(key) } : null),
+    page(key, _, number) {
+      store.pageReads += 1;
+      return pages.get(`${key} ${number}`) ?? null;
+    },
+    change(key, value, _, events) {
+      store.events += events;
+      for (const [number, page] of value?.pages ?? []) pages.set(`${key} ${number}`, page);
+      if (value === null) heads.delete(key);
+      else if (value instanceof Uint8Array) store.setString(key, value);
+      else heads.set(key, { ...value, pages: null, pageBytes: 0 });
+    },
+    setString(key, value) {
+      heads.set(key, null);
+      strings.set(key, value);
+    },
+    run(line) {
+      const args = line.split(" ");
+      if (!ROWS.has(args[0])) args[0] += `|${args[1]}`;
+      [store.pageReads, store.events] = [0, ""];
+      const result = runCall(store, { row: ROWS.get(args[0]), args });
+      return result.kind === "reply" ? plain(result.reply) : result.message;
+    },
+  };
+  return store;
+}
+
+function plain(reply) {
+  if (reply?.form === "double") return reply.items[0];
+  return typeof reply === "object" && reply !== null ? (reply.items ?? reply).map(plain) : reply;
+}
+
+export const times = (count, make) => Array.from({ length: count }, (_, i) => make(i));
