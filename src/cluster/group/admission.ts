@@ -14,7 +14,7 @@ import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
-import { endsCommit, isCommitStep } from "../../record/system/commit-format.ts";
+import { endsCommit, isCommitStep, WaitPolicy } from "../../record/system/commit-format.ts";
 import { RECOUNT } from "../../record/system/prove-format.ts";
 import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
 import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
@@ -212,6 +212,12 @@ export class Admission implements UsageGroup, CollectingLeader {
   /** Whether a transaction could be applied between two reads that are made now. */
   get isTransactionPending(): boolean {
     return this.#transactionIndex > this.#group.appliedIndex;
+  }
+
+  /** Whether a two-phase commit that writes has several parts in this shard. */
+  get hasSplitCommit(): boolean {
+    const writers = this.#group.locks.writersOf(EMPTY_BUCKET);
+    return writers.some(({ lock }) => lock.waitPolicy === WaitPolicy.first || lock.waitPolicy === WaitPolicy.following);
   }
 
   /** The time by which a read that is made now judges expiry. */

@@ -4,7 +4,10 @@
  * (shard/reads/garbage-walk.ts), and logs the deletion of what each step has found.
  *
  * An expired collection must not come back after its pages have been listed. So a step judges expiry by a time before
- * all locks, reads after everything that has been proposed, and proposes in the same term. Main thread only.
+ * all locks, reads after everything that has been proposed, and proposes in the same term.
+ *
+ * A commit with several parts in this shard writes them one after the other. In between, a renamed collection may have
+ * lost its old key and not have the new one yet, so a step waits for such commits. Main thread only.
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
@@ -25,6 +28,7 @@ const PASS_PAUSE_MS = 1_000;
 /** The part of a leader that the collector uses (admission.ts). */
 export interface CollectingLeader {
   readonly term: number;
+  readonly hasSplitCommit: boolean;
   settledMs(): number;
   readLatest(read: ReadRequest, waiter: Waiter): boolean;
   /** False if writes have to wait. Otherwise `done` gets the result. */
@@ -74,6 +78,7 @@ export class PageCollector {
 
   /** Null if the step has failed. */
   *#step(leader: CollectingLeader, term: number, from: GarbageStep["next"]): Waiting<GarbageStep | null> {
+    while (leader.hasSplitCommit && leader.term === term) yield (resume) => this.#clock.after(IDLE_PAUSE_MS, resume);
     const read = { type: "garbage", bucket: SYSTEM_BUCKET, settledMs: Math.floor(leader.settledMs()), from } as const;
     const found = yield* awaited<Result>((done) => leader.readLatest(read, waiterOf(done)) || done(NIL));
     const step = found.kind === "bytes" ? decodeWhole(GARBAGE_STEP, new Uint8Array(found.bytes)) : null;

@@ -1,6 +1,7 @@
 /** Collections in backups, the past, feeds, scans, quotas and the buckets that refuse them, on a database in this process. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
+import { connect } from "../../../src/client.ts";
 import { decodeIdentity, IDENTITY_FILE } from "../../../src/cluster/members/identity-format.ts";
 import { pageSpaceOf } from "../../../src/core/companions.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
@@ -71,6 +72,17 @@ test("a restore brings collections larger than a value into other shards, from a
   expect(await restore(`${place.path}/log`, "--to-time", "latest")).toEqual(await contents(from));
   const [manifest] = readdirSync(`${place.path}/own/backups`);
   expect(JSON.parse(readFileSync(`${place.path}/own/backups/${manifest}`, "utf8")).format).toBe(3);
+});
+
+test("only a user with the right to restore may store a head", async () => {
+  await using server = await serve({ shards: 1 });
+  for (const line of ["ACL SETUSER root on >root-password allkeys allcommands", "AUTH root root-password"])
+    await say(server, line);
+  await say(server, "ACL SETUSER app on >app-password allkeys +@read +@write");
+  for (const [user, code] of Object.entries({ root: "INVALID_ARGUMENT", app: "FORBIDDEN" })) {
+    await using database = await connect({ nodes: [server.address], user, password: `${user}-password` });
+    await expect(database.bucket("0").call("restorecollection", "k", ["junk"])).rejects.toMatchObject({ code });
+  }
 });
 
 test("snapshots and histories read pages that the collector has freed", async () => {

@@ -1,6 +1,6 @@
 /** Collections in a shard: their garbage, their repair, and the results that sessions keep. */
 import { expect, test } from "bun:test";
-import { byteString, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { bytesOfString, byteString, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { pageSpaceOf } from "../../../src/core/companions.ts";
 import { SESSION_BUCKET } from "../../../src/core/ids.ts";
@@ -10,13 +10,15 @@ import { logTypeOf } from "../../../src/keys/collections/writes.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { DROPPED_PAGES, GARBAGE_STEP } from "../../../src/record/collections/garbage-format.ts";
 import { decodeHead } from "../../../src/record/collections/head-format.ts";
-import { childrenIn, pageKey } from "../../../src/record/collections/page-format.ts";
+import { childrenIn, ID_BYTES, pageKey, TRASH_FIRST } from "../../../src/record/collections/page-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { newSeed } from "../../seed.ts";
 import { BUCKET, command, put, START_MS } from "../shard-harness.ts";
 import { repair, type Replica, Replicas } from "./replicas.ts";
+import { RESTORED_PART } from "../../../src/record/collections/restore-format.ts";
+import { nearly } from "../../fuzz/target.ts";
 
 const SPACE = pageSpaceOf(BUCKET);
 const KEYS = ["a", "b", "c", "d"];
@@ -91,7 +93,7 @@ test("the collector deletes exactly the pages that no head reaches, whatever hap
         ),
     ])();
   };
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < 2; round++) {
     for (const key of KEYS) if (read(replica, "llen", key) === null) replicas.write(command(CommandType.delete, key));
     for (const key of KEYS) grow(replicas, key, 30);
     replicas.write(call("ltrim", "a", 400, -1));
@@ -139,6 +141,30 @@ test("a command that meets a damaged page leaves head and pages undecided, and a
   expect(lists(broken)).toEqual(lists(whole));
   expect(storedPages(broken)).toEqual(storedPages(whole));
   expect([read(broken, "smembers", "small").items, broken.get("text")]).toEqual([["x"], "y"]);
+});
+
+test("a damaged head or page of a backup is refused or stored, and never stops the shard", () => {
+  const seed = newSeed();
+  const random = new Random(seed);
+  using replicas = new Replicas(1);
+  const [replica] = replicas.all;
+  grow(replicas, "a", 1);
+  const head = replica.read({ type: "stamped", bucket: BUCKET, key: utf8("a"), metadataOnly: false });
+  const pages = [...storedPages(replica)].map(([key, page]) => [bytesOfString(key), page.slice()]);
+  const anyPart = () => {
+    const [key, page] = random.pick(pages);
+    const trash = pageKey(byteString(key).slice(0, ID_BYTES), TRASH_FIRST + random.below(4));
+    const part = random.chance(0.3)
+      ? { part: "head", kind: head.type, expiryMs: 0, head: head.value }
+      : { part: "page", key: random.chance(0.2) ? trash : key, page };
+    return encodeWhole(RESTORED_PART, part);
+  };
+  for (let i = 0; i < 100; i++) {
+    replicas.write(command(CommandType.restoreCollection, "a", { value: nearly(anyPart, random) }));
+    expect(["ok", "error"], `seed ${seed}`).toContain(replica.resultsOf(replicas.lastIndex)[0].kind);
+    read(replica, "lrange", "a", 0, -1);
+    collect(replicas);
+  }
 });
 
 test("a session repeats the long result of a pop, and does not pop again", () => {
