@@ -40,6 +40,9 @@ const DISK_FULL_RETRY_MS = 1000;
 const STALLED_STEPS = 64;
 /** A memtable filled to this part is nearly full: long versions wait unless another one is free. */
 const FULL_SHARE = 0.75;
+/** Pages free their space only when their tombstones are in a table, so a memtable with many is flushed early. */
+const FREED_SHARE = 1 / 4;
+const FREEING_AGE_MS = 1_000;
 /** Linking a node of a memtable takes about as long as flushing this many bytes. */
 const LINK_BYTES = 16;
 /** How often a job that is carried out elsewhere is looked at. */
@@ -179,9 +182,10 @@ export class Maintenance {
 
   /** When the active memtable is due by age: never while it is empty, or when age does not count. */
   get #ageAtMs(): number {
-    return this.#activeSinceMs === null || this.#ageMs === 0
-      ? Number.POSITIVE_INFINITY
-      : this.#activeSinceMs + this.#ageMs;
+    if (this.#activeSinceMs === null || this.#ageMs === 0) return Number.POSITIVE_INFINITY;
+    const { pages, active } = this.#store;
+    const freesMuch = pages.droppedCount * PAGE_BYTES > active.bytesMax * FREED_SHARE;
+    return this.#activeSinceMs + (freesMuch ? Math.min(FREEING_AGE_MS, this.#ageMs) : this.#ageMs);
   }
 
   /** `done` is called when it has been carried out, or refused. */
@@ -313,11 +317,8 @@ export class Maintenance {
   }
 
   #freezeWhatIsDue(): void {
-    // The space of deleted pages returns only when their tombstones are in a table.
-    const freesMuch = this.#store.pages.droppedCount * PAGE_BYTES > this.#store.active.bytesMax / 4;
     const isLong = this.#logPosition - this.#activeFrom > this.#replayBytesMax || this.#events.wantsLogBack();
-    if (((isLong || freesMuch) && this.#frozen.length === 0) || this.#ageAtMs <= this.#clock.monotonicMs())
-      this.freeze();
+    if ((isLong && this.#frozen.length === 0) || this.#ageAtMs <= this.#clock.monotonicMs()) this.freeze();
     for (const request of this.#requests) {
       if (request.throughArena !== null) continue;
       if (this.#store.active.entryCount > 0 && !this.freeze()) return;

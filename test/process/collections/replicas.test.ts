@@ -7,7 +7,7 @@ import { tamper } from "../compare/tampering.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const FLAGS = [
-  ...["--value-bytes-max", "64KiB", "--memtable-bytes", "1MiB", "--table-bytes", "256KiB"],
+  ...["--value-bytes-max", "64KiB", "--memtable-bytes", "512KiB", "--table-bytes", "256KiB"],
   ...["--segment-bytes", "256KiB", "--log-retain-bytes", "0"],
 ];
 const MARKED = "the-element-that-one-replica-loses";
@@ -31,8 +31,8 @@ test("replicas get a collection whole, repair its pages, and free them after the
 
   await cluster.kill(other);
   const batch = (round: number) => Array.from({ length: 200 }, (_, i) => `${round}-${i}`.padEnd(100, "."));
-  for (let round = 0; round < 150; round++)
-    await ask("RPUSH", "queue", ...batch(round), ...(round === 70 ? [MARKED] : []));
+  for (let round = 0; round < 60; round++)
+    await ask("RPUSH", "queue", ...batch(round), ...(round === 30 ? [MARKED] : []));
   await ask("FLUSH");
   await cluster.restart(other);
   await cluster.caughtUp(leader);
@@ -45,10 +45,10 @@ test("replicas get a collection whole, repair its pages, and free them after the
   expect((await check()).differences).toMatchObject([{ companion: "pages" }]);
   using own = await cluster.client([other]);
   await own.command("READ", "MODE", "follower");
-  await until(async () => plain(await own.command("LINDEX", "queue", String(1 + 71 * 200))) === MARKED);
+  await until(async () => plain(await own.command("LINDEX", "queue", String(1 + 31 * 200))) === MARKED);
 
-  expect(tableBytes()).toBeGreaterThan(2_000_000);
+  expect(tableBytes()).toBeGreaterThan(1_000_000);
   expect(await ask("DEL", "queue")).toBe("1");
   await cluster.kill(leader);
-  await until(() => tableBytes() < 500_000);
+  await until(() => tableBytes() < 300_000);
 });
