@@ -193,6 +193,12 @@ export class Workspace {
     }
   }
 
+  get hasChangedCollection(): boolean {
+    return this.#spaces.some(({ evaluation }) =>
+      evaluation.changes.versions.values().some(({ collection }) => collection !== null),
+    );
+  }
+
   /** The changed pages of all collections, by their ids. */
   changedPages(): ReadonlyMap<string, Pages> {
     const byId = new Map<string, Pages>();

@@ -118,6 +118,7 @@ export class JobQueue extends ScriptLane {
     if (failure !== null) return this.#spoiled(failure, jobs, results.length);
     if (this.way === "together" && (view.hasListed || this.#meetsLock(bucket, view))) return this.scatter(bucket);
     const transaction = view.transaction(conditions);
+    if (!this.owner.isSharing(bucket) && view.workspace.hasChangedCollection) this.owner.noteSharing(bucket);
     if (this.#hold !== null && transaction !== null) yield this.#lock(true);
     if (jobs.some(({ caller }) => caller.guest?.isGone)) return;
     const isCalm = this.way === "together" && this.#hold === null && this.#conflictCount + this.#chanceCount === 0;
@@ -125,7 +126,7 @@ export class JobQueue extends ScriptLane {
       isCalm && transaction !== null && transaction.operations.length > 0
         ? yield* this.#commitAndRunAhead(batch, jobs, transaction)
         : yield* this.#commitAlone(batch, transaction);
-    this.#heavyCount = batch.isHeavy ? this.#heavyCount + 1 : 0;
+    this.#heavyCount = batch.isHeavy && !this.owner.isSharing(bucket) ? this.#heavyCount + 1 : 0;
     if (refusal === null) return this.#heavyCount > 1 && this.way === "together" ? this.scatter(bucket) : undefined;
     if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
     else this.#fail(refusal, results.length);

@@ -17,6 +17,7 @@ import type { ScriptScheduler } from "./scheduler.ts";
 export const BATCH_JOBS_MAX = 512;
 /** A lane of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
 export const STUCK_STALLS = 4;
+const SHARING_STUCK_STALLS = 40;
 /** The result of a job that was not executed, because its caller is gone. */
 export const ABANDONED = errorResult("CANCELLED", "the client has gone");
 
@@ -27,6 +28,10 @@ export interface LaneOwner {
   finished(job: Job, result: Result): void;
   /** The jobs of this bucket run apart for a while. */
   scatter(bucket: string): void;
+  /** A batch has changed a collection. The jobs of such a bucket mostly share their keys, as those of a queue do. */
+  noteSharing(bucket: string): void;
+  /** Whether that was so lately. Such jobs conflict when they run apart, so only a long delay scatters them. */
+  isSharing(bucket: string): boolean;
   /** The lane takes no more jobs of other callers, and gives these back. */
   closed(lane: ScriptLane, jobs: readonly Job[]): void;
 }
@@ -99,7 +104,8 @@ export abstract class ScriptLane {
   protected *watched(batched: readonly Job[], work: Waiting): Waiting {
     const { clock, settings } = this.scheduler.host;
     const scatter = (): void => this.scatter(batched[0]!.bucket, batched);
-    const timer = this.way === "apart" ? null : clock.after(STUCK_STALLS * settings.scriptStallMs, scatter);
+    const stalls = this.owner.isSharing(batched[0]!.bucket) ? SHARING_STUCK_STALLS : STUCK_STALLS;
+    const timer = this.way === "apart" ? null : clock.after(stalls * settings.scriptStallMs, scatter);
     yield* work;
     timer?.cancel();
   }

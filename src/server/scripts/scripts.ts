@@ -18,6 +18,9 @@ import type { Caller, Invocation, Job, Scripting, Step } from "../command/script
 const CALLER_BYTES = 512 * 1024;
 /** After a lane of a whole bucket has scattered, its jobs run apart for so many times `scriptStallMs`. */
 const SCATTERED_STALLS = 20;
+/** The same if the jobs share their keys (`LaneOwner.isSharing`). */
+const SHARING_SCATTERED_STALLS = 1;
+const SHARING_MS = 60_000;
 
 interface CallerState {
   lane: ScriptLane | null;
@@ -33,6 +36,7 @@ export class Scripts implements Scripting, LaneOwner {
   readonly #scheduler: ScriptScheduler;
   readonly #lanes = new Map<string, ScriptLane>();
   readonly #scattered = new Set<string>();
+  readonly #sharing = new Set<string>();
   readonly #callers = new WeakMap<Caller, CallerState>();
 
   constructor(host: ScriptHost) {
@@ -92,7 +96,18 @@ export class Scripts implements Scripting, LaneOwner {
     this.#scattered.add(bucket);
     const { clock, settings, coordinator } = this.#scheduler.host;
     coordinator.scripts.figures.script_lanes_scattered += 1;
-    clock.after(SCATTERED_STALLS * settings.scriptStallMs, () => this.#scattered.delete(bucket));
+    const stalls = this.#sharing.has(bucket) ? SHARING_SCATTERED_STALLS : SCATTERED_STALLS;
+    clock.after(stalls * settings.scriptStallMs, () => this.#scattered.delete(bucket));
+  }
+
+  noteSharing(bucket: string): void {
+    if (this.#sharing.has(bucket)) return;
+    this.#sharing.add(bucket);
+    this.#scheduler.host.clock.after(SHARING_MS, () => this.#sharing.delete(bucket));
+  }
+
+  isSharing(bucket: string): boolean {
+    return this.#sharing.has(bucket);
   }
 
   finished(job: Job, result: Result): void {
