@@ -13,6 +13,7 @@ import type { TransactionOperation } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandClient } from "./command-client.ts";
 import type { CommandFacts, Need } from "./command-info.ts";
+import { LOGIN } from "./command-rights.ts";
 import { containerCommand, keyCommand, type KeyCommand, type KeyHandler, ONE_KEY } from "./command-table.ts";
 import { ReplyShape, writeResult } from "./reply-shape.ts";
 import { replyFailure } from "./row-command.ts";
@@ -40,7 +41,7 @@ export function collectionCommands(rows: readonly CollectionCommand[]): KeyComma
 
 function container(name: string, entries: readonly KeyCommand[]): KeyCommand {
   const { rights, docs = "", isWrite } = entries[0]!;
-  const help = { flags: "loading stale @stream", docs };
+  const help = { rights: LOGIN, flags: "loading stale @stream", docs };
   const facts = { rights, flags: "", docs, afterBegin: true, help };
   const given = entries.map((entry) => ({ ...entry, name: entry.name.slice(name.length + 1) }));
   const entry = containerCommand(name, CONTAINER_SUMMARIES[name]!, facts, given);

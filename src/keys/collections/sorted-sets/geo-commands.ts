@@ -46,14 +46,14 @@ export const GEO_COMMANDS: readonly CollectionCommand[] = [
     keySpecs: "OW update; RO access", keys: [1, 2, 1], target: 1, run: (keys, args) => searchPlaces(keys, args, 3) },
   { number: 156, syntax: `georadius <key> <longitude> <latitude> <radius> <unit> ${DETAILS} ${STORE}`, arity: -6,
     summary: "Returns or stores the members around a place", flags: "write denyoom movablekeys @geo",
-    docs: "geo 3.2.0 O(N+log(M))", keySpecs: "RO access; OW update; OW update", keys: radiusKeys(6),
+    docs: "geo 3.2.0 O(N+log(M))", keySpecs: "RO access; OW update; OW update", ...radiusKeys(6),
     run: (keys, args) => searchPlaces(keys, args, 6) },
   { number: 157, syntax: `georadius_ro <key> <longitude> <latitude> <radius> <unit> ${DETAILS}`, arity: -6,
     summary: "Returns the members around a place", flags: "readonly @geo", docs: "geo 3.2.10 O(N+log(M))",
     run: (keys, args) => searchPlaces(keys, args, 6) },
   { number: 158, syntax: `georadiusbymember <key> <member> <radius> <unit> ${DETAILS} ${STORE}`, arity: -5,
     summary: "Returns or stores the members around a member", flags: "write denyoom movablekeys @geo",
-    docs: "geo 3.2.0 O(N+log(M))", keySpecs: "RO access; OW update; OW update", keys: radiusKeys(5),
+    docs: "geo 3.2.0 O(N+log(M))", keySpecs: "RO access; OW update; OW update", ...radiusKeys(5),
     run: (keys, args) => searchPlaces(keys, args, 5) },
   { number: 159, syntax: `georadiusbymember_ro <key> <member> <radius> <unit> ${DETAILS}`, arity: -5,
     summary: "Returns the members around a member", flags: "readonly @geo", docs: "geo 3.2.10 O(N+log(M))",
@@ -121,12 +121,13 @@ function distance(keys: Keyspace, args: Args): Reply {
 }
 
 /** The source of GEORADIUS, and the target of its last STORE or STOREDIST. Options begin at `start`. */
-function radiusKeys(start: number): (args: Args) => readonly number[] {
-  return (args) => {
-    let positions = [1];
-    for (let i = start; i + 1 < args.length; i++) if (/^store(dist)?$/i.test(args[i]!)) positions = [1, ++i];
-    return positions;
+function radiusKeys(start: number): Pick<CollectionCommand, "keys" | "target"> {
+  const target = (args: Args): number => {
+    let at = 0;
+    for (let i = start; i + 1 < args.length; i++) if (/^store(dist)?$/i.test(args[i]!)) at = ++i;
+    return at;
   };
+  return { target, keys: (args) => (target(args) === 0 ? [1] : [1, target(args)]) };
 }
 
 interface Search {

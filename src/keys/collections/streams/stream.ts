@@ -123,7 +123,7 @@ export class Stream {
     const { entriesAdded } = this.meta;
     const isCounted = entriesAdded > 0n && entriesRead !== UNKNOWN_READ && !this.#hasGapFrom(lastId);
     const read = isCounted ? entriesRead : this.#ordinalOf(lastId);
-    return read === UNKNOWN_READ ? null : entriesAdded - read;
+    return read === UNKNOWN_READ ? null : BigInt.asIntN(64, entriesAdded - read);
   }
 
   /** Whether an entry from this id on may have been deleted from the middle of the stream. */
