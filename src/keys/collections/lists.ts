@@ -179,6 +179,7 @@ function trim(keys: Keyspace, args: Args): Reply {
 function matchesIn(list: BTree, element: string, isLeft: boolean, countMax: number, length = 0): number[] {
   const ranks: number[] = [];
   const examined = Math.min(length || list.count, list.count);
+  if (countMax === 0) list.pages.willRead((examined / list.count) * list.byteCount);
   let rank = isLeft ? 0 : list.count - 1;
   for (const { key } of isLeft ? list.range(0, examined) : list.range(list.count - examined, list.count, true)) {
     if (key === element && ranks.push(rank) === countMax) break;

@@ -36,7 +36,7 @@ export const SET_COMMANDS: readonly CollectionCommand[] = [
     run: (keys, args) => store(keys, args[1]!, "sinterstore", intersection(setsOf(keys, args.slice(2)))) },
   { number: 55, syntax: "sunionstore <destination> <key> [<key> ...]", summary: "Stores the union of sets",
     ...STORE, docs: "set 1.0.0 O(N)", keySpecs: "OW update; RO access",
-    run: (keys, args) => store(keys, args[1]!, "sunionstore", union(keys, setsOf(keys, args.slice(2)))) },
+    run: (keys, args) => store(keys, args[1]!, "sunionstore", union(keys, setsOf(keys, args.slice(2)), true)) },
   { number: 56, syntax: "sdiffstore <destination> <key> [<key> ...]", summary: "Stores a set without the later sets",
     ...STORE, docs: "set 1.0.0 O(N)", keySpecs: "OW update; RO access",
     run: (keys, args) => store(keys, args[1]!, "sdiffstore", difference(setsOf(keys, args.slice(2)))) },
@@ -166,8 +166,9 @@ function intersection(sets: readonly Members[], limit = 0): string[] {
   return members;
 }
 
-function union(keys: Keyspace, sets: readonly Members[]): string[] {
+function union(keys: Keyspace, sets: readonly Members[], isStored = false): string[] {
   const distinct = [...new Set(sets)];
+  if (isStored) for (const set of distinct) keys.willWrite(set?.byteCount ?? 0);
   keys.willRead(distinct.reduce((sum, set) => sum + (set?.byteCount ?? 0), 0));
   return [...new Set(distinct.flatMap(membersOf))];
 }

@@ -89,6 +89,10 @@ test("a reply beyond the limit is refused before it is built", () => {
     ...[`hscan h 0 match *${"f".repeat(4_000)}g`, `sort l ${words(400, () => "get #")}`],
   ];
   for (const line of lines) expect(store.run(line)).toStartWith("the command reads more than");
+  store.run(`sadd large ${words(1_000, String)}`);
+  store.valueBytesMax = 2 ** 11;
+  for (const line of ["lrem l 0 x", "lpop l 9999", "sort l", "sunionstore t large"])
+    expect([line, store.run(line), store.pageReads]).toEqual([line, expect.stringContaining("nothing was done"), 0]);
 });
 
 test(`a HyperLogLog is within 3 % in both encodings, and a damaged one is refused or counted, seed ${SEED}`, () => {
