@@ -37,6 +37,11 @@ export function wordAt(args: Args, index: number): string {
   return args[index]?.toLowerCase() ?? "";
 }
 
+/** The text before the first zero byte, where Redis handles an argument as a C string. */
+export function cString(text: string): string {
+  return text.includes("\0") ? text.slice(0, text.indexOf("\0")) : text;
+}
+
 export function wrongArity(name: string): ReturnType<typeof refusal> {
   return refusal(`wrong number of arguments for '${name}' command`);
 }

@@ -76,6 +76,12 @@ test("a range of members is found among different scores if the members are in o
   expect(store.run("zrangebylex z [b (d")).toEqual(["b", "c"]);
 });
 
+test("a scan gives a small sorted set in its order", () => {
+  const store = newStore();
+  store.run("zadd z 1e18 a 0.5 b -inf c");
+  expect(store.run("zscan z 0")).toEqual(["0", ["c", "-inf", "b", "0.5", "a", "1000000000000000000"]]);
+});
+
 test("an approximate trim removes whole nodes of 100 entries, and reads a few pages", () => {
   const store = newStore();
   for (let i = 1; i <= 1_000; i++) store.run(`xadd s maxlen ~ 555 ${i} field ${"v".repeat(100)}`);

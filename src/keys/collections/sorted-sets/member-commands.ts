@@ -1,6 +1,6 @@
 /** The commands that add, read, remove and pop single members of a sorted set. */
 import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
-import { decodeScore, type Scored } from "../../../record/collections/sorted-set-format.ts";
+import { decodeScore, decodeScored, type Scored } from "../../../record/collections/sorted-set-format.ts";
 import { VersionKind } from "../../../record/version.ts";
 import { countedKeys, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
@@ -64,6 +64,7 @@ export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
     keySpecs: "RW access delete", keys: countedKeys(2), run: (keys, args) => popMany(keys, args, true) },
 ];
 
+const SMALL_MEMBERS_MAX = 128;
 const ADD_OPTIONS = ["nx", "xx", "gt", "lt", "ch", "incr"];
 
 /** The options after the key, in lower case. */
@@ -156,7 +157,12 @@ function randomMembers(keys: Keyspace, args: Args): Reply {
   return sampleReply(keys, args, VersionKind.zset, "withscores", ({ value }) => scoreReply(decodeScore(value)));
 }
 
+/** As in Redis, a small set comes in its order, and its whole scores up to 2^62 have no exponent. */
 function scan(keys: Keyspace, args: Args): Reply {
   const tree = scannedTree(keys, args, VersionKind.zset);
-  return scanReply(tree, args, ({ key, value }) => [key, scoreText(decodeScore(value))]);
+  const [cursor, found] = scanReply(tree, args, ({ key, value }) => [value + key]);
+  const isWhole = (score: number) => tree!.count <= SMALL_MEMBERS_MAX && score % 1 === 0 && Math.abs(score) <= 2 ** 62;
+  const textOf = (score: number): string => (isWhole(score) ? String(BigInt(score)) : scoreText(score));
+  const members = found.sort().map(decodeScored);
+  return [cursor, members.flatMap(({ member, score }) => [member, textOf(score)])];
 }

@@ -1,6 +1,6 @@
 /** The commands on a range of a sorted set. A range by rank, score or member is first turned into two ranks. */
 import type { Reply } from "../../../record/collections/reply-format.ts";
-import { integerOf, ranksBetween, SYNTAX, wordAt } from "../arguments.ts";
+import { cString, integerOf, ranksBetween, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { doubleIn } from "./scores.ts";
@@ -52,8 +52,8 @@ type Bound = (set: SortedSet) => number;
 
 function scoreBound(text: string, isEnd: boolean): Bound {
   const isOpen = text[0] === "(";
-  // Redis reads a bound as a C string, skips leading space, and takes an empty one for 0.
-  const number = text.slice(isOpen ? 1 : 0).split("\0", 1)[0]!;
+  // Redis skips leading space, and takes an empty bound for 0.
+  const number = cString(text.slice(isOpen ? 1 : 0));
   const score = number === "" ? 0 : doubleIn(number.replace(/^[ \t-\r]+/, ""));
   if (Number.isNaN(score)) throw refusal("min or max is not a float");
   return (set) => set.countBelow(score, isOpen !== isEnd);

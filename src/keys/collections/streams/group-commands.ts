@@ -2,7 +2,7 @@
 import { NULL_ARRAY, OK_REPLY, type Reply } from "../../../record/collections/reply-format.ts";
 import { ID_MAX, ID_MIN, idText, type StreamId, UNKNOWN_READ } from "../../../record/collections/stream-format.ts";
 import { ALWAYS } from "../../command.ts";
-import { integerFrom, integerOf, SYNTAX, wordAt } from "../arguments.ts";
+import { cString, integerFrom, integerOf, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type ConsumerGroup, entryReply, findStream, firstOf, openStream, type Stream } from "./stream.ts";
@@ -49,15 +49,15 @@ const AUTOCLAIM_ATTEMPTS = 10;
 
 export function groupOf(stream: Stream | null, key: string, name: string, where = ""): ConsumerGroup {
   const group = stream?.group(name);
-  if (!group) throw refusal(`NOGROUP No such key '${key}' or consumer group '${name}'${where}`);
+  if (!group) throw refusal(`NOGROUP No such key '${cString(key)}' or consumer group '${cString(name)}'${where}`);
   return group;
 }
 
 /** The group of a subcommand, whose key and group are its third and fourth words. */
 export function namedGroup(stream: Stream, args: Args): ConsumerGroup {
   const group = stream.group(args[3]!);
-  if (group === null) throw refusal(`NOGROUP No such consumer group '${args[3]}' for key name '${args[2]}'`);
-  return group;
+  if (group !== null) return group;
+  throw refusal(`NOGROUP No such consumer group '${cString(args[3]!)}' for key name '${cString(args[2]!)}'`);
 }
 
 export function seeConsumer(keys: Keyspace, key: string, group: ConsumerGroup, consumer: string): void {
@@ -197,7 +197,7 @@ function claimGiven(keys: Keyspace, args: Args): Reply {
     else if (word === "time" && hasValue) claim.timeMs = integerOf(args[++i], invalid);
     else if (word === "retrycount" && hasValue) claim.count = counterOf(args[++i], invalid);
     else if (word === "lastid" && hasValue) lastId = idOf(args[++i]!);
-    else throw refusal(`Unrecognized XCLAIM option '${args[i]}'`);
+    else throw refusal(`Unrecognized XCLAIM option '${cString(args[i]!)}'`);
   }
   if (claim.timeMs < 0 || claim.timeMs > keys.nowMs) claim.timeMs = keys.nowMs;
   if (lastId > group.position.lastId) group.moveTo({ ...group.position, lastId });

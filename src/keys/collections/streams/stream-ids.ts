@@ -8,7 +8,7 @@ import {
   streamId,
   U64_MAX,
 } from "../../../record/collections/stream-format.ts";
-import { bigintIn, integerOf } from "../arguments.ts";
+import { bigintIn, cString, integerOf } from "../arguments.ts";
 import { refusal } from "../command.ts";
 
 const TEXT_BYTES_MAX = 127;
@@ -26,7 +26,7 @@ function partIn(text: string): IdPart | null {
 /** Null unless the text is an id. `sequence` completes one that has only milliseconds. */
 export function idIn(text: string, sequence: IdPart = 0): StreamId | null {
   if (text.length > TEXT_BYTES_MAX) return null;
-  const id = text.includes("\0") ? text.slice(0, text.indexOf("\0")) : text;
+  const id = cString(text);
   const dash = id.indexOf("-");
   const [ms, given] = dash < 0 ? [partIn(id), sequence] : [partIn(id.slice(0, dash)), partIn(id.slice(dash + 1))];
   return ms === null || given === null ? null : streamId(ms, given);
