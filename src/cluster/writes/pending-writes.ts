@@ -75,9 +75,11 @@ export class PendingWrites {
   #head = 0;
   /** Committed entries that wait for results. */
   readonly #unapplied = new Map<number, PendingEntry>();
+  /** A node that stops waits for held results too. */
+  #heldCount = 0;
 
   get count(): number {
-    return this.uncommittedCount + this.#unapplied.size;
+    return this.uncommittedCount + this.#unapplied.size + this.#heldCount;
   }
 
   /** Number of undecided entries. */
@@ -135,7 +137,7 @@ export class PendingWrites {
   }
 
   /**
-   * Keeps the result of a command from its waiter until the returned function is called. Null if no waiter expects it,
+   * Keeps the result of a command from its waiter until the returned function is called, once. Null if no waiter expects it,
    * as after a plain put.
    */
   hold(index: number, ordinal: number): (() => void) | null {
@@ -144,7 +146,11 @@ export class PendingWrites {
     if (position < 0 || entry!.applyWaiters[position] instanceof HeldWaiter) return null;
     const held = new HeldWaiter(entry!.applyWaiters[position]!);
     entry!.applyWaiters[position] = held;
-    return () => held.release();
+    this.#heldCount += 1;
+    return () => {
+      this.#heldCount -= 1;
+      held.release();
+    };
   }
 
   /** Answers "unknown" to writes proposed at or before `proposedMs`. */
