@@ -5,10 +5,10 @@
  */
 import type { ScriptCall } from "../../cluster/script-routes.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
-import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
+import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { ANYBODY, Principal } from "../access/principal.ts";
 import type { Caller, Invocation, Job, ScriptStore } from "../command/scripting.ts";
-import { ABANDONED } from "./lane.ts";
+import { ABANDONED, type LaneOwner } from "./lane.ts";
 import { termsOf } from "./remote-lane.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
@@ -20,7 +20,7 @@ const WAIT_MS_MAX = 1000;
 const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
 
 /** The jobs of a call, which answer it when all have finished. If there are none, the call has been answered. */
-export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore): readonly Job[] {
+export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore, lanes: LaneOwner): readonly Job[] {
   const sent = decodeWhole(SCRIPT_CALL, call.body);
   const isValid = sent?.jobs.every(({ script, user }) => script < sent.scripts.length && user < sent.users.length);
   if (sent === null || !isValid || sent.jobs.length === 0) return refused(call, MALFORMED);
@@ -47,7 +47,7 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
       if (--openCount > 0) return;
       timer.cancel();
       const charges = guests.map(({ micros }) => integerResult(Math.round(micros)));
-      call.answer({ kind: "results", results: results.concat(charges) });
+      call.answer({ kind: "results", results: results.concat(charges, lanes.isSharing(bucket) ? [OK] : []) });
     };
     const byteCount = call.body.length / results.length;
     return { caller: guests[user]!, bucket, steps: [step], conditions: [], byteCount, finish };

@@ -22,7 +22,7 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
-import { BATCH_JOBS_MAX, ScriptLane, STUCK_STALLS } from "./lane.ts";
+import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
 import { Predecessor } from "./predecessor.ts";
 import type { Caller, Job } from "../command/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
@@ -181,9 +181,9 @@ export class JobQueue extends ScriptLane {
   }
 
   #meetsLock(bucket: string, view: KeyView): boolean {
-    const { coordinator, settings } = this.scheduler.host;
+    const { coordinator } = this.scheduler.host;
     const keys = (): Uint8Array[] => view.usedKeys().map(({ key }) => key);
-    const ms = STUCK_STALLS * settings.scriptStallMs;
+    const ms = this.stuckMs(bucket);
     return this.#hold === null && coordinator.scripts.isDelayed(coordinator.buckets.ref(bucket), keys, ms);
   }
 

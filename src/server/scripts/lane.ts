@@ -16,7 +16,7 @@ import type { ScriptScheduler } from "./scheduler.ts";
 
 export const BATCH_JOBS_MAX = 512;
 /** A lane of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
-export const STUCK_STALLS = 4;
+const STUCK_STALLS = 4;
 const SHARING_STUCK_STALLS = 40;
 /** The result of a job that was not executed, because its caller is gone. */
 export const ABANDONED = errorResult("CANCELLED", "the client has gone");
@@ -100,12 +100,16 @@ export abstract class ScriptLane {
     this.release(batched);
   }
 
+  protected stuckMs(bucket: string): number {
+    const stalls = this.owner.isSharing(bucket) ? SHARING_STUCK_STALLS : STUCK_STALLS;
+    return stalls * this.scheduler.host.settings.scriptStallMs;
+  }
+
   /** Does the work on a batch, and lets other callers pass if it takes long. */
   protected *watched(batched: readonly Job[], work: Waiting): Waiting {
-    const { clock, settings } = this.scheduler.host;
+    const { clock } = this.scheduler.host;
     const scatter = (): void => this.scatter(batched[0]!.bucket, batched);
-    const stalls = this.owner.isSharing(batched[0]!.bucket) ? SHARING_STUCK_STALLS : STUCK_STALLS;
-    const timer = this.way === "apart" ? null : clock.after(stalls * settings.scriptStallMs, scatter);
+    const timer = this.way === "apart" ? null : clock.after(this.stuckMs(batched[0]!.bucket), scatter);
     yield* work;
     timer?.cancel();
   }

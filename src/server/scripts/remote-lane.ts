@@ -15,10 +15,16 @@ import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
 
 /** The most bytes of arguments in a call, but for its last job, and in one job. */
 const CALL_BYTES = 256 * 1024;
+/**
+ * A busy leader returns jobs too. If they share their keys, running them here would slow it further, so each is sent so
+ * many times first.
+ */
+const SHARING_RETURNS_MAX = 4;
 const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answered; it is safe to retry");
 
 /** The leaders that have got the source of a script. A leader that has lost it returns the job. */
 const informedOf = new WeakMap<Script, Set<unknown>>();
+const returnsOf = new WeakMap<Job, number>();
 
 /** Whether a job can run on another node. The commands of a MULTI stay with their connection. */
 export function isPortable({ steps, bucket, byteCount }: Job): boolean {
@@ -87,6 +93,8 @@ export class RemoteLane extends ScriptLane {
       const job = jobs[sent.findIndex((one) => one.user === user)];
       if (micros.kind === "integer") job?.caller.share.worked(Number(micros.value));
     }
+    const { bucket } = jobs[0]!;
+    if (results.length > jobs.length && results.at(-1)!.kind === "ok") this.owner.noteSharing(bucket);
     const outcomes = jobs.map((_, place) => resultAt(place));
     const { figures } = this.scheduler.host.coordinator.scripts;
     figures.scripts_run_by_leader += outcomes.filter(({ kind }) => kind === "results").length;
@@ -96,7 +104,9 @@ export class RemoteLane extends ScriptLane {
     const ended = jobs.filter((_, place) => outcomes[place] !== NIL);
     this.jobs = [...ended, ...returned, ...this.jobs.slice(jobs.length)];
     this.finish(outcomes.filter((outcome) => outcome !== NIL));
-    this.scatter(jobs[0]!.bucket);
+    for (const job of returned) returnsOf.set(job, (returnsOf.get(job) ?? 0) + 1);
+    const returnsMax = this.owner.isSharing(bucket) ? SHARING_RETURNS_MAX : 1;
+    if (returned.some((job) => returnsOf.get(job)! >= returnsMax)) this.scatter(bucket);
   }
 }
 

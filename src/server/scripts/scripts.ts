@@ -59,7 +59,7 @@ export class Scripts implements Scripting, LaneOwner {
   receiveGuests(): void {
     const { host } = this.#scheduler;
     host.coordinator.scripts.onCall = (call) => {
-      for (const job of guestJobs(call, host, this.cache)) this.submit(job);
+      for (const job of guestJobs(call, host, this.cache, this)) this.submit(job);
     };
   }
 

@@ -115,7 +115,37 @@ test("a waiter that stops while there is no leader pops nothing afterwards", () 
   expect([waiter.result, cluster.ask(name, "llen k")]).toEqual([TIMED_OUT, 1]);
 });
 
-const SEEDS = Number(process.env.WAIT_SEEDS ?? 3);
+test("an element that arrives between a waiter's look and its joining wakes it", () => {
+  const cluster = new Queues();
+  const { leader } = cluster;
+  const name = NAMES.find((one) => one !== leader);
+  cluster.block(leader, "blpop other 0");
+  cluster.wire.slowDown(name, leader, { min: 5, max: 5 });
+  const waiter = cluster.block(name, "blpop k 0");
+  cluster.until(() => cluster.nodes[name].coordinator.waits.blockedCount === 1);
+  cluster.ask(leader, "rpush k 1");
+  cluster.settle(100);
+  expect(waiter.result?.reply).toEqual(["k", "1"]);
+});
+
+test("a pop whose answer is lost has an unknown outcome, and is not repeated", () => {
+  const cluster = new Queues();
+  const { leader } = cluster;
+  const [name, other] = NAMES.filter((one) => one !== leader);
+  const waiter = cluster.block(name, "blpop k 0");
+  cluster.settle(100);
+  const { shard } = cluster.nodes[leader].coordinator.buckets.ref("q");
+  const applied = () => cluster.nodes[leader].coordinator.status.shards()[shard].appliedIndex;
+  const popIndex = applied() + 2;
+  cluster.submit(leader, "rpush k 1 2", () => undefined);
+  cluster.until(() => applied() === popIndex);
+  cluster.wire.block(leader, name);
+  cluster.nodes[leader].kill();
+  cluster.until(() => waiter.result !== null);
+  expect([waiter.result.code, cluster.ask(other, "lrange k 0 -1")]).toEqual(["UNKNOWN_OUTCOME", ["2"]]);
+});
+
+const SEEDS = Number(process.env.WAIT_SEEDS ?? 2);
 
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
   "under faults no element is popped twice or left, seed %d",

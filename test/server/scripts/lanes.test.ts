@@ -102,6 +102,18 @@ test("others pass an endless script and a locked key", async () => {
   expect(await waiting).toBe(1);
 });
 
+test("the scripts of a bucket with collections stay together at a locked key", async () => {
+  const [one, other, holder] = [await connect(5), await connect(5), await connect(5)];
+  const push = "return redis.call('rpush', KEYS[1], 'job')";
+  await Promise.all([one.config("SET", "scriptStallMs", 200), other.eval(push, 1, "queue")]);
+  const before = await figure(one, "script_lanes_scattered");
+  await Promise.all([holder.call("BEGIN"), holder.call("LOCK", "EXCLUSIVE", "queue")]);
+  const waiting = other.eval(push, 1, "queue");
+  for (let turn = 0; turn < 5; turn++) await one.ping();
+  await holder.call("ROLLBACK");
+  expect([await waiting, await figure(one, "script_lanes_scattered")]).toEqual([2, before]);
+});
+
 test("a damaged call of a follower is answered once, or gives jobs with known scripts and users", () => {
   const seed = 31;
   const random = new Random(seed);
@@ -117,7 +129,9 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
     const body = whole.slice(0, round % 10 === 9 ? random.below(whole.length) : whole.length);
     if (round > 0) body[random.below(whole.length)] = random.pick([0, 1, 2, 255]);
     let answerCount = 0;
-    const jobs = guestJobs({ body, isCurrent: () => true, answer: () => answerCount++ }, host, cache);
+    const jobs = guestJobs({ body, isCurrent: () => true, answer: () => answerCount++ }, host, cache, {
+      isSharing: () => false,
+    });
     if (round === 0) expect(jobs[1].steps[0]).toMatchObject({ keys: job.keys, args: job.args, version: 3 });
     for (const { caller, steps, finish } of jobs)
       finish({ kind: "results", results: [caller.login, steps[0].script.sha] });
