@@ -137,8 +137,8 @@ export class PendingWrites {
   }
 
   /**
-   * Keeps the result of a command from its waiter until the returned function is called, once. Null if no waiter expects it,
-   * as after a plain put.
+   * Keeps the result of a command from its waiter until the returned function is called, once. Null if no waiter
+   * expects it, as after a plain put.
    */
   hold(index: number, ordinal: number): (() => void) | null {
     const entry = this.#unapplied.get(index) ?? this.#uncommitted.findLast((one) => one.index === index);
