@@ -29,6 +29,7 @@ interface Campaign {
   readonly commands: number;
   /** Looks for so many differences that are not alike. */
   readonly differencesMax: number;
+  readonly onDifference?: (difference: Difference) => void;
   readonly onProgress?: (done: number) => void;
 }
 
@@ -43,7 +44,9 @@ export async function findDifferences(campaign: Campaign): Promise<Difference[]>
     done += batches.reduce((sum, batch) => sum + batch.length, 0);
     const difference = await firstDifference(redisPort, ourPort, batches);
     if (difference !== null && !found.has(signature(difference))) {
-      found.set(signature(difference), await shrink(redisPort, ourPort, difference));
+      const shortest = await shrink(redisPort, ourPort, difference);
+      found.set(signature(difference), shortest);
+      campaign.onDifference?.(shortest);
       if (found.size >= campaign.differencesMax) break;
     }
     campaign.onProgress?.(done);

@@ -32,10 +32,10 @@ try {
     seed,
     commands: Number(values.commands),
     differencesMax: Number(values.differences),
+    onDifference: (difference) => process.stdout.write(`\n${showDifference(difference)}\n\n`),
     onProgress: (done) => process.stderr.write(`\r${done} commands`),
   });
   process.stderr.write("\n");
-  for (const difference of differences) process.stdout.write(`${showDifference(difference)}\n\n`);
   process.stdout.write(`${differences.length} differences\n`);
   exitCode = differences.length === 0 ? 0 : 1;
 } finally {
