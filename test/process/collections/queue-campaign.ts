@@ -26,6 +26,8 @@ export interface CampaignOutcome {
 }
 
 const POLL_MS = 50;
+/** BullMQ counts an error reply to the completion of a job, such as TRYAGAIN, as a failed attempt. */
+const ATTEMPTS = 10;
 
 export async function runCampaign(cluster: TestCluster, shape: CampaignShape): Promise<CampaignOutcome> {
   const { jobCount, killCount, concurrency, stalledMs } = shape;
@@ -60,7 +62,7 @@ export async function runCampaign(cluster: TestCluster, shape: CampaignShape): P
   const produce = async (): Promise<void> => {
     // Jobs are added until the last kill is over, however fast the cluster is.
     while (answered.length < jobCount || killedCount < killCount) {
-      const job = await queue.add("job", { number: ++addCount }).catch(note);
+      const job = await queue.add("job", { number: ++addCount }, { attempts: ATTEMPTS }).catch(note);
       if (job === null) await Bun.sleep(POLL_MS);
       else answered.push(job.id);
     }
@@ -78,6 +80,7 @@ export async function runCampaign(cluster: TestCluster, shape: CampaignShape): P
   const unfinished = () => queue.getJobCountByTypes("waiting", "active", "delayed").catch(note);
   while ((await unfinished()) !== 0) await Bun.sleep(POLL_MS);
   const completed = new Set(await queue.getRanges(["completed"], 0, -1));
+  for (const { failedReason } of await queue.getFailed()) note(new Error(`a job has failed: ${failedReason}`));
   await Promise.all([queue.close(), ...workers.map((worker) => worker.close())]);
   return {
     answeredCount: answered.length,
