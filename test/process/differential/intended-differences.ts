@@ -49,6 +49,16 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
     admits: (_, redis, ours) => withoutNegativeZero(redis) === withoutNegativeZero(ours),
   },
   {
+    // All replicas must compute the same bits, so the trigonometry is not that of the C library.
+    what: "A distance that STOREDIST stores can differ from Redis's in its last digits.",
+    admits: (step, redis, ours) => hasWord(step, "found") && withFewerDigits(redis) === withFewerDigits(ours),
+  },
+  {
+    what: "COMMAND GETKEYS finds no keys in an XREAD or XREADGROUP with invalid options.",
+    admits: (step, _, ours) =>
+      nameOf(step) === "command" && wordAt(step, 2).startsWith("xread") && ours.startsWith("-ERR Invalid arguments"),
+  },
+  {
     // `strcoll` ends at a zero byte, so Redis takes such elements for equal.
     what: "ALPHA compares all bytes, whatever the locale.",
     admits: (step, redis, ours) => hasWord(step, "alpha") && (redis + ours).includes("\0"),
@@ -138,7 +148,11 @@ export function hasWord(step: Step, word: string): boolean {
   return step.args.some((_, i) => wordAt(step, i) === word);
 }
 
-export function withoutNegativeZero(reply: string): string {
+export function withFewerDigits(reply: string): string {
+  return reply.replace(/(?:\$\d+\r\n|,)(\d+\.\d+)\r\n/g, (_, digits) => `${Number(digits).toPrecision(12)} `);
+}
+
+function withoutNegativeZero(reply: string): string {
   return reply.replaceAll("$2\r\n-0\r\n", "$1\r\n0\r\n").replaceAll(",-0\r\n", ",0\r\n");
 }
 
