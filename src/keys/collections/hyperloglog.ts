@@ -63,6 +63,7 @@ function placeOf(element: string): readonly [index: number, value: number] {
 function add(keys: Keyspace, args: Args): number {
   const key = args[1]!;
   const sketch = sketchOf(keys, key);
+  if (sketch !== null && args.length === 2) return 0;
   const places = args.slice(2).map(placeOf);
   // Most elements change nothing in a full sketch.
   if (sketch !== null && isDense(sketch) && places.every(([index, value]) => value <= denseRegister(sketch, index)))

@@ -114,7 +114,7 @@ test(`a HyperLogLog is within 3 % in both encodings, and a damaged one is refuse
     }
   }
   store.setString("d", Uint8Array.of(...store.strings.get("p500"), 0));
-  expect(store.run("pfcount d")).toStartWith("INVALIDOBJ");
+  expect([store.run("pfcount d"), store.run("pfadd d")]).toEqual([expect.stringContaining("INVALIDOBJ"), 0]);
 });
 
 test(`no arguments make a command fail with a defect or use a key that it does not name, seed ${SEED}`, () => {
