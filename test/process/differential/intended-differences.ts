@@ -158,11 +158,11 @@ export function hasWord(step: Step, word: string): boolean {
   return step.args.some((_, i) => wordAt(step, i) === word);
 }
 
-export function withFewerDigits(reply: string): string {
+function withFewerDigits(reply: string): string {
   return reply.replace(/(?:\$\d+\r\n|,)(\d+\.\d+)\r\n/g, (_, digits) => `${Number(digits).toPrecision(12)} `);
 }
 
-function withoutNegativeZero(reply: string): string {
+export function withoutNegativeZero(reply: string): string {
   return reply.replaceAll("$2\r\n-0\r\n", "$1\r\n0\r\n").replaceAll(",-0\r\n", ",0\r\n");
 }
 
