@@ -2,6 +2,7 @@
 
 // biome-ignore-all lint/performance/noBarrelFile: the package's entry
 export { bytes, type Codec, json, text } from "./client/codec.ts";
+export type * from "./client/collections/collection-types.ts";
 export { connect } from "./client/connect.ts";
 export type * from "./client/database.ts";
 export * from "./client/errors.ts";

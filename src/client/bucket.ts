@@ -4,6 +4,8 @@ import type { OperationReply, ScanReplyEntry } from "../wire/binary-messages.ts"
 import { WriteBatch } from "./batch.ts";
 import type { ReplyOf } from "./transport/retrying-caller.ts";
 import { bytes, checkedText, decodeJson } from "./codec.ts";
+import type { CollectionOptions, Hash, List, MemberSet, SortedSet, Stream } from "./collections/collection-types.ts";
+import { CollectionCalls, hashOf, listOf, setOf, sortedSetOf, streamOf } from "./collections/collections.ts";
 import type {
   Batch,
   Bucket,
@@ -45,12 +47,11 @@ import type {
   Watcher,
   Written,
 } from "./database.ts";
-import { InvalidArgumentError } from "./errors.ts";
 import { QueriedBucket } from "./find/queried-bucket.ts";
 import { inParallel } from "./in-parallel.ts";
 import { BucketLedger } from "./integrity/ledger.ts";
 import { documentOf, fetchVerified, wantsVerification } from "./integrity/proof-calls.ts";
-import { callResult } from "./key-calls.ts";
+import { argumentBytes, callResult } from "./key-calls.ts";
 import {
   checkedEntries,
   checkedEntry,
@@ -332,6 +333,26 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     return new BucketWatcher(this.calls, this.values, target, options);
   }
 
+  asHash(key: Key, options?: CollectionOptions): Hash<T> {
+    return hashOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+
+  asList(key: Key, options?: CollectionOptions): List<T> {
+    return listOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+
+  asSet(key: Key, options?: CollectionOptions): MemberSet {
+    return setOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+
+  asSortedSet(key: Key, options?: CollectionOptions): SortedSet {
+    return sortedSetOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+
+  asStream(key: Key, options?: CollectionOptions): Stream<T> {
+    return streamOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+
   batch(): Batch<T> {
     return new WriteBatch(this.calls, this.values);
   }
@@ -365,10 +386,4 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   async #versioned({ value, version, expiryMs }: ValueReply, key: Key): Promise<Versioned<T>> {
     return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
   }
-}
-
-function argumentBytes(argument: CallArgument): Uint8Array {
-  if (typeof argument === "number" || typeof argument === "bigint") return keyBytes(String(argument));
-  if (typeof argument === "string" || argument instanceof Uint8Array) return keyBytes(argument);
-  throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
 }

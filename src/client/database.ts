@@ -16,6 +16,7 @@ import type { Codec } from "./codec.ts";
 import type { CallOptions, Entry, Key, KeyEntry, Page } from "./entry-types.ts";
 import type { MigrateOptions, Migration, MigrationProgress, Schemas } from "./schemas/schema-types.ts";
 import type { StandardSchema } from "./standard-schema.ts";
+import type { BucketCollections } from "./collections/collection-types.ts";
 import type { BucketQueries } from "./find/find-types.ts";
 import type { CollectionType } from "../core/key-types.ts";
 
@@ -209,7 +210,7 @@ export interface BucketOptions<T, K = string> {
   readonly level?: Level | undefined;
 }
 
-export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, K> {
+export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, K>, BucketCollections<T> {
   readonly name: string;
 
   get(key: Key, options?: GetOptions): Promise<T | undefined>;

@@ -17,6 +17,7 @@ import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
 import type {
   BucketOptions,
+  CallArgument,
   CallOptions,
   CallResult,
   KeyOptions,
@@ -25,7 +26,7 @@ import type {
   ScanOptions,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
-import { wireMode } from "./keys.ts";
+import { keyBytes, wireMode } from "./keys.ts";
 import { wireScan } from "./scan.ts";
 
 export type HandleDefaults = Pick<BucketOptions<unknown>, "read" | "level">;
@@ -177,6 +178,12 @@ function checked<Options extends ScanOptions>(options: Options): Options {
   const problem = termsProblem(options);
   if (problem !== null) throw new InvalidArgumentError(problem);
   return options;
+}
+
+export function argumentBytes(argument: CallArgument): Uint8Array {
+  if (typeof argument === "number" || typeof argument === "bigint") return keyBytes(String(argument));
+  if (typeof argument === "string" || argument instanceof Uint8Array) return keyBytes(argument);
+  throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
 }
 
 export function callResult(reply: OperationReply): CallResult {

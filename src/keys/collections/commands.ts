@@ -4,9 +4,11 @@ import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { callNumber, decodeArgs } from "../../record/collections/call-format.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
+import { Right } from "../../record/system/access-format.ts";
 import { hasArity, invalid } from "../command.ts";
 import { Refusal } from "../key-context.ts";
 import { type Args, type CollectionCommand, keyPositions } from "./command.ts";
+import { DUMP_COMMANDS } from "./dump.ts";
 import { ENCODING_COMMAND } from "./encoding.ts";
 import { HASH_COMMANDS } from "./hashes.ts";
 import { HYPERLOGLOG_COMMANDS } from "./hyperloglog.ts";
@@ -35,6 +37,7 @@ export const COLLECTION_COMMANDS: readonly CollectionCommand[] = [
   ...GEO_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
   ...SORT_COMMANDS,
+  ...DUMP_COMMANDS,
   ENCODING_COMMAND,
 ];
 
@@ -55,6 +58,12 @@ export function nameOf({ syntax }: CollectionCommand): string {
 
 export function isWrite({ flags }: CollectionCommand): boolean {
   return flags.startsWith("write") || flags.includes(" write");
+}
+
+/** A writer that may not read learns only how many members it has changed. */
+export function rightsOf(row: CollectionCommand): number {
+  const tellsMembers = !isWrite(row) || !/^RW (insert|update|delete)|^OW/.test(row.keySpecs ?? "");
+  return (isWrite(row) ? Right.write : 0) | (tellsMembers ? Right.read : 0);
 }
 
 export function rowOfCall(encoded: ByteRange): CollectionCommand | undefined {

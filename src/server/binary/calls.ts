@@ -6,6 +6,7 @@ import { hasArity, invalid } from "../../keys/command.ts";
 import { errorResult, type ErrorResult } from "../../record/result.ts";
 import { ANY_VALUE_BYTES, parseCall, type Query, WordList } from "../../keys/query.ts";
 import { NAMED_ROWS, type NamedRow } from "../../keys/command-table.ts";
+import { COLLECTION_CALLS, parseCollectionCall } from "./collection-calls.ts";
 import type { KeyOperation } from "../../wire/binary-messages.ts";
 
 export type CallOperation = Extract<KeyOperation, { readonly type: "call" }>;
@@ -16,7 +17,8 @@ const SHOWN_NAME_LENGTH_MAX = 64;
 
 /** Undefined for an unknown name. */
 export function calledRow({ name }: CallOperation): NamedRow | undefined {
-  return NAMED_ROWS.get(name) ?? (name.length > SHOWN_NAME_LENGTH_MAX ? undefined : NAMED_ROWS.get(name.toLowerCase()));
+  const lower = name.length > SHOWN_NAME_LENGTH_MAX ? "" : name.toLowerCase();
+  return NAMED_ROWS.get(lower) ?? COLLECTION_CALLS.get(lower)?.named;
 }
 
 /** The command's value if it is a write, its query if it is a read, or the reason why it is invalid. */
@@ -27,8 +29,13 @@ export function parsedCall(
   const row = calledRow(operation);
   if (row === undefined) {
     const name = JSON.stringify(operation.name.slice(0, SHOWN_NAME_LENGTH_MAX));
-    return invalid(`unknown command ${name}; this node knows ${[...NAMED_ROWS.keys()].sort().join(", ")}`);
+    return invalid(
+      `unknown command ${name}; this node knows ${[...NAMED_ROWS.keys()].sort().join(", ")}, and the commands on one collection`,
+    );
   }
+  const ofCollection = COLLECTION_CALLS.get(operation.name.toLowerCase())?.row;
+  if (ofCollection !== undefined)
+    return parseCollectionCall(ofCollection, operation.key, operation.arguments, valueBytesMax);
   if (operation.arguments.length > ARGUMENTS_MAX)
     return errorResult("TOO_LARGE", `a command has at most ${ARGUMENTS_MAX} arguments`);
   const long = operation.arguments.find(({ length }) => length > valueBytesMax);

@@ -6,6 +6,7 @@ import { assert, unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { encodeAmount } from "../../keys/strings/counters.ts";
 import { isReadRow } from "../../keys/command-table.ts";
+import { onlyCall } from "../../record/collections/call-format.ts";
 import {
   type ByteRange,
   CommandType,
@@ -20,7 +21,7 @@ import type { Condition as RecordCondition, TransactionOperation } from "../../r
 import type { Condition, ErrorReply, ExpireOnly, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
 import { parsePath } from "../../core/text/json-path.ts";
 import { calledRow, parsedCall } from "./calls.ts";
-import { failure } from "./replies.ts";
+import { failure, formOf } from "./replies.ts";
 
 /** A `call` is a read or a write, depending on its name. */
 export type WriteOperation = Exclude<KeyOperation, { readonly type: "get" | "metadata" | "getField" | "check" }>;
@@ -133,8 +134,10 @@ export function needsTransaction(operation: WriteOperation): boolean {
 /** The operation as part of a transaction, with its own bytes until it is encoded. */
 export function transactionPart(operation: KeyOperation, nowMs: number, command: WriteCommand): TransactionOperation {
   const { key } = operation;
-  if (!isWrite(operation))
-    return { kind: "read", key, metadataOnly: operation.type === "metadata" || operation.type === "check" };
+  if (!isWrite(operation)) {
+    const query = onlyCall(formOf(operation).query?.encoded);
+    return { kind: "read", key, metadataOnly: operation.type === "metadata" || operation.type === "check", query };
+  }
   const { type, modifiers, value, expiryMs } = command.become(operation, nowMs, true);
   // Increments share the array of their amount.
   return {

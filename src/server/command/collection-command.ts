@@ -2,7 +2,7 @@
 import { byteString } from "../../core/bytes/bytes.ts";
 import { NOT_UPGRADED_FOR_COMMAND } from "../../keys/command-table.ts";
 import { type CollectionCommand, keyPositions } from "../../keys/collections/command.ts";
-import { decodeCall, isWrite, nameOf } from "../../keys/collections/commands.ts";
+import { decodeCall, isWrite, nameOf, rightsOf } from "../../keys/collections/commands.ts";
 import { readWithoutCollection } from "../../keys/collections/reading.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
 import { COLLECTIONS_FEATURE, encodeCall } from "../../record/collections/call-format.ts";
@@ -55,9 +55,7 @@ export function collectionCommand(row: CollectionCommand): KeyCommand {
   const writes = isWrite(row);
   const positionsIn = (request: RequestArguments): readonly number[] =>
     keys === ONE_KEY ? FIRST_ARGUMENT : keyPositions(row, argsOf(name, request));
-  // A writer that may not read learns only how many members it has changed.
-  const tellsMembers = !writes || !/^RW (insert|update|delete)|^OW/.test(keySpecs ?? "");
-  const rights = (writes ? Right.write : 0) | (tellsMembers ? Right.read : 0);
+  const rights = rightsOf(row);
   const writing = (at: number): Need => ({ kind: "keys", rights: Right.read, target: at });
   const need: Need = typeof target === "number" ? writing(target) : { kind: "keys", rights };
   const withRead: Need = { kind: "keys", rights: rights | Right.read };

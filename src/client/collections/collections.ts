@@ -1,0 +1,248 @@
+/** Implements collection-types.ts with the generic operation `call`. */
+import { checkedText } from "../codec.ts";
+import type { CallArgument, CallResult, Key } from "../database.ts";
+import { InvalidArgumentError } from "../errors.ts";
+import { argumentBytes, callResult, type KeyCalls } from "../key-calls.ts";
+import { checkedList, copiedKey, keyText } from "../keys.ts";
+import { checkOptions } from "../known-options.ts";
+import type { Values } from "../values.ts";
+import type {
+  CollectionOptions,
+  Hash,
+  List,
+  MemberSet,
+  ScoredMember,
+  SortedSet,
+  Stream,
+  StreamEntry,
+  StreamGroup,
+} from "./collection-types.ts";
+
+const PAGE_MEMBERS = 256;
+const REPLIES = ["done", "absent", "integer", "value", "list"] as const;
+
+type Items = readonly CallResult[];
+
+/** The calls on one key. Each is sent before its method returns, so writes keep their order. */
+export class CollectionCalls<T> {
+  readonly #calls: KeyCalls;
+  readonly #values: Values<T>;
+  readonly #key: Uint8Array;
+  readonly #options: CollectionOptions;
+
+  constructor(calls: KeyCalls, values: Values<T>, key: Key, options: CollectionOptions = {}) {
+    checkOptions("call", options);
+    this.#calls = calls;
+    this.#values = values;
+    this.#key = copiedKey(key);
+    this.#options = options;
+  }
+
+  async read(name: string, ...args: CallArgument[]): Promise<CallResult> {
+    return callResult(await this.#calls.read(this.#operation(name, args), this.#options, ...REPLIES));
+  }
+
+  async write(name: string, args: readonly CallArgument[] = []): Promise<CallResult> {
+    return callResult(await this.#calls.write(this.#operation(name, args), this.#options, ...REPLIES));
+  }
+
+  /** The number of members that a write has changed. Redis refuses an empty list, but here it is no error. */
+  async writeEach(name: string, members: readonly string[], ...before: string[]): Promise<number> {
+    return members.length === 0 ? 0 : Number(await this.write(name, [...before, ...members.map(checkedText)]));
+  }
+
+  /** Writes arguments and encoded values. With `names`, each value follows its name. */
+  async writeValues(name: string, before: CallArgument[], values: readonly T[], names?: readonly string[]) {
+    const encoded = values.map((value) => this.#values.encode(value));
+    const all = this.#values.mayBeAsynchronous ? await Promise.all(encoded) : (encoded as Uint8Array[]);
+    return this.write(name, [
+      ...before,
+      ...all.flatMap((value, i) => (names ? [checkedText(names[i]!), value] : [value])),
+    ]);
+  }
+
+  readonly decode = async (stored: CallResult): Promise<T | undefined> =>
+    stored === null ? undefined : this.#values.decode(stored as Uint8Array, this.#key, true);
+
+  readonly decodeAll = (stored: CallResult) => Promise.all((stored as Items).map(this.decode)) as Promise<T[]>;
+
+  readonly decodePairs = async (flat: CallResult): Promise<[string, T][]> => {
+    const pairs = pairsIn(flat);
+    const values = await this.decodeAll(pairs.map(([, value]) => value));
+    return pairs.map(([name], i) => [textOf(name), values[i]!]);
+  };
+
+  /** The items of HSCAN or SSCAN, page by page. */
+  async *scan<Item>(name: string, convert: (items: Items) => Item[] | Promise<Item[]>): AsyncGenerator<Item> {
+    let cursor = "0";
+    do {
+      const [next, items] = (await this.read(name, cursor, "COUNT", PAGE_MEMBERS)) as Items;
+      yield* await convert(items as Items);
+      cursor = textOf(next!);
+    } while (cursor !== "0");
+  }
+
+  #operation(name: string, args: readonly CallArgument[]) {
+    return { type: "call", key: this.#key, name, arguments: args.map(argumentBytes) } as const;
+  }
+}
+
+export function hashOf<T>(calls: CollectionCalls<T>): Hash<T> {
+  const setMany: Hash<T>["setMany"] = async (given) => {
+    const entries = Symbol.iterator in given ? [...given] : Object.entries(given);
+    const [names, values] = [entries.map(([name]) => name), entries.map(([, value]) => value)];
+    return entries.length === 0 ? 0 : Number(await calls.writeValues("hset", [], values, names));
+  };
+  return {
+    size: () => calls.read("hlen").then(Number),
+    get: (field) => calls.read("hget", field).then(calls.decode),
+    getMany: async (fields) =>
+      checkedList(fields, "fields").length === 0 ? [] : calls.read("hmget", ...fields).then(calls.decodeAll),
+    getAll: async () => new Map(await calls.read("hgetall").then(calls.decodePairs)),
+    has: (field) => calls.read("hexists", field).then(Boolean),
+    set: (field, value) => setMany([[field, value]]).then(Boolean),
+    setMany,
+    delete: (...fields) => calls.writeEach("hdel", fields),
+    increment: (field, by = 1) => calls.write("hincrbyfloat", [field, by]).then(numberOf),
+    [Symbol.asyncIterator]: () => calls.scan("hscan", calls.decodePairs),
+  };
+}
+
+export function listOf<T>(calls: CollectionCalls<T>): List<T> {
+  const size = (): Promise<number> => calls.read("llen").then(Number);
+  const add = (name: string, values: T[]) =>
+    values.length === 0 ? size() : calls.writeValues(name, [], values).then(Number);
+  // Redis includes the last index.
+  const bounds = (start: number, end?: number): number[] => (end === 0 ? [1, 0] : [start, (end ?? 0) - 1]);
+  const slice: List<T>["slice"] = (start = 0, end) => calls.read("lrange", ...bounds(start, end)).then(calls.decodeAll);
+  return {
+    size,
+    push: (...values) => add("rpush", values),
+    unshift: (...values) => add("lpush", values.reverse()),
+    pop: () => calls.write("rpop").then(calls.decode),
+    shift: () => calls.write("lpop").then(calls.decode),
+    at: (index) => calls.read("lindex", index).then(calls.decode),
+    set: async (index, value) => void (await calls.writeValues("lset", [index], [value])),
+    slice,
+    trim: async (start, end) => void (await calls.write("ltrim", bounds(start, end))),
+    [Symbol.asyncIterator]: () => paged((count) => slice(count, count + PAGE_MEMBERS)),
+  };
+}
+
+export function setOf<T>(calls: CollectionCalls<T>): MemberSet {
+  return {
+    size: () => calls.read("scard").then(Number),
+    add: (...members) => calls.writeEach("sadd", members),
+    delete: (...members) => calls.writeEach("srem", members),
+    has: (member) => calls.read("sismember", member).then(Boolean),
+    members: async () => new Set(((await calls.read("smembers")) as Items).map(textOf)),
+    pop: () => calls.write("spop").then(optional(textOf)),
+    [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf)),
+  };
+}
+
+export function sortedSetOf<T>(calls: CollectionCalls<T>): SortedSet {
+  const scored = (flat: CallResult): ScoredMember[] =>
+    pairsIn(flat).map(([member, score]) => ({ member: textOf(member), score: numberOf(score) }));
+  return {
+    size: () => calls.read("zcard").then(Number),
+    set: (member, score) => calls.write("zadd", [score, member]).then(Boolean),
+    increment: (member, by = 1) => calls.write("zincrby", [by, member]).then(numberOf),
+    delete: (...members) => calls.writeEach("zrem", members),
+    score: (member) => calls.read("zscore", member).then(optional(numberOf)),
+    rank: (member, { reverse } = {}) => calls.read(reverse ? "zrevrank" : "zrank", member).then(optional(Number)),
+    range({ min = "-inf", max = "inf", reverse, offset = 0, limit = -1 } = {}) {
+      const order = reverse ? [max, min, "REV"] : [min, max];
+      return calls.read("zrange", ...order, "BYSCORE", "LIMIT", offset, limit, "WITHSCORES").then(scored);
+    },
+    count: ({ min = "-inf", max = "inf" } = {}) => calls.read("zcount", min, max).then(Number),
+    popMin: async () => scored(await calls.write("zpopmin"))[0],
+    popMax: async () => scored(await calls.write("zpopmax"))[0],
+    [Symbol.asyncIterator]: () =>
+      paged((count) => calls.read("zrange", count, count + PAGE_MEMBERS - 1, "WITHSCORES").then(scored)),
+  };
+}
+
+export function streamOf<T>(calls: CollectionCalls<T>): Stream<T> {
+  const range: Stream<T>["range"] = ({ after, limit, reverse } = {}) => {
+    const [first, last] = reverse ? ["+", "-"] : ["-", "+"];
+    const args = [after === undefined ? first : `(${after}`, last, ...(limit === undefined ? [] : ["COUNT", limit])];
+    return calls.read(reverse ? "xrevrange" : "xrange", ...args).then((items) => streamEntries(calls, items));
+  };
+  return {
+    size: () => calls.read("xlen").then(Number),
+    async add(fields, { maxLength } = {}) {
+      const before = maxLength === undefined ? ["*"] : ["MAXLEN", maxLength, "*"];
+      return textOf(await calls.writeValues("xadd", before, Object.values(fields), Object.keys(fields)));
+    },
+    range,
+    delete: (...ids) => calls.writeEach("xdel", ids),
+    trim: (maxLength) => calls.write("xtrim", ["MAXLEN", maxLength]).then(Number),
+    group: (name) => groupOf(calls, name),
+    [Symbol.asyncIterator]: () =>
+      paged<StreamEntry<T>>((_, last) => range({ limit: PAGE_MEMBERS, ...(last && { after: last.id }) })),
+  };
+}
+
+function groupOf<T>(calls: CollectionCalls<T>, name: string): StreamGroup<T> {
+  return {
+    create: (after = "0") =>
+      calls.write("xgroup create", [name, after, "MKSTREAM"]).then(Boolean, (cause: unknown) => {
+        if (cause instanceof InvalidArgumentError && cause.message.includes("BUSYGROUP")) return false;
+        throw cause;
+      }),
+    async read(consumer, limit = 1) {
+      const streams = await calls.write("xreadgroup", ["GROUP", name, consumer, "COUNT", limit, "STREAMS", ">"]);
+      return streamEntries(calls, (streams as Items | null)?.[1] ?? null);
+    },
+    acknowledge: (...ids) => calls.writeEach("xack", ids, name),
+    async claim(consumer, idleMs, limit = 1) {
+      // One command examines ten times as many pending entries as it may take.
+      for (let cursor = "0-0"; ; ) {
+        const [next, claimed] = (await calls.write("xautoclaim", [
+          name,
+          consumer,
+          idleMs,
+          cursor,
+          "COUNT",
+          limit,
+        ])) as Items;
+        cursor = textOf(next!);
+        if ((claimed as Items).length > 0 || cursor === "0-0") return streamEntries(calls, claimed!);
+      }
+    },
+  };
+}
+
+function streamEntries<T>(calls: CollectionCalls<T>, items: CallResult): Promise<StreamEntry<T>[]> {
+  const entryOf = async ([id, fields]: Items) => ({
+    id: textOf(id!),
+    fields: Object.fromEntries(await calls.decodePairs(fields!)),
+  });
+  return Promise.all(((items ?? []) as readonly Items[]).map(entryOf));
+}
+
+/** `next` gets the number of items so far, and the last of them. */
+async function* paged<Item>(next: (count: number, last: Item | undefined) => Promise<Item[]>): AsyncGenerator<Item> {
+  for (let count = 0, page: Item[] = []; count === 0 || page.length === PAGE_MEMBERS; count += PAGE_MEMBERS) {
+    page = await next(count, page.at(-1));
+    yield* page;
+  }
+}
+
+function pairsIn(flat: CallResult): (readonly [CallResult, CallResult])[] {
+  const items = flat as Items;
+  return Array.from({ length: items.length / 2 }, (_, i) => [items[2 * i]!, items[2 * i + 1]!]);
+}
+
+function textOf(result: CallResult): string {
+  return keyText(result as Uint8Array);
+}
+
+function numberOf(result: CallResult): number {
+  return Number(textOf(result).replace("inf", "Infinity"));
+}
+
+function optional<Value>(convert: (result: CallResult) => Value): (result: CallResult) => Value | undefined {
+  return (result) => (result === null ? undefined : convert(result));
+}

@@ -1,0 +1,123 @@
+/** DUMP and RESTORE, which exchange values of all types with Redis (record/rdb/value-format.ts). Any thread. */
+import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { OK_REPLY, type Reply } from "../../record/collections/reply-format.ts";
+import { decodeFields, idInKey } from "../../record/collections/stream-format.ts";
+import type { StreamPart } from "../../record/rdb/stream-value-format.ts";
+import { encodePayload, isIntact, type Part, readPayload } from "../../record/rdb/value-format.ts";
+import { typeName, VersionKind } from "../../record/version.ts";
+import { integerOf, SYNTAX, wordAt } from "./arguments.ts";
+import { type Args, type CollectionCommand, refusal } from "./command.ts";
+import type { Keyspace } from "./keyspace.ts";
+import { SortedSet } from "./sorted-sets/sorted-set.ts";
+import { openStream, Stream } from "./streams/stream.ts";
+
+const PART_BYTES = 64 * 1024;
+const FREQUENCY_MAX = 255;
+
+// biome-ignore format: a table
+export const DUMP_COMMANDS: readonly CollectionCommand[] = [
+  { number: 180, syntax: "dump <key>", arity: 2, summary: "The value of a key in the format of Redis",
+    flags: "readonly @keyspace", docs: "generic 2.6.0 O(N)", tips: "nondeterministic_output", run: dump },
+  { number: 181, syntax: "restore <key> <ttl> <payload> [REPLACE] [ABSTTL] [APPEND]", arity: -4,
+    summary: "Creates a key from the result of DUMP", flags: "write denyoom @keyspace @dangerous",
+    docs: "generic 2.6.0 O(N)", keySpecs: "OW update", run: restore },
+];
+
+function dump(keys: Keyspace, [, key = ""]: Args): Reply {
+  const part = wholeValue(keys, key);
+  return part === null ? null : byteString(encodePayload(part));
+}
+
+function wholeValue(keys: Keyspace, key: string): Part | null {
+  const kind = keys.kindOf(key);
+  if (kind === null) return null;
+  if (kind === VersionKind.value) return { type: "string", words: [byteString(keys.string(key)!)] };
+  const [collection, type] = [keys.find(key, kind)!, typeName(kind)];
+  if (type === "zset") return { type, members: new SortedSet(collection).slice(0, collection.first.count) };
+  const members = collection.first.entries();
+  if (type !== "stream")
+    return { type, words: members.flatMap(({ key, value }) => (type === "hash" ? [key, value] : key)) };
+  const stream = new Stream(collection);
+  const entries = members.map(({ key, value }) => ({ id: idInKey(key), words: decodeFields(value) }));
+  const groups = stream.groups().map((group) => {
+    return { name: group.name, position: group.position, consumers: group.consumers(), pending: [...group.pending()] };
+  });
+  return { type, entries, ...stream.meta, groups };
+}
+
+/** APPEND adds the payload to the key's collection. With it, a value beyond the limit of a command arrives in parts. */
+function restore(keys: Keyspace, args: Args): Reply {
+  const [, key = "", ttlText, encoded = ""] = args;
+  const options = optionsIn(args);
+  if (!options.has("replace") && !options.has("append") && keys.kindOf(key) !== null)
+    throw refusal("BUSYKEY Target key name already exists.");
+  const ttlMs = integerOf(ttlText);
+  if (ttlMs < 0) throw refusal("Invalid TTL value, must be >= 0");
+  const payload = bytesOfString(encoded);
+  if (!isIntact(payload)) throw refusal("DUMP payload version or checksum are wrong");
+  if (!options.has("append")) keys.remove(key);
+  try {
+    for (const part of readPayload(payload, keys.valueBytesMax, PART_BYTES)) add(keys, key, part);
+    if (keys.kindOf(key) === null) throw refusal("Bad data format: the value has no members");
+  } catch (cause) {
+    // Damage of the key's own pages has a place, and must reach the shard.
+    if (!(cause instanceof EnvelopeError) || cause.place !== null) throw cause;
+    throw cause.code === "TOO_LARGE"
+      ? refusal(cause.message, cause.code)
+      : refusal(`Bad data format: ${cause.message}`);
+  }
+  const expiryMs = ttlMs === 0 || options.has("absttl") ? ttlMs : keys.nowMs + ttlMs;
+  if (expiryMs !== 0 && expiryMs <= keys.nowMs) keys.remove(key);
+  else {
+    keys.setExpiry(key, Math.min(expiryMs, Number.MAX_SAFE_INTEGER));
+    keys.notify(key, "restore");
+  }
+  return OK_REPLY;
+}
+
+/** Times and counts of access are not kept, so IDLETIME and FREQ are only checked. */
+function optionsIn(args: Args): ReadonlySet<string> {
+  const options = new Set<string>();
+  for (let i = 4; i < args.length; i++) {
+    const word = wordAt(args, i);
+    if (word === "idletime" || word === "freq") {
+      if (++i === args.length || options.has(word === "freq" ? "idletime" : "freq")) throw SYNTAX;
+      const value = integerOf(args[i]);
+      if (word === "idletime" && value < 0) throw refusal("Invalid IDLETIME value, must be >= 0");
+      if (word === "freq" && (value < 0 || value > FREQUENCY_MAX))
+        throw refusal("Invalid FREQ value, must be >= 0 and <= 255");
+    } else if (word !== "replace" && word !== "absttl" && word !== "append") throw SYNTAX;
+    options.add(word);
+  }
+  return options;
+}
+
+function add(keys: Keyspace, key: string, part: Part): void {
+  if (part.type === "stream") addToStream(openStream(keys, key), part);
+  else if (part.type === "zset") {
+    const set = new SortedSet(keys.open(key, VersionKind.zset));
+    for (const { member, score } of part.members) set.set(member, score);
+  } else if (part.type === "string") keys.setString(key, bytesOfString(part.words[0]!));
+  else {
+    const { type, words, expiries = [] } = part;
+    if (expiries.some((ms) => ms !== 0))
+      throw refusal("fields of the hash have an expiry, which only keys can have here");
+    const tree = keys.open(key, VersionKind[type]).first;
+    if (type === "list") for (const word of words) tree.insertAt(tree.count, word);
+    else for (let i = 0; i < words.length; i++) tree.set(words[i]!, type === "hash" ? words[++i]! : "");
+  }
+}
+
+function addToStream(stream: Stream, { entries, lastId, deletedIdMax, entriesAdded, groups }: StreamPart): void {
+  if ((entries[0]?.id ?? `${lastId}\0`) <= stream.meta.lastId)
+    throw refusal("the payload does not continue the stream");
+  for (const { id, words } of entries) stream.append(id, words);
+  const length = BigInt(stream.length);
+  stream.changeMeta({ lastId, deletedIdMax, entriesAdded: entriesAdded > length ? entriesAdded : length });
+  for (const { name, position, consumers, pending } of groups) {
+    const group = stream.createGroup(name, position);
+    for (const consumer of consumers) group.see(consumer.name, consumer.seenMs);
+    for (const entry of pending) group.deliver(entry.id, entry);
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * The values of Redis 5 to 7.4 and of Valkey, as RDB files and DUMP have them. A value is read in *parts* of bounded
+ * size, and each part can be written as a payload of its own.
+ *
+ *   payload   u8 type, the value, u16 version of the format, u64 CRC-64 of all before. Little-endian
+ *
+ * rdb-input.ts and packed-format.ts have the smaller pieces, and stream-value-format.ts has streams. Any thread.
+ */
+import { bytesOfString } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Scored } from "../collections/sorted-set-format.ts";
+import { decodeIntset, decodeListpack, decodeZiplist, littleEndian } from "./packed-format.ts";
+import { Crc64, RdbInput } from "./rdb-input.ts";
+import {
+  encodeLength,
+  encodeStream,
+  encodeString,
+  readStream,
+  type StreamPart,
+  unpacked,
+} from "./stream-value-format.ts";
+
+/** The format of Redis 7.0, which payloads get. */
+const OWN_VERSION = 10;
+const REDIS_VERSION_MAX = 12;
+/** Valkey 9 numbers its formats from here. */
+const VALKEY_VERSION = 80;
+const FOOTER_BYTES = 10;
+/** The bytes that a word counts towards the size of a part, besides its own. */
+const WORD_BYTES = 16;
+const PLAIN_NODE = 1;
+
+// biome-ignore format: a list
+const Type = {
+  string: 0, list: 1, set: 2, zsetOfTexts: 3, hash: 4, zset: 5, listZiplist: 10, intset: 11, zsetZiplist: 12,
+  hashZiplist: 13, quicklist: 14, stream: 15, hashListpack: 16, zsetListpack: 17, quicklist2: 18, stream2: 19,
+  setListpack: 20, stream3: 21, expiringHashOld: 22, expiringListpackOld: 23, expiringHash: 24, expiringListpack: 25,
+} as const;
+
+export type Part =
+  /** A hash has fields and values in turn. `expiries` has the time of each of its fields, 0 for none, or is empty. */
+  | { readonly type: "string" | "list" | "set" | "hash"; readonly words: string[]; readonly expiries?: number[] }
+  | { readonly type: "zset"; readonly members: Scored[] }
+  | StreamPart;
+
+export function isKnownVersion(version: number): boolean {
+  return version <= REDIS_VERSION_MAX || version === VALKEY_VERSION;
+}
+
+/** The parts of the value whose type byte has been read. Throws CORRUPTION, TOO_LARGE and NEWER_FORMAT. */
+export function* readValue(input: RdbInput, type: number, version: number, partBytes: number): Generator<Part, void> {
+  if (type === Type.stream || type === Type.stream2 || type === Type.stream3)
+    return yield* readStream(input, type === Type.stream ? 1 : type === Type.stream2 ? 2 : 3, partBytes);
+  const [name, width, words] = wordsOf(input, type, version);
+  let [taken, byteCount] = [[] as string[], 0];
+  for (const word of words) {
+    taken.push(word);
+    byteCount += WORD_BYTES + word.length;
+    if (byteCount < partBytes || taken.length % width !== 0) continue;
+    yield partOf(input, name, width, taken);
+    [taken, byteCount] = [[], 0];
+  }
+  if (taken.length % width !== 0) throw input.damaged("a member lacks its value");
+  if (taken.length > 0) yield partOf(input, name, width, taken);
+}
+
+type Words = readonly [type: Exclude<Part["type"], "stream">, wordsOfMember: number, words: Iterable<string>];
+
+function wordsOf(input: RdbInput, type: number, version: number): Words {
+  const packed = (decode: (bytes: Buffer) => string[]): string[] => unpacked(input, decode);
+  const each = function* (read: () => readonly string[]): Generator<string, void> {
+    for (let left = input.length(); left > 0; left--) yield* read();
+  };
+  const strings = (count: number): string[] => Array.from({ length: count }, () => input.string());
+  const baseMs = type === Type.expiringHash || type === Type.expiringListpack ? input.time() : 1;
+  const expiringField = (): string[] => {
+    if (version === VALKEY_VERSION) return [...strings(2), String(Math.max(0, input.time()))];
+    const ms = input.length();
+    return [...strings(2), String(ms === 0 ? 0 : ms + baseMs - 1)];
+  };
+  // biome-ignore format: a table
+  switch (type) {
+    case Type.string: return ["string", 1, strings(1)];
+    case Type.list: return ["list", 1, each(() => strings(1))];
+    case Type.listZiplist: return ["list", 1, packed(decodeZiplist)];
+    case Type.quicklist: return ["list", 1, each(() => packed(decodeZiplist))];
+    case Type.quicklist2: return ["list", 1, each(() => (input.length() === PLAIN_NODE ? strings(1) : packed(decodeListpack)))];
+    case Type.set: return ["set", 1, each(() => strings(1))];
+    case Type.intset: return ["set", 1, packed(decodeIntset)];
+    case Type.setListpack: return ["set", 1, packed(decodeListpack)];
+    case Type.zsetOfTexts: return ["zset", 2, each(() => [input.string(), scoreText(input)])];
+    case Type.zset: return ["zset", 2, each(() => [input.string(), String(input.bytes(8).readDoubleLE())])];
+    case Type.zsetZiplist: return ["zset", 2, packed(decodeZiplist)];
+    case Type.zsetListpack: return ["zset", 2, packed(decodeListpack)];
+    case Type.hash: return ["hash", 2, each(() => strings(2))];
+    case Type.hashZiplist: return ["hash", 2, packed(decodeZiplist)];
+    case Type.hashListpack: return ["hash", 2, packed(decodeListpack)];
+    case Type.expiringHashOld: case Type.expiringHash: return ["hash", 3, each(expiringField)];
+    case Type.expiringListpackOld: case Type.expiringListpack: return ["hash", 3, packed(decodeListpack)];
+    default:
+      throw new EnvelopeError("NEWER_FORMAT", `the value at offset ${input.offset} has type ${type}, of a module or a newer Redis`);
+  }
+}
+
+/** The lengths 253 to 255 stand for NaN and the two infinities. */
+function scoreText(input: RdbInput): string {
+  const length = input.u8();
+  return ["NaN", "inf", "-inf"][length - 253] ?? input.bytes(length).toString("latin1");
+}
+
+function partOf(input: RdbInput, type: Words[0], width: number, words: string[]): Part {
+  if (width === 3) {
+    const expiries = words.filter((_, i) => i % 3 === 2).map(Number);
+    return { type: "hash", words: words.filter((_, i) => i % 3 !== 2), expiries };
+  }
+  if (type !== "zset") return { type, words };
+  const members = Array.from({ length: words.length / 2 }, (_, i) => ({
+    member: words[2 * i]!,
+    score: Number(words[2 * i + 1]!.replace(/^(-?)inf$/, "$1Infinity")),
+  }));
+  if (members.some(({ score }) => Number.isNaN(score))) throw input.damaged("a score is not a number");
+  return { type, members };
+}
+
+/** Whether a payload has a known version and the right checksum. */
+export function isIntact(payload: Uint8Array): boolean {
+  const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
+  if (bytes.length < FOOTER_BYTES || !isKnownVersion(bytes.readUInt16LE(bytes.length - FOOTER_BYTES))) return false;
+  return new Crc64().add(bytes.subarray(0, -8)).value === bytes.readBigUInt64LE(bytes.length - 8);
+}
+
+/** The parts of an intact payload. Throws as `readValue`. */
+export function* readPayload(payload: Uint8Array, stringBytesMax: number, partBytes: number): Generator<Part, void> {
+  const body = payload.subarray(0, -FOOTER_BYTES);
+  const version = payload[body.length]! | (payload[body.length + 1]! << 8);
+  const input = new RdbInput((at, byteCount) => body.subarray(at, at + byteCount), "the payload", stringBytesMax);
+  yield* readValue(input, input.u8(), version, partBytes);
+  if (input.offset !== body.length) throw input.damaged("bytes follow the value");
+}
+
+/** The payload that Redis 7.0 and later restore. The fields of a hash lose their expiry. */
+export function encodePayload(part: Part): Uint8Array {
+  const payload = bytesOfString(`${encodeValue(part)}${littleEndian(OWN_VERSION, 2)}${littleEndian(0, 8)}`);
+  new DataView(payload.buffer).setBigUint64(payload.length - 8, new Crc64().add(payload.subarray(0, -8)).value, true);
+  return payload;
+}
+
+function encodeValue(part: Part): string {
+  if (part.type === "stream") return String.fromCharCode(Type.stream2) + encodeStream(part);
+  const type = String.fromCharCode(Type[part.type]);
+  if (part.type !== "zset") {
+    const count = part.type === "string" ? "" : encodeLength(part.words.length / (part.type === "hash" ? 2 : 1));
+    return type + count + part.words.map(encodeString).join("");
+  }
+  const double = Buffer.allocUnsafe(8);
+  const members = part.members.map(({ member, score }) => {
+    double.writeDoubleLE(score);
+    return encodeString(member) + double.toString("latin1");
+  });
+  return type + encodeLength(members.length) + members.join("");
+}
