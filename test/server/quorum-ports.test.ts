@@ -52,6 +52,9 @@ const RESP_REFUSALS = [
     "COPY k n", "MOVE k 0", "MSETNX a 1 b 2", "WATCH k", "SWAPDB 0 3", "GETEX k EX 5", "EVAL return(1) 0",
     "EVAL_RO return(1) 0", "EVALSHA abc 0", "PROVE k", "ROOT", "LEDGER INFO", "EXPIRE k 5 NX"]
     .map((command) => [command, command.split(" ")[0]]),
+  ...COMMANDS_ON_KEYS.filter(({ isWrite, collection }) => isWrite && collection !== undefined)
+    .map(({ name, arity }) => [name + " 1".repeat(Math.abs(arity) - 1), name.toUpperCase()]),
+  ["XGROUP CREATE n g 0 MKSTREAM", "XGROUP"],
   ["JSON.SET k $.a 2", "JSON.SET"], ["JSON.DEL k $.a", "JSON.DEL"], ["JSON.FORGET k $.a", "JSON.FORGET"],
   ["SET n 2 NX", "NX"], ["SET k 2 GET", "GET"], ["SET k 2 KEEPTTL", "KEEPTTL"],
   ["MULTI; SET k 2; EXEC", "MULTI"], ["MULTI; MSET k 2 n 2; EXEC", "MULTI"], ["BEGIN; SET k 2; COMMIT", "BEGIN"],
