@@ -116,7 +116,7 @@ const SETS: readonly Production[] = [
 ];
 
 /** The values of these keys differ in their cached count, so commands on strings do not name them. */
-const sketches = (words: Words): Word[] => words.many(1, 3, () => words.pick(["p0", "p1", "p2", "p0", "p1", "l0"]));
+const sketches = (words: Words): Word[] => words.many(1, 3, () => words.pick(["p0", "p1", "p2", "p0", "p1", "p3"]));
 
 const SKETCHES: readonly Production[] = [
   production(5, "pfadd", (words) => [sketches(words)[0], ...words.options(1, [() => members(words)])]),

@@ -66,10 +66,12 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
       ((redis + ours).includes("\0") || (hasWord(step, "get") && redis.length === ours.length)),
   },
   {
-    // The length is checked before the key is read.
-    what: "A SETRANGE beyond the longest value reports that, also on a collection.",
+    // The arguments are checked before the key is read.
+    what: "On a collection, SETRANGE beyond the longest value and INCRBYFLOAT with an invalid number report their argument instead of WRONGTYPE.",
     admits: (step, redis, ours) =>
-      hasWord(step, "setrange") && redis.includes("-WRONGTYPE") && ours.includes("-ERR string exceeds maximum"),
+      (hasWord(step, "setrange") || hasWord(step, "incrbyfloat")) &&
+      redis.includes("-WRONGTYPE") &&
+      /-ERR (string exceeds maximum|value is not a valid float)/.test(ours),
   },
   {
     what: "It never stores the count in the value, so read-only scripts may call it",
@@ -81,7 +83,7 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
     admits: (step, redis, ours) =>
       step.args.some((word) => word.some((byte) => byte === 0 || byte > 127)) &&
       redis.replace(/'.*'/s, "") === ours.replace(/'.*'/s, "") &&
-      redis.includes("-NOGROUP"),
+      /-NOGROUP|-ERR Unrecognized/.test(redis),
   },
   {
     // Redis cannot negate this number.

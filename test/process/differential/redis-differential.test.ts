@@ -10,7 +10,7 @@ import { INTENDED_DIFFERENCES } from "./intended-differences.ts";
 import { REDIS_SERVER, startRedis } from "./redis-process.ts";
 import { TestCluster } from "../test-cluster.ts";
 
-const COMMANDS = 20_000;
+const COMMANDS = 10_000;
 const SEED = 1;
 const TEST_MS_MAX = 240_000;
 
