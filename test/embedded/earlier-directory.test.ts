@@ -42,3 +42,19 @@ test("a directory from before placements keeps its databases spread, and its buc
   expect(await database.buckets.list()).toContainEqual(expect.objectContaining(kept));
   expect(await server.ask("BUCKET", "CREATE", "one", "PLACEMENT", "single")).toBe("OK");
 }, 30_000);
+
+// Its process was killed after two keys had reached tables and two the log. The values `a` look like heads.
+test("a directory from before collections keeps its strings, and takes collections into its tables", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-63f224b5.tar.gz")).bytes()).extract(path);
+  {
+    await using server = await serve({ path });
+    expect(await server.ask("RPUSH", "list", ...new Array(100).fill("e".repeat(100)))).toBe("100");
+    expect(await server.ask("MERGE")).toBe("OK");
+  }
+  await using reopened = await serve({ path });
+  const head = `\x01${"\0".repeat(40)}`;
+  expect(await reopened.ask("MGET", "table:a", "table:b", "log:a", "log:b")).toEqual([head, "2", head, "2"]);
+  expect(await reopened.ask("LINDEX", "list", "99")).toBe("e".repeat(100));
+}, 30_000);

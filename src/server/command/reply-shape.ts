@@ -85,7 +85,7 @@ function writeResults(reply: RespWriter, shape: number, results: readonly Result
 }
 
 /** record/collections/reply-format.ts shows the forms. */
-export function writeReply(into: RespWriter, reply: Reply): void {
+function writeReply(into: RespWriter, reply: Reply): void {
   if (typeof reply === "string") return into.bulkLatin1(reply);
   if (reply === null) return into.nil();
   if (typeof reply !== "object") return into.integer(reply);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { BTree } from "../../../src/keys/collections/tree.ts";
 import { EMPTY_HEAD } from "../../../src/record/collections/head-format.ts";
-import { childrenIn, encodeEntry } from "../../../src/record/collections/page-format.ts";
+import { childrenIn, contentOf, encodeEntry } from "../../../src/record/collections/page-format.ts";
 
 const SEED = 32;
 
@@ -105,4 +105,23 @@ test("a queue keeps its pages full, and returns to its head", () => {
   expect(stored.size).toBeLessThan((1.1 * tree.byteCount) / 1024);
   while (tree.count > 1) tree.removeAt(tree.count - 1);
   expect([tree.height, stored.size]).toEqual([0, 0]);
+});
+
+// Replicas of different builds must have equal pages. If this fails, the head needs a new version.
+test("splitting and merging give the same pages as ever", () => {
+  const random = new Random(SEED);
+  const checksums = ["hashed", "sorted"].map((order) => {
+    const { tree, stored } = newTree(order);
+    for (let i = 0; i < 9000; i++) {
+      if (i < 4000) tree.set(textOf(random, 2000), "value");
+      else tree.delete(textOf(random, 2000));
+    }
+    return Bun.hash.crc32([...stored, [0, tree.root]].map(([number, page]) => number + contentOf(page)).join());
+  });
+  expect(checksums).toMatchInlineSnapshot(`
+    [
+      2998668841,
+      1097753486,
+    ]
+  `);
 });
