@@ -15,8 +15,9 @@ import { type Admission, OVERLOADED } from "../group/admission.ts";
 import type { Waiter } from "../api/request.ts";
 import { decodeForwarded, encodeForwardOutcome, type Forwarded } from "./forward-format.ts";
 import type { ForwardTransport } from "./forwarder.ts";
-import { hasLongValue, LongResults, type ValueResult } from "../reads/long-results.ts";
+import { hasLongValue, LongResults, LONG_VALUE_BYTES } from "../reads/long-results.ts";
 import { workBytes } from "../api/operation.ts";
+import { replyBytes } from "../../record/collections/reply-format.ts";
 import type { ReadTerms } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
@@ -49,7 +50,10 @@ interface WaitingOperation {
 
 interface HeldAnswer extends Pick<WaitingOperation, "sinceMs"> {
   readonly requestId: number;
-  readonly result: ValueResult;
+  readonly result: Result;
+  /** Long values that are equal share their bytes. */
+  readonly value: object;
+  readonly byteCount: number;
 }
 
 export class ForwardServer {
@@ -64,6 +68,8 @@ export class ForwardServer {
   readonly #command = new CommandReader();
   readonly #outcomes = new ByteWriter(4096);
   readonly #waiter: Waiter;
+  /** The reply of a read may be held back or refused, unlike that of a pop. */
+  readonly #readWaiter: Waiter = { resolve: (requestId, result) => this.#answer(requestId, result, true) };
   /** The index of the peer's newest write. Its reads with `afterOwnWrite` wait for this index. */
   #lastWriteIndex = 0;
   /** The term of that write. In a later term it is committed or lost before any read. */
@@ -216,7 +222,7 @@ export class ForwardServer {
     const outcome =
       work.kind === "write"
         ? admission.write(work, this.#waiter, requestId)
-        : admission.read(work, this.#termsOf(operation, followedTerm), this.#waiter, requestId);
+        : admission.read(work, this.#termsOf(operation, followedTerm), this.#readWaiter, requestId);
     if (typeof outcome === "number") this.#wrote(outcome);
     else if (outcome !== null) this.#answer(requestId, outcome);
   }
@@ -242,20 +248,23 @@ export class ForwardServer {
     return this.#readFloorIndex;
   }
 
-  #answer(requestId: number, result: Result | null): void {
-    if (result !== null && hasLongValue(result) && (this.#held.length > 0 || !this.#hasRoom))
-      this.#hold(requestId, result);
+  #answer(requestId: number, result: Result | null, isRead = false): void {
+    const mustWait = result !== null && (this.#held.length > 0 || !this.#hasRoom);
+    const replied = mustWait && isRead && result.kind === "reply" ? replyBytes(result.reply) : 0;
+    if (mustWait && hasLongValue(result)) {
+      const kept = this.#long.keep(result);
+      this.#hold({ requestId, result: kept, value: kept.value, byteCount: kept.value.length, sinceMs: null });
+    } else if (replied > LONG_VALUE_BYTES)
+      this.#hold({ requestId, result: result!, value: result!, byteCount: replied, sinceMs: null });
     else this.#encode(requestId, result);
     this.#wake();
   }
 
-  #hold(requestId: number, found: ValueResult): void {
-    const result = this.#long.keep(found);
-    const values = new Set(this.#held.map((answer) => answer.result.value));
-    const isFull =
-      !values.has(result.value) && values.values().reduce((sum, { length }) => sum + length, 0) > HELD_BYTES_MAX;
-    if (isFull) this.#encode(requestId, OVERLOADED);
-    else this.#held.push({ requestId, result, sinceMs: null });
+  #hold(answer: HeldAnswer): void {
+    const sizes = new Map(this.#held.map(({ value, byteCount }) => [value, byteCount]));
+    const isFull = !sizes.has(answer.value) && sizes.values().reduce((sum, size) => sum + size, 0) > HELD_BYTES_MAX;
+    if (isFull) this.#encode(answer.requestId, OVERLOADED);
+    else this.#held.push(answer);
   }
 
   #encode(requestId: number, result: Result | null): void {

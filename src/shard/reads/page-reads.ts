@@ -6,8 +6,9 @@ import { byteString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { owningBucket } from "../../core/companions.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
-import { decodeCall, runCall } from "../../keys/collections/commands.ts";
+import { callKeys, decodeCall, runCall } from "../../keys/collections/commands.ts";
 import type { KeyVersion, KeyVersions } from "../../keys/collections/versions.ts";
+import { Refusal, TOO_LARGE } from "../../keys/key-context.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -37,7 +38,8 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number)
   const versions: KeyVersions = {
     clockMs,
     valueBytesMax: ANSWER_BYTES,
-    nextSeed: () => [0, 0, 0],
+    // A STORE command has read its sources when its target needs an id, and building that would be wasted.
+    nextSeed: () => (callKeys(rangeOf(read.call)).length > 1 ? abandon() : [0, 0, 0]),
     versionOf: (key) => (key === name ? version : null),
     stringOf: () => read.key,
     change: () => undefined,
@@ -53,6 +55,10 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number)
     page === null ? [] : [{ key: pageKey(id, number), expiryMs: 0, value: page }],
   );
   return { kind: "entries", entries, isCut: false };
+}
+
+function abandon(): never {
+  throw new Refusal(TOO_LARGE);
 }
 
 function collectionAt(store: VersionStore, bucket: number, key: Uint8Array): KeyVersion | null {
