@@ -366,7 +366,7 @@ describe("replies", () => {
 });
 
 test("types nobody knows, zero among them, are refused", () => {
-  for (const type of [0, 99, 200, 255]) {
+  for (const type of [0, 199, 200, 255]) {
     expect(() => decodeRequest(reader(new Uint8Array([type, 0, 0, 0, 0])))).toThrow("unknown type");
     expect(() => decodeReply(reader(new Uint8Array([type, 0, 0, 0, 0])))).toThrow("unknown type");
   }
