@@ -1,5 +1,5 @@
 /**
- * BullMQ on three nodes with default timeouts, while leaders are killed. The run fails unless every job whose `add` was
+ * BullMQ on three nodes with its default options, while leaders are killed. The run fails unless every job whose `add` was
  * answered is completed.
  *
  *   bun bench/cluster/job-queue-faults.ts [--jobs 20000] [--kills 2] [--concurrency 50] [--shards 1]
@@ -7,9 +7,6 @@
 import { parseArgs } from "node:util";
 import { runCampaign } from "../../test/process/collections/queue-campaign.ts";
 import { startNodes } from "../support/servers.ts";
-
-/** BullMQ's default. */
-const STALLED_MS = 30_000;
 
 const { values } = parseArgs({
   options: {
@@ -22,7 +19,7 @@ const { values } = parseArgs({
 const [jobCount, killCount, concurrency] = [values.jobs, values.kills, values.concurrency].map(Number);
 
 using nodes = await startNodes({ nodes: 3, shards: Number(values.shards) });
-const outcome = await runCampaign(nodes.cluster, { jobCount, killCount, concurrency, stalledMs: STALLED_MS });
+const outcome = await runCampaign(nodes.cluster, { jobCount, killCount, concurrency });
 for (const [message, count] of outcome.errors) console.log(`${count} times: ${message}`);
 console.log(
   `${outcome.answeredCount} adds were answered, and ${outcome.unansweredCount} failed or had an unknown outcome.`,

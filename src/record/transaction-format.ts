@@ -21,6 +21,7 @@
  */
 import { unreachable } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
+import { readU32 } from "../core/bytes/bytes.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
@@ -124,6 +125,13 @@ export function encodeTransaction({ conditions, operations }: Transaction): Uint
   } finally {
     WRITER.reset(KEPT_BYTES);
   }
+}
+
+/** The key of the first condition of an encoded transaction, if that is `absent`. The bytes may be invalid. */
+export function firstAbsentKey({ bytes, start, end }: ByteRange): Uint8Array | null {
+  const keyStart = start + 4 + ITEM_BYTES_MIN;
+  if (keyStart > end || readU32(bytes, start) === 0 || bytes[start + 4] !== CONDITION_KINDS.absent) return null;
+  return bytes.subarray(keyStart, Math.min(end, keyStart + readU32(bytes, keyStart - 4)));
 }
 
 /** Arguments of a request that lie in one array. The first is the name of the command. */

@@ -158,6 +158,11 @@ export function isAbandoned(operation: Operation): boolean {
   return operation.ordering?.hasEnded === true;
 }
 
+export function mayWrite(work: Work): boolean {
+  if (work.kind !== "call") return work.kind === "write";
+  return work.type === CallType.runScripts || work.type === CallType.runTracedScripts;
+}
+
 /** Estimates the memory that an operation holds, in bytes. */
 export function workBytes(work: Work): number {
   if (work.kind === "write") return encodedBytes(work) + 256;
@@ -207,5 +212,7 @@ export const CallType = {
   awaitLedger: 30,
   /** Feature.leaderScripts; see script-routes.ts. Unlike other calls, it may write. */
   runScripts: 31,
+  /** Feature.collections. The same, with a trace (group/commit-traces.ts) before the body. */
+  runTracedScripts: 32,
 } as const;
 export type CallType = (typeof CallType)[keyof typeof CallType];

@@ -5,7 +5,7 @@
  *
  *   mustWait, isTooHeavy    the caller queues the operation and asks again in a later turn
  *   locks.blocks            the caller parks the operation (cluster/locks/lock-gate.ts)
- *   #refusal                fence, disk room, size, backlog, ledger, schema, quota; the caller delivers the error
+ *   #refusal                fence, mark, disk room, size, backlog, ledger, schema, quota; the caller delivers the error
  *
  * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
  */
@@ -15,6 +15,7 @@ import type { Clock } from "../../env/clock.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
 import { endsCommit, isCommitStep, WaitPolicy } from "../../record/system/commit-format.ts";
+import { markIn } from "../../record/system/mark-format.ts";
 import { RECOUNT } from "../../record/system/prove-format.ts";
 import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
 import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
@@ -37,6 +38,7 @@ import type { CollectingLeader } from "./page-collector.ts";
 const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 
 export const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; it is safe to retry");
+const OF_OTHER_TERM = errorResult("UNAVAILABLE", "the leader changed before the write arrived; it was not executed");
 const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
 const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
 
@@ -283,6 +285,8 @@ export class Admission implements UsageGroup, CollectingLeader {
     const { fences, ledgers, schemas, port, hasQuorumRoom } = this.#group;
     if (fences.has(bucket)) return FENCED;
     if (write === null) return null;
+    const mark = write.type === CommandType.transaction ? markIn(write.value) : null;
+    if (mark !== null && (mark.term !== this.term || mark.shard !== this.#group.shard)) return OF_OTHER_TERM;
     // The end of a transaction may use the disk's reserve, because its keys cannot be read while they are locked.
     if ((!port.state.writable || !hasQuorumRoom) && !endsCommit(write.type)) return DISK_FULL;
     // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is

@@ -20,6 +20,7 @@ import type { ShardPort } from "../link/shard-port.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { SchemaGate } from "../writes/schema-gate.ts";
+import { CommitTraces } from "./commit-traces.ts";
 import { PageCollector } from "./page-collector.ts";
 
 const NO_READS = { memoryCount: 0, shardCount: 0 };
@@ -35,6 +36,7 @@ export abstract class GroupState {
   readonly indexes = new IndexGate();
   readonly locks = new LockGate(this, this.indexes.unique);
   readonly collector: PageCollector;
+  readonly traces = new CommitTraces();
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
   /** False if so many voters have full disks that no majority can append. node-health.ts updates it. */

@@ -1,7 +1,7 @@
 /**
  * Requests that the main thread of a shard's leader answers from its memory. `Dispatcher.call` sends one. It travels
  * like a read: it waits for a leader, and fails with UNAVAILABLE if its answer is lost or takes longer than
- * `requestTimeoutMs`. Only `runScripts` may write, so it fails with UNKNOWN_OUTCOME instead. The node that serves a
+ * `requestTimeoutMs`. Only scripts may write, so they fail with UNKNOWN_OUTCOME instead. The node that serves a
  * call may have been deposed; `Admission.confirm` rules that out. Main thread only.
  */
 import { assert } from "../../core/assert.ts";

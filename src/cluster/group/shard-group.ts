@@ -16,7 +16,7 @@ import { Admission } from "./admission.ts";
 import { beginAnswers, endAnswers } from "../api/answer-times.ts";
 import type { Waiter } from "../api/request.ts";
 import { GroupCatchUp } from "./group-catch-up.ts";
-import { openGroupCore, raftBoot } from "./group-core.ts";
+import { type GroupCore, openGroupCore, raftBoot } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";
 import { GroupState } from "./group-state.ts";
@@ -157,8 +157,6 @@ export class ShardGroup extends GroupState {
     this.endTurn();
   }
 
-  // ---- the turn --------------------------------------------------------------------------------------------------
-
   /** Begins a turn. All values that were read from memory have been copied by now. */
   beginTurn(): void {
     this.#admission?.beginTurn();
@@ -191,7 +189,7 @@ export class ShardGroup extends GroupState {
       const wantResults = hasEntries && raft.role === "leader";
       // A node without others has no leadership to lose by a slow disk.
       if (hasEntries && !isAlone) this.latency.begun(nowMs);
-      disk.send(ready, wantResults, wantResults && isAlone);
+      disk.send(ready, this.traces.appended(ready.entries) || wantResults, wantResults && isAlone);
       for (const message of ready.messages) this.#events.send(this.shard, message);
       this.catchUp?.carryOut(ready);
       // Evict them early, because long-lived entries are freed only by a full garbage collection.
@@ -214,8 +212,6 @@ export class ShardGroup extends GroupState {
   endTurn(): void {
     this.port.link.applyCommitted();
   }
-
-  // ---- private parts ---------------------------------------------------------------------------------------------
 
   #watchLeadership(): void {
     const isLeading = this.isLeading;
@@ -351,9 +347,7 @@ export class ShardGroup extends GroupState {
     core.reader.expire(Number.POSITIVE_INFINITY);
     this.locks.learn([], true);
     core.raft.gaveUp(raftBoot(boot, this.#context.options.firstMembers));
-    core.disk.restart(boot.commitIndex);
-    this.appliedIndex = boot.appliedIndex;
-    this.#events.wake();
+    this.#continueAt(core, boot);
   }
 
   /** The shard has replaced its data with a snapshot of the leader. */
@@ -363,10 +357,15 @@ export class ShardGroup extends GroupState {
     // A waiting read would see the whole snapshot, with writes that its connection has sent later.
     core.reader.expire(Number.POSITIVE_INFINITY);
     core.raft.snapshotInstalled(raftBoot(boot, this.#context.options.firstMembers));
-    core.disk.restart(boot.commitIndex);
     core.proposer.clock.observe(boot.stampHigh, boot.stampLow);
-    this.appliedIndex = boot.appliedIndex;
+    this.#continueAt(core, boot);
     this.#learn(boot.system, true);
+  }
+
+  #continueAt({ disk }: GroupCore, boot: ShardBoot): void {
+    disk.restart(boot.commitIndex);
+    this.appliedIndex = boot.appliedIndex;
+    this.traces.blind();
     this.#events.wake();
   }
 
@@ -376,6 +375,7 @@ export class ShardGroup extends GroupState {
     // A single voter applies the end of its log after the start, before it leads.
     const isOld = !this.isLeading && core.raft.isAlone;
     this.appliedIndex = reply.appliedIndex;
+    this.traces.applied(reply.results, core.raft.termAt(reply.appliedIndex) ?? 0, this.isWhole);
     this.onApplied?.();
     // Operations that were held until now continue in the next turn.
     if (this.isLeading !== this.#wasLeading) this.#events.wake();

@@ -18,7 +18,7 @@ import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { decodeForwardOutcome, encodeForwarded } from "./forward-format.ts";
-import { ABANDONED, CallType, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
+import { ABANDONED, isAbandoned, mayWrite, type Operation, workBytes } from "../api/operation.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import { Write } from "../api/write.ts";
 
@@ -152,9 +152,7 @@ export class Forwarder {
     for (const [requestId, operation] of this.#sent) {
       if (!isLost(operation)) continue;
       this.#sent.delete(requestId);
-      const { work } = operation;
-      const mayWrite = work.kind === "write" || (work.kind === "call" && work.type === CallType.runScripts);
-      this.#events.answered(operation, mayWrite ? LOST : READ_LOST);
+      this.#events.answered(operation, mayWrite(operation.work) ? LOST : READ_LOST);
     }
   }
 

@@ -4,6 +4,7 @@
  */
 import type { Prototype } from "../../lua/instructions.ts";
 import type { Result } from "../../record/result.ts";
+import type { Ticket, TraceName } from "../../record/system/mark-format.ts";
 import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 import type { Principal } from "../access/principal.ts";
@@ -51,6 +52,8 @@ export interface Job {
   readonly steps: readonly Step[];
   /** The conditions of WATCH. */
   readonly conditions: readonly Condition[];
+  /** Set if the job's node looks for its commit in the log. */
+  readonly ticket?: (TraceName & Ticket) | undefined;
   /** The size of the job's arguments. */
   readonly byteCount: number;
   /**

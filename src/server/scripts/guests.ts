@@ -50,7 +50,8 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
       call.answer({ kind: "results", results: results.concat(charges, lanes.isSharing(bucket) ? [OK] : []) });
     };
     const byteCount = call.body.length / results.length;
-    return { caller: guests[user]!, bucket, steps: [step], conditions: [], byteCount, finish };
+    const ticket = call.trace && { ...call.trace, place };
+    return { caller: guests[user]!, bucket, steps: [step], conditions: [], ticket, byteCount, finish };
   });
 }
 

@@ -22,7 +22,7 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
-import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
+import { BATCH_JOBS_MAX, DROPPED, ScriptLane } from "./lane.ts";
 import { Predecessor } from "./predecessor.ts";
 import type { Caller, Job } from "../command/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
@@ -115,9 +115,10 @@ export class JobQueue extends ScriptLane {
     const { failure } = batch.view;
     const { results, view } = batch;
     if (failure === MISREAD) return this.#misread(batch);
+    if (failure !== null && (yield* this.#repeats(failure, jobs))) return;
     if (failure !== null) return this.#spoiled(failure, jobs, results.length);
     if (this.way === "together" && (view.hasListed || this.#meetsLock(bucket, view))) return this.scatter(bucket);
-    const transaction = view.transaction(conditions);
+    const transaction = this.#markedForGuests(view.transaction(conditions), jobs.slice(0, results.length));
     if (!this.owner.isSharing(bucket) && view.workspace.hasChangedCollection) this.owner.noteSharing(bucket);
     if (this.#hold !== null && transaction !== null) yield this.#lock(true);
     if (jobs.some(({ caller }) => caller.guest?.isGone)) return;
@@ -129,7 +130,27 @@ export class JobQueue extends ScriptLane {
     this.#heavyCount = batch.isHeavy && !this.owner.isSharing(bucket) ? this.#heavyCount + 1 : 0;
     if (refusal === null) return this.#heavyCount > 1 && this.way === "together" ? this.scatter(bucket) : undefined;
     if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
-    else this.#fail(refusal, results.length);
+    else if (!(yield* this.#repeats(refusal, jobs))) this.#fail(refusal, results.length);
+  }
+
+  /** Whether the jobs run again after this error, as during a failover. Guests do so through their own nodes. */
+  *#repeats(error: Result, jobs: readonly Job[]): Waiting<boolean> {
+    if (!hasCode(error, "UNAVAILABLE")) return false;
+    for (const { caller } of jobs) caller.guest?.dismiss();
+    if (!jobs.every((job) => job.caller.isGone || this.mayRepeat(job))) return false;
+    yield* this.pause();
+    return true;
+  }
+
+  /** If the commit cannot have a mark, the guests that rely on one are dismissed. */
+  #markedForGuests(transaction: Transaction | null, jobs: readonly Job[]): Transaction | null {
+    const tickets = jobs.flatMap(({ ticket }) => ticket ?? []);
+    if (tickets.length === 0 || transaction === null || transaction.operations.length === 0) return transaction;
+    const { scripts, buckets } = this.scheduler.host.coordinator;
+    // Guests of an earlier term are gone, so their batch is not committed.
+    const marked = scripts.marked(buckets.ref(jobs[0]!.bucket), transaction, { ...tickets[0]!, tickets });
+    if (marked === null) dismissTraced(jobs);
+    return marked ?? transaction;
   }
 
   /** Returns the error, or null after it has finished the jobs. */
@@ -205,6 +226,7 @@ export class JobQueue extends ScriptLane {
 
   /** `last`: the view of the run that had a conflict. */
   *#attemptLocked(jobs: readonly Job[], last: KeyView): Waiting {
+    if (dismissTraced(jobs)) return;
     const newBatch = (): Batch => this.#newBatch("none", () => undefined);
     const work = last.hasListed
       ? bucketWork(last.usedBuckets(), jobs, newBatch, this.#patienceMs)
@@ -213,7 +235,8 @@ export class JobQueue extends ScriptLane {
       this.scheduler.host.coordinator.transactLocked(this.#ordering, work, waiter, 0),
     );
     if (refusal === null) this.#committed(this.#batches.at(-1)!);
-    else if (!hasCode(refusal, "CONFLICT", ...OF_ONE_JOB)) this.#fail(refusal, jobs.length);
+    else if (!hasCode(refusal, "CONFLICT", ...OF_ONE_JOB) && !(yield* this.#repeats(refusal, jobs)))
+      this.#fail(refusal, jobs.length);
   }
 
   #newBatch(haste: Haste, onSlow: () => void): Batch {
@@ -239,10 +262,21 @@ export class JobQueue extends ScriptLane {
     return jobs;
   }
 
-  #commit(transaction: Transaction): Waiting<Result | null> {
+  /** A follower traces its commit, and so learns the outcome even if the leader is lost. */
+  *#commit(transaction: Transaction): Waiting<Result | null> {
     const { coordinator } = this.scheduler.host;
+    const { scripts } = coordinator;
     const bucket = coordinator.buckets.ref(this.jobs[0]!.bucket);
-    return refusalOf((waiter) => coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0));
+    const trace = transaction.operations.length > 0 ? scripts.openTrace(bucket) : null;
+    const marked = trace && scripts.marked(bucket, transaction, { ...trace, tickets: [{ id: trace.id, place: 0 }] });
+    const refusal = yield* refusalOf((waiter) =>
+      coordinator.keysOf(bucket).transact(this.#ordering, bucket, marked ?? transaction, waiter, 0),
+    );
+    if (trace === null) return refusal;
+    const isLost = marked !== null && refusal !== null && hasCode(refusal, "UNKNOWN_OUTCOME");
+    if (isLost) yield* this.follow(trace, 1);
+    scripts.closeTrace(trace);
+    return isLost ? { committed: null, dropped: DROPPED, unknown: refusal }[trace.fateOf(0)] : refusal;
   }
 
   *#conflicted({ view, results }: Batch): Waiting {
@@ -316,6 +350,13 @@ export class JobQueue extends ScriptLane {
     this.#hold = null;
     hold?.release();
   }
+}
+
+/** Returns the guests whose nodes look for a mark in the log. False if there are none. */
+function dismissTraced(jobs: readonly Job[]): boolean {
+  const traced = jobs.filter(({ ticket }) => ticket !== undefined);
+  for (const { caller } of traced) caller.guest?.dismiss();
+  return traced.length > 0;
 }
 
 function hasCode(result: Result, ...codes: ErrorCode[]): boolean {

@@ -9,6 +9,7 @@
  * In the first two ways one job could hold up the whole bucket. So as soon as a job is slow, fails or waits for a lock,
  * the lane *scatters*: it gives its jobs back, and the bucket's jobs run apart for a while. Main thread only.
  */
+import type { CommitTrace } from "../../cluster/group/commit-traces.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { Caller, Job } from "../command/scripting.ts";
@@ -18,8 +19,16 @@ export const BATCH_JOBS_MAX = 512;
 /** A lane of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
 const STUCK_STALLS = 4;
 const SHARING_STUCK_STALLS = 40;
+/** A lane looks so often whether a failover has ended. */
+const POLL_MS = 20;
+/** The jobs that have been repeated after a failover, and the time until which that may happen. */
+const deadlineOf = new WeakMap<Job, number>();
 /** The result of a job that was not executed, because its caller is gone. */
 export const ABANDONED = errorResult("CANCELLED", "the client has gone");
+export const DROPPED = errorResult(
+  "UNAVAILABLE",
+  "the leader was lost before the script took effect; nothing was done",
+);
 
 export type Way = "together" | "away" | "apart";
 
@@ -44,6 +53,7 @@ export abstract class ScriptLane {
   protected readonly owner: LaneOwner;
   /** The callers of the jobs that the present attempt has finished. */
   readonly #served = new Set<Caller>();
+  #attemptDeadlineMs = 0;
 
   constructor(name: string, way: Way, scheduler: ScriptScheduler, owner: LaneOwner) {
     this.name = name;
@@ -57,12 +67,14 @@ export abstract class ScriptLane {
   }
 
   *run(): Waiting {
+    const { clock, coordinator } = this.scheduler.host;
     // A job that is being repeated stays, because its lane counts its conflicts.
     do {
       // The requests of this turn join the batch.
       if (!this.hasBatch) yield this.scheduler.nextSlice(false);
       this.#served.clear();
       this.#dropAbandoned();
+      this.#attemptDeadlineMs = clock.monotonicMs() + coordinator.scripts.requestTimeoutMs;
       if (this.jobs.length > 0) yield* this.attempt();
       if (this.way !== "apart") this.#rotate();
     } while (this.jobs.length > 0 && (this.#served.size === 0 || this.owner.wayOf(this.jobs[0]!) === this.way));
@@ -83,6 +95,24 @@ export abstract class ScriptLane {
     for (let i = 0; i < jobs.length; i++) {
       this.#served.add(jobs[i]!.caller);
       this.owner.finished(jobs[i]!, results[i]!);
+    }
+  }
+
+  /** Whether a job that has certainly had no effect may run again instead of failing. */
+  protected mayRepeat(job: Job): boolean {
+    return this.scheduler.host.clock.monotonicMs() < deadlineOf.getOrInsert(job, this.#attemptDeadlineMs);
+  }
+
+  protected *pause(): Waiting {
+    yield (resume) => this.scheduler.host.clock.after(POLL_MS, resume);
+  }
+
+  /** After a lost answer: waits until the trace knows the fates of its first `count` scripts, or the time is over. */
+  protected *follow(trace: CommitTrace, count: number): Waiting {
+    const places = Array.from({ length: count }, (_, place) => place);
+    while (trace.state === "open" && places.some((place) => trace.fateOf(place) === "unknown")) {
+      if (this.scheduler.host.clock.monotonicMs() >= this.#attemptDeadlineMs) return;
+      yield* this.pause();
     }
   }
 

@@ -2,14 +2,16 @@
  * The lane of a bucket whose only shard another node leads. It sends its jobs to that leader, one call at a time
  * (script-call-format.ts). The leader executes only jobs that are quick and need nothing of their client's node
  * (guests.ts). It returns the others, and they run here. So SCRIPT KILL, messages, cursors and the audit log work as
- * for any script. A job whose answer is lost is never sent again. Main thread only.
+ * for any script. A job whose answer is lost runs again only if its trace proves that it has had no effect
+ * (cluster/group/commit-traces.ts). Main thread only.
  */
+import type { CommitTrace } from "../../cluster/group/commit-traces.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import type { Invocation, Job, Script } from "../command/scripting.ts";
-import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
+import { BATCH_JOBS_MAX, DROPPED, ScriptLane } from "./lane.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
 
@@ -44,7 +46,9 @@ export class RemoteLane extends ScriptLane {
   protected *attempt(): Waiting {
     const jobs: Job[] = [];
     let byteCount = 0;
-    for (const job of this.way === "away" ? this.jobs : []) {
+    const { scripts, buckets } = this.scheduler.host.coordinator;
+    const isLeader = scripts.leaderOf(buckets.ref(this.jobs[0]!.bucket)) === "self";
+    for (const job of this.way === "away" && !isLeader ? this.jobs : []) {
       if (!isPortable(job) || job.conditions.length > 0) break;
       byteCount += job.byteCount;
       if (jobs.push(job) === BATCH_JOBS_MAX || byteCount > CALL_BYTES) break;
@@ -71,13 +75,44 @@ export class RemoteLane extends ScriptLane {
       users: users.values.map(userOf),
       jobs: sent,
     });
-    // The bytes of an answer are only lent.
-    yield* awaited<void>((done) =>
-      host.coordinator.scripts.send(bucket, body, (answer) => {
-        this.#answered(jobs, sent, answer);
-        done();
+    const routes = host.coordinator.scripts;
+    const trace = routes.openTrace(bucket);
+    const lost = yield* awaited<Result | null>((done) =>
+      routes.send(bucket, body, trace, (answer) => {
+        if (trace !== null && answer.kind === "error" && answer.code === "UNKNOWN_OUTCOME") return done(answer);
+        // The bytes of an answer are only lent. A call that has waited for a new leader is sent to it again.
+        if (trace === null || answer.kind !== "nil" || !routes.isOutdated(trace)) this.#answered(jobs, sent, answer);
+        done(null);
       }),
     );
+    if (trace === null) return;
+    if (lost !== null) yield* this.#recover(jobs, trace, lost);
+    routes.closeTrace(trace);
+  }
+
+  /** The jobs that have had no effect stay in the lane, unless a later job of their caller may have had one. */
+  *#recover(jobs: readonly Job[], trace: CommitTrace, lost: Result): Waiting {
+    const isReadOnly = ({ steps }: Job): boolean => (steps[0] as Invocation).isReadOnly;
+    yield* this.follow(trace, jobs.length);
+    const passed = new Set<Job["caller"]>();
+    const outcomes = new Array<Result>(jobs.length);
+    for (let place = jobs.length - 1; place >= 0; place--) {
+      const job = jobs[place]!;
+      const isDropped = isReadOnly(job) || trace.fateOf(place) === "dropped";
+      if (!isDropped || !this.mayRepeat(job)) passed.add(job.caller);
+      outcomes[place] = !passed.has(job.caller) ? NIL : isDropped ? DROPPED : lost;
+    }
+    this.#finishSome(jobs, outcomes);
+  }
+
+  /** The jobs with the outcome nil stay first in the lane, and are returned. */
+  #finishSome(jobs: readonly Job[], outcomes: readonly Result[]): Job[] {
+    const returned = jobs.filter((_, place) => outcomes[place] === NIL);
+    const ended = jobs.filter((_, place) => outcomes[place] !== NIL);
+    if (returned.length > 0) this.jobs = [...ended, ...returned, ...this.jobs.slice(jobs.length)];
+    for (const { steps } of returned) informedOf.delete((steps[0] as Invocation).script!);
+    this.finish(outcomes.filter((outcome) => outcome !== NIL));
+    return returned;
   }
 
   #answered(jobs: readonly Job[], sent: SentScripts["jobs"], answer: Result): void {
@@ -98,12 +133,7 @@ export class RemoteLane extends ScriptLane {
     const outcomes = jobs.map((_, place) => resultAt(place));
     const { figures } = this.scheduler.host.coordinator.scripts;
     figures.scripts_run_by_leader += outcomes.filter(({ kind }) => kind === "results").length;
-    const returned = jobs.filter((_, place) => outcomes[place] === NIL);
-    if (returned.length === 0) return this.finish(outcomes);
-    for (const { steps } of returned) informedOf.delete((steps[0] as Invocation).script!);
-    const ended = jobs.filter((_, place) => outcomes[place] !== NIL);
-    this.jobs = [...ended, ...returned, ...this.jobs.slice(jobs.length)];
-    this.finish(outcomes.filter((outcome) => outcome !== NIL));
+    const returned = this.#finishSome(jobs, outcomes);
     for (const job of returned) returnsOf.set(job, (returnsOf.get(job) ?? 0) + 1);
     const returnsMax = this.owner.isSharing(bucket) ? SHARING_RETURNS_MAX : 1;
     if (returned.some((job) => returnsOf.get(job)! >= returnsMax)) this.scatter(bucket);

@@ -9,6 +9,8 @@ import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { nodeId } from "../../../src/core/ids.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
+import { markCondition } from "../../../src/record/system/mark-format.ts";
+import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { keyRead, LeadingGroup, put, routerOver } from "../leading-group.ts";
 
 const SESSION = 7;
@@ -29,7 +31,7 @@ const WAYS = {
   },
   "from a peer"(leading, work) {
     const [body, reply] = [new ByteWriter(), new ByteWriter()];
-    const line = { frame: (_to, _type, _shard, write) => write(reply) ?? true };
+    const line = { frame: (_to, _type, _shard, write) => write(reply) ?? true, backlogBytes: () => 0 };
     const server = new ForwardServer(leading.group, nodeId(2), SESSION, line, () => undefined);
     body.u32(SESSION);
     body.u32(0);
@@ -64,6 +66,21 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
     const usage = { quotas: { hasQuotas: false }, shardCount: 1, limits: { valueBytesMax: 10 } };
     expect(outcome(new LeadingGroup(), 1_000_000)).toEqual(["TOO_LARGE", 0]);
     expect(outcome(new LeadingGroup({ usage }), 11)).toEqual(["TOO_LARGE", 0]);
+  });
+
+  test("a commit whose mark names another term or shard is refused", () => {
+    const leading = new LeadingGroup();
+    const { shard, term } = leading.group;
+    const codes = (mark) => {
+      const value = encodeTransaction({ conditions: [markCondition({ ...mark, tickets: [] })], operations: [] });
+      const write = put(KEY, KEY).set(CommandType.transaction, KEY, rangeOf(value));
+      return WAYS[way](leading, write).map(({ code }) => code);
+    };
+    expect([...codes({ shard, term: term - 1 }), ...codes({ shard: shard + 1, term })]).toEqual([
+      "UNAVAILABLE",
+      "UNAVAILABLE",
+    ]);
+    expect(codes({ shard, term })).toEqual([]);
   });
 
   test("a put waits behind a proposed fence of its bucket", () => {

@@ -115,18 +115,23 @@ test("an error of the first waiter passes the element on", async () => {
 test("timeouts, bad arguments and transactions answer without a write", async () => {
   await writer.ask("SET text 1", "XGROUP CREATE s g $ MKSTREAM");
   const applied = async () => (await writer.ask("INFO shards")).match(/applied\w*=\d+/g);
-  const before = await applied();
-  for (const [command, reply] of [
+  const commands = (consumer: string) => [
     ["BLPOP a b 0.001", "nil"],
     ["BLMOVE a b LEFT LEFT 0.01", "nil"],
     ["XREAD BLOCK 10 STREAMS s $", "nil"],
-    ["XREADGROUP GROUP g c BLOCK 10 STREAMS s >", "nil"],
+    [`XREADGROUP GROUP g ${consumer} BLOCK 10 STREAMS s >`, "nil"],
     ["BLMPOP 0 1 a UP", "ERR syntax error"],
     ["XREAD BLOCK 0 STREAMS s x", "ERR Invalid stream ID specified as stream command argument"],
     [`BLPOP${" a".repeat(1025)} 0`, "ERR a command waits for at most 1024 keys"],
-  ])
-    expect(await writer.ask(command)).toBe(reply);
-  expect(await applied()).toEqual([...before]);
+  ];
+  // The node writes too, for example after a FLUSHDB. But a write of these commands would show in every round.
+  let isQuiet = false;
+  for (let round = 0; round < 20 && !isQuiet; round++) {
+    const before = (await applied()).join();
+    for (const [command, reply] of commands(`c${round}`)) expect(await writer.ask(command)).toBe(reply);
+    isQuiet = (await applied()).join() === before;
+  }
+  expect(isQuiet).toBe(true);
   expect(await writer.ask("BLPOP a -1")).toBe("ERR timeout is negative");
   expect(await writer.ask("BLPOP a text 0")).toStartWith("WRONGTYPE");
   expect(await writer.ask("XREADGROUP GROUP none c BLOCK 0 STREAMS s >")).toStartWith("NOGROUP No such key");

@@ -10,8 +10,11 @@ export interface CampaignShape {
   readonly killCount: number;
   /** How many jobs are added, and how many are processed, at once. */
   readonly concurrency: number;
-  /** After this time BullMQ runs a job again whose worker has not heard that it took it, or could not complete it. */
-  readonly stalledMs: number;
+  /**
+   * After this time BullMQ runs a job again whose worker has not heard that it took it. Without it, all options of
+   * BullMQ have their defaults.
+   */
+  readonly stalledMs?: number;
 }
 
 export interface CampaignOutcome {
@@ -26,8 +29,6 @@ export interface CampaignOutcome {
 }
 
 const POLL_MS = 50;
-/** BullMQ counts an error reply to the completion of a job, such as TRYAGAIN, as a failed attempt. */
-const ATTEMPTS = 10;
 
 export async function runCampaign(cluster: TestCluster, shape: CampaignShape): Promise<CampaignOutcome> {
   const { jobCount, killCount, concurrency, stalledMs } = shape;
@@ -44,12 +45,10 @@ export async function runCampaign(cluster: TestCluster, shape: CampaignShape): P
   };
   const runs = new Map<string, number>();
   const work = async ({ id }): Promise<void> => void runs.set(id, (runs.get(id) ?? 0) + 1);
-  const timing = {
-    lockDuration: stalledMs,
-    stalledInterval: stalledMs,
-    maxStalledCount: 2 * killCount,
-    runRetryDelay: 100,
-  };
+  const timing =
+    stalledMs === undefined
+      ? {}
+      : { lockDuration: stalledMs, stalledInterval: stalledMs, maxStalledCount: 10, runRetryDelay: 100 };
   const workers = cluster.nodes.map((node) =>
     new Worker("jobs", work, { connection: through(node), concurrency: Math.ceil(concurrency / 3), ...timing }).on(
       "error",
@@ -62,7 +61,7 @@ export async function runCampaign(cluster: TestCluster, shape: CampaignShape): P
   const produce = async (): Promise<void> => {
     // Jobs are added until the last kill is over, however fast the cluster is.
     while (answered.length < jobCount || killedCount < killCount) {
-      const job = await queue.add("job", { number: ++addCount }, { attempts: ATTEMPTS }).catch(note);
+      const job = await queue.add("job", { number: ++addCount }).catch(note);
       if (job === null) await Bun.sleep(POLL_MS);
       else answered.push(job.id);
     }

@@ -7,9 +7,15 @@ function bug(seedCount: number, file: string, text: string, replacement: string)
 export const PLANTED_SCRIPT_BUGS = {
   "a script whose answer is lost counts as not executed": bug(
     50,
-    "cluster/routing/forwarder",
-    "work.type === CallType.runScripts",
+    "cluster/api/operation",
+    "work.type === CallType.runTracedScripts",
     "false",
+  ),
+  "a script runs again although its commit is in the log": bug(
+    50,
+    "cluster/group/commit-traces",
+    "command.type !== CommandType.transaction",
+    "true",
   ),
   "a deposed leader answers a script from its memtables": bug(
     150,
