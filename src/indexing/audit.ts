@@ -15,8 +15,9 @@ import {
   type Part,
   partsOf,
 } from "./entry-format.ts";
-import { type Document, documentOf } from "./json-document.ts";
-import { Budget, type Rows, rangeOfPrefix, type Version, walkStep } from "./rows.ts";
+import { documentAt } from "./hash-document.ts";
+import type { Document } from "./json-document.ts";
+import { Budget, detached, type Rows, rangeOfPrefix, type Version, walkStep } from "./rows.ts";
 
 export interface AuditStep {
   /** `count` reads the values. `values` also looks for their entries, and `entries` looks for the value of each. */
@@ -28,9 +29,9 @@ export interface AuditStep {
 export interface AuditCounts {
   /** The keys that the index covers. */
   keys: number;
-  /** Those whose value is JSON. */
+  /** Those whose value is a document: JSON, or a hash in an index on hashes. */
   documents: number;
-  /** Those that are no JSON, lack a field, or have it with another type. */
+  /** Those that are no document, lack a field, or have it with another type. */
   notIndexed: number;
   entries: number;
   /** Entries that a value should have, and entries that none should. Both are faults. */
@@ -61,15 +62,16 @@ export function auditStep(rows: Rows, index: IndexDefinition, { pass, from, visi
     faultyKey ??= key;
   };
   const visitValue = (key: string, version: Version): void => {
-    const keyed = { key, document: documentOf(version.value.slice()) };
-    budget.read(version);
+    const copy = detached(version);
+    const keyed = { key, document: documentAt(rows, index.on, copy, budget) };
+    budget.read(copy);
     counts.keys += 1;
     if (keyed.document !== null) counts.documents += 1;
     if (keyed.document === null || !hasAllFields(index, keyed.document)) counts.notIndexed += 1;
     if (pass === "count") return;
     for (const entry of parts.flatMap((part) => entriesOf(part, keyed))) {
       budget.left -= 1;
-      if (!isStored(rows, entry, version.expiryMs)) fault("missing", key);
+      if (!isStored(rows, entry, copy.expiryMs)) fault("missing", key);
     }
     if (index.isUnique && violationIn(rows, index, [keyed]) !== null) fault("duplicates", key);
   };
@@ -129,7 +131,8 @@ function hasEntry(rows: Rows, part: Part, key: string, entryKey: string, budget:
   const version = rows.get("values", bytesOfString(key), 0);
   if (version === null) return false;
   budget?.read(version);
-  return entriesOf(part, { key, document: documentOf(version.value) }).some((entry) => entry.key === entryKey);
+  const document = documentAt(rows, part.index.on, version, budget ?? undefined);
+  return entriesOf(part, { key, document }).some((entry) => entry.key === entryKey);
 }
 
 function isStored(rows: Rows, entry: Entry, expiryMs: number): boolean {

@@ -18,11 +18,13 @@ const PREFIXES_MAX = 16;
 const DIMENSIONS_MAX = 4096;
 
 const TYPES = ["string", "number", "boolean", "text", "vector"] as const;
+const KINDS = ["json", "hash"] as const;
 const METRICS = ["cosine", "l2", "ip"] as const;
 const ALGORITHMS = ["hnsw", "flat"] as const;
 
 /** Says how values are read from a document. */
 export interface Field {
+  /** In a hash it has one step, the name of the field. */
   readonly path: readonly PathStep[];
   /** Values of other types are left out. `text` is searched by words and has no entries. */
   readonly type: (typeof TYPES)[number] | "any";
@@ -53,7 +55,7 @@ export interface IndexDefinition {
   /** Begins the keys of the entries. It is at least 1, and a bucket never reuses it. */
   readonly number: number;
   /** The kind of the values. */
-  readonly on: "json";
+  readonly on: (typeof KINDS)[number];
   /** The index covers the keys with one of these. They are sorted, and none begins with another. */
   readonly prefixes: readonly string[];
   readonly fields: readonly IndexField[];
@@ -77,6 +79,8 @@ export interface ShownDefinition {
   readonly prefix: readonly Uint8Array[];
   readonly unique: boolean;
   readonly separate: boolean;
+  /** Absent for JSON values. */
+  readonly on?: "hash";
 }
 
 type Given = Readonly<Record<string, unknown>>;
@@ -85,8 +89,9 @@ type Given = Readonly<Record<string, unknown>>;
 export function parseDefinition(name: string, given: unknown): IndexDefinition {
   if (name.length === 0 || name.length > NAME_LENGTH_MAX || /\p{Cc}|\p{Cs}/u.test(name))
     throw invalidArgument(`the name of an index has 1 to ${NAME_LENGTH_MAX} characters, and no control characters`);
-  const options = optionsOf(given, "an index", ["fields", "prefix", "unique", "separate"]);
-  const fields = listedFields(options["fields"]).map(parseField);
+  const options = optionsOf(given, "an index", ["fields", "prefix", "unique", "separate", "on"]);
+  const on = wordOf(options["on"] ?? "json", "on", KINDS);
+  const fields = listedFields(options["fields"]).map((field) => parseField(field, on));
   const [isUnique, isSeparate] = [flagOf(options, "unique"), flagOf(options, "separate")];
   if (new Set(fields.map((field) => field.name)).size < fields.length)
     throw invalidArgument("two fields of the index have the same name");
@@ -94,19 +99,27 @@ export function parseDefinition(name: string, given: unknown): IndexDefinition {
     throw invalidArgument(`an index combines at most ${COMBINED_FIELDS_MAX} fields`);
   if (isUnique && (isSeparate || !fields.every(isOrdered)))
     throw invalidArgument("a unique index combines fields of the types string, number and boolean");
-  return { name, number: 0, on: "json", prefixes: parsePrefixes(options["prefix"]), fields, isUnique, isSeparate };
+  if (on === "hash" && (isUnique || fields.some(({ type }) => type === "boolean")))
+    throw invalidArgument("an index on hashes is not unique, and has no field of the type boolean");
+  return { name, number: 0, on, prefixes: parsePrefixes(options["prefix"]), fields, isUnique, isSeparate };
 }
 
-export function showDefinition({ fields, prefixes, isUnique, isSeparate }: IndexDefinition): ShownDefinition {
+export function showDefinition({ on, fields, prefixes, isUnique, isSeparate }: IndexDefinition): ShownDefinition {
   const show = ({ name, path, type, folds, separator, vector }: IndexField): ShownField => ({
     name,
-    path: pathText(path),
+    path: on === "hash" ? String(path[0]) : pathText(path),
     type,
     ...(folds && { caseSensitive: false }),
     ...(separator !== undefined && { separator }),
     ...vector,
   });
-  return { fields: fields.map(show), prefix: prefixes.map(bytesOfString), unique: isUnique, separate: isSeparate };
+  const shown = {
+    fields: fields.map(show),
+    prefix: prefixes.map(bytesOfString),
+    unique: isUnique,
+    separate: isSeparate,
+  };
+  return on === "hash" ? { ...shown, on } : shown;
 }
 
 /** Whether the index keeps the values of the field in order. */
@@ -196,7 +209,7 @@ function listedFields(given: unknown): readonly unknown[] {
   throw invalidArgument(`an index has 1 to ${FIELDS_MAX} fields, such as { fields: { country: "string" } }`);
 }
 
-function parseField(given: unknown): IndexField {
+function parseField(given: unknown, on: IndexDefinition["on"]): IndexField {
   const { name, type: word } = isRecord(given) ? given : {};
   if (typeof name !== "string" || name.length === 0 || name.length > NAME_LENGTH_MAX)
     throw invalidArgument(`the name of a field has 1 to ${NAME_LENGTH_MAX} characters`);
@@ -210,7 +223,7 @@ function parseField(given: unknown): IndexField {
     throw invalidArgument(`the separator of ${what} is one character`);
   return {
     name,
-    path: fieldPath(path),
+    path: on === "hash" ? [path] : fieldPath(path),
     type,
     ...(!flagOf(options, "caseSensitive", true) && { folds: true }),
     ...(separator !== undefined && { separator }),

@@ -41,7 +41,7 @@ export interface Entry {
   readonly value: Uint8Array;
 }
 
-/** A key of the bucket with its value; the document is null if the value is no JSON. */
+/** A key of the bucket with its value; the document is null if the value is not of the kind that the index reads. */
 export interface KeyedDocument {
   readonly key: string;
   readonly document: Document | null;

@@ -25,14 +25,14 @@ import type { Field, IndexField } from "./definition.ts";
 import { FALSE, foldCase, numberValue, OBJECT, plainStringValue, stringValue, TRUE, wordsOf } from "./value-format.ts";
 
 /** All conditions of a query together test so many values of one document. No step can end inside a document. */
-const TESTED_VALUES_MAX = 500_000;
+export const TESTED_VALUES_MAX = 500_000;
 const LONG_BYTES = 4096;
 const VECTOR_PATH_ELEMENTS_MAX = 256;
 /** An element of a vector with the white space around it. */
 const NUMBER_BYTES_MAX = 128;
 const [LETTER_T, LETTER_F, LETTER_N] = [0x74, 0x66, 0x6e];
 
-/** The values of a key, as an index reads them. Another kind of value gets a class of its own. */
+/** The values of a key, as an index reads them. hash-document.ts has the other implementation. */
 export interface Document {
   /** The values of the field (value-format.ts), or its `wordsOf` if it has the type `text`. Throws TOO_LARGE. */
   valuesOf(field: Field): readonly string[];
@@ -40,12 +40,14 @@ export interface Document {
   fewValuesOf(field: Field, countMax: number): readonly string[] | null;
   /** Null unless the field is a list of as many finite numbers as it has dimensions. */
   vectorOf(field: IndexField): Float32Array | null;
-  /** A view of the JSON of the first value at the path. */
-  firstAt(path: readonly PathStep[]): Uint8Array | undefined;
+}
+
+export function tooManyTested(): EnvelopeError {
+  return new EnvelopeError("TOO_LARGE", `the query would test more than ${TESTED_VALUES_MAX} elements of one value`);
 }
 
 /** Null if the bytes are no JSON. They must not change while the document is used. */
-export function documentOf(bytes: Uint8Array): Document | null {
+export function documentOf(bytes: Uint8Array): JsonDocument | null {
   const children: Children = [];
   return jsonProblem(bytes, children) === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
 }
@@ -71,7 +73,7 @@ class JsonDocument implements Document {
     const values = this.fewValuesOf(field, TESTED_VALUES_MAX);
     this.#testedCount += values?.length ?? Number.POSITIVE_INFINITY;
     if (values !== null && this.#testedCount <= TESTED_VALUES_MAX) return values;
-    throw new EnvelopeError("TOO_LARGE", `the query would test more than ${TESTED_VALUES_MAX} elements of one value`);
+    throw tooManyTested();
   }
 
   fewValuesOf(field: Field, countMax: number): readonly string[] | null {
@@ -98,6 +100,7 @@ class JsonDocument implements Document {
     return floats;
   }
 
+  /** A view of the JSON of the first value at the path. */
   firstAt(path: readonly PathStep[]): Uint8Array | undefined {
     this.#elementsLeft = TESTED_VALUES_MAX;
     const [at] = this.#find(this.#start, path, 0, []);

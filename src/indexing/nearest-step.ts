@@ -1,5 +1,6 @@
 /** The steps of a search for the nearest vectors, as plain values that travel to the shards. Any thread. */
 import type { Filter } from "./filter.ts";
+import type { HitFields } from "./hash-document.ts";
 import type { Range } from "./rows.ts";
 
 export interface NearestTerms {
@@ -13,6 +14,8 @@ export interface NearestTerms {
   readonly filter: Filter | null;
   readonly prefixes: readonly string[];
   readonly keysOnly: boolean;
+  /** Present if the documents are hashes. */
+  readonly hashFields?: HitFields | undefined;
 }
 
 /** Asks the graph for its nearest keys, and returns the best of them that pass the filter. */

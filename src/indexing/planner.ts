@@ -22,6 +22,7 @@ import {
 } from "./definition.ts";
 import { type Part, partsOf } from "./entry-format.ts";
 import type { Filter, OrderField, Within } from "./filter.ts";
+import type { HitFields } from "./hash-document.ts";
 import type { PageTerms } from "./query-run.ts";
 import type { Plan } from "./query-step.ts";
 import { type Range, rangeOfPrefix } from "./rows.ts";
@@ -62,21 +63,34 @@ interface Terms {
   readonly order: OrderField | null;
   readonly isReverse: boolean;
   readonly prefixes: readonly string[];
+  readonly hashFields: HitFields | undefined;
 }
 
-/** `readable` are the prefixes that the user may read. Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
-export function planQuery(all: readonly IndexDefinition[], given: unknown, readable: readonly string[]): Query {
+/**
+ * `readable` are the prefixes that the user may read. A query finds hashes only if it names an index on them, and an
+ * asker that takes their fields gives `wanted`. Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX.
+ */
+export function planQuery(
+  all: readonly IndexDefinition[],
+  given: unknown,
+  readable: readonly string[],
+  wanted?: HitFields,
+): Query {
   const options = optionsOf(given, "a query", OPTIONS);
   const { index: name, after } = options;
-  const indexes = name === undefined ? all : [indexNamed(all, name)];
+  const indexes = usableIndexes(all, name);
+  const hashFields = indexes[0]?.on === "hash" ? (wanted ?? []) : undefined;
+  if (hashFields !== undefined && wanted === undefined && !flagOf(options, "keysOnly"))
+    throw invalidArgument(`the index ${quoted(String(name))} is on hashes; give the option keysOnly, or use FT.SEARCH`);
   const asked = commonPrefixes(parsePrefixes(options["prefix"]), readable);
   const prefixes = name === undefined ? asked : commonPrefixes(asked, indexes[0]!.prefixes);
-  const filter = parseWhere(options["where"], (field) => ({
-    ...fieldNamed(indexes, field, name !== undefined),
-    type: "any",
-  }));
+  const filter = parseWhere(options["where"], (fieldName) => {
+    const field = fieldNamed(indexes, fieldName, name !== undefined);
+    // The bytes in a hash do not tell their type.
+    return hashFields === undefined ? { ...field, type: "any" } : field;
+  });
   const isReverse = flagOf(options, "reverse");
-  const terms = { filter, order: orderOf(indexes, options, filter, isReverse), isReverse, prefixes };
+  const terms = { filter, order: orderOf(indexes, options, filter, isReverse), isReverse, prefixes, hashFields };
   const mayScan = flagOf(options, "scan");
   const covering = indexes.filter((index) => prefixes.every((prefix) => covers(index.prefixes, prefix)));
   const scored = covering.flatMap(partsOf).flatMap((part) => planOn(part, terms, mayScan) ?? []);
@@ -97,6 +111,11 @@ export function planQuery(all: readonly IndexDefinition[], given: unknown, reada
 /** The text that continues a query after a position. It only fits plans with the same order. */
 export function cursorAt(plan: Plan, position: string): string {
   return Buffer.from(signatureOf(plan) + position, "latin1").toString("base64url");
+}
+
+/** The named index, or else all on JSON values. Throws NO_INDEX. */
+export function usableIndexes(all: readonly IndexDefinition[], name: unknown): readonly IndexDefinition[] {
+  return name === undefined ? all.filter(({ on }) => on === "json") : [indexNamed(all, name)];
 }
 
 /** Throws NO_INDEX. */
@@ -149,7 +168,7 @@ function tagOf({ type }: Field): string | null {
 
 /** Null if the part is of no use. A higher score means fewer entries to visit. */
 function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): (IndexPlan & { score: number }) | null {
-  const { filter, order, isReverse, prefixes } = terms;
+  const { filter, order, isReverse, prefixes, hashFields } = terms;
   const walk = restrictions(fields, terms);
   const conditionCount = conjunctsOf(filter).length;
   if (walk.walked[0]!.intervals === null) return null;
@@ -167,7 +186,7 @@ function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): 
   const sorted = isInOrder ? null : [order!];
   const isSingle = index.isUnique && pointCount === fields.length;
   const score = (isSingle ? 100 : 0) + 4 * (usedCount + pointCount) + (isInOrder ? 2 : 0) - fields.length / 100;
-  const plan = { number: index.number, head, ranges, walked, sorted, isReverse, filter, isExact, prefixes };
+  const plan = { number: index.number, head, ranges, walked, sorted, isReverse, filter, isExact, prefixes, hashFields };
   return { plan, index, score };
 }
 
@@ -193,9 +212,9 @@ function restrictions(fields: readonly Field[], { filter, order }: Terms): Restr
   return walk;
 }
 
-function scanPlan({ filter, order, isReverse, prefixes }: Terms): Plan {
+function scanPlan({ filter, order, isReverse, prefixes, hashFields }: Terms): Plan {
   const walk = { number: 0, head: "", ranges: prefixes.map(rangeOfPrefix), walked: [], isExact: false };
-  return { ...walk, sorted: order === null ? null : [order], isReverse, filter, prefixes };
+  return { ...walk, sorted: order === null ? null : [order], isReverse, filter, prefixes, hashFields };
 }
 
 function signatureOf({ walked, sorted, isReverse }: Plan): string {

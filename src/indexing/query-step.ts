@@ -6,8 +6,9 @@ import { bytesOfString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { covers } from "./definition.ts";
 import { HAS_WIDE, HEAD_BYTES, isOnlyEntry, keyStartOf } from "./entry-format.ts";
 import { comesBefore, conditionCount, type Filter, matches, type OrderField, sortedBy } from "./filter.ts";
-import { documentOf } from "./json-document.ts";
-import { Budget, type QueriedRows, type Range, type Version, type Walk, walkStep } from "./rows.ts";
+import { documentAt, type HitFields, hitValue } from "./hash-document.ts";
+import type { Document } from "./json-document.ts";
+import { Budget, detached, type QueriedRows, type Range, type Version, type Walk, walkStep } from "./rows.ts";
 
 /** A step ends when its hits have so many bytes. */
 const HIT_BYTES_MAX = 512 * 1024;
@@ -30,6 +31,8 @@ export interface Plan {
   readonly isExact: boolean;
   /** Only keys with one of these are found. */
   readonly prefixes: readonly string[];
+  /** Present if the documents are hashes. */
+  readonly hashFields?: HitFields | undefined;
 }
 
 export interface QueryStep {
@@ -72,7 +75,7 @@ interface Candidate extends Pick<Version, "stampHigh" | "stampLow"> {
 export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
   const { head, ranges, isReverse, sorted } = step.plan;
   const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
-  const found = new StepHits(step);
+  const found = new StepHits(rows, step);
   const reached =
     head === ""
       ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found)
@@ -89,32 +92,41 @@ class StepHits {
   readonly weight: number;
   matchCount = 0;
   readonly #step: QueryStep;
+  readonly #rows: QueriedRows;
   #byteCount = 0;
 
-  constructor(step: QueryStep) {
+  constructor(rows: QueriedRows, step: QueryStep) {
+    this.#rows = rows;
     this.#step = step;
     this.budget = new Budget(step.visitsMax);
     this.weight = 1 + conditionCount(step.plan.filter) / CONDITIONS_PER_PARSE;
   }
 
-  /** The hit keeps the key and the value. */
-  add(position: string, key: Uint8Array, value: Uint8Array, expiryMs: number): void {
+  documentOf(version: Version): Document | null {
+    return documentAt(this.#rows, this.#step.plan.hashFields === undefined ? "json" : "hash", version, this.budget);
+  }
+
+  /** The hit keeps the key, and the bytes of a version that owns them. */
+  add(position: string, key: Uint8Array, version: Version, ownsValue: boolean): void {
     const { plan, after, before, limit, keysOnly } = this.#step;
     if (after !== null && !comesBefore(after, position, plan.isReverse)) return;
     if (before !== null && !comesBefore(position, before, plan.isReverse)) return;
     this.matchCount += 1;
     if (limit === 0) return;
-    this.hits.push({ position, key, value: keysOnly ? EMPTY_BYTES : value, expiryMs });
-    this.#byteCount += key.length + (keysOnly ? 0 : value.length);
+    const isReady = ownsValue && plan.hashFields === undefined;
+    const value = keysOnly ? EMPTY_BYTES : isReady ? version.value : hitValue(this.#rows, version, plan.hashFields);
+    this.hits.push({ position, key, value, expiryMs: version.expiryMs });
+    this.#byteCount += key.length + value.length;
     if (this.#byteCount > HIT_BYTES_MAX || (plan.sorted === null && this.hits.length === limit)) this.budget.left = 0;
   }
 }
 
 function walkValues(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits): string | null {
-  return walkStep(rows, walk, found.budget, (key, version) => {
+  return walkStep(rows, walk, found.budget, (key, walked) => {
+    const version = plan.hashFields === undefined ? walked : detached(walked);
     found.budget.read(version, found.weight);
-    const position = positionOf(plan, key, version.value, null);
-    if (position !== null) found.add(position, bytesOfString(key), version.value.slice(), version.expiryMs);
+    const position = positionOf(plan, key, found.documentOf(version), null);
+    if (position !== null) found.add(position, bytesOfString(key), version, false);
   });
 }
 
@@ -146,8 +158,9 @@ function walkEntries(
     const met = entryKey.slice(HEAD_BYTES);
     // This version has written the entry, so its value need not be parsed.
     const isProven = isOnly && version.stampHigh === stampHigh && version.stampLow === stampLow;
-    const position = isProven && isExact && sorted === null ? met : positionOf(plan, key, version.value, met);
-    if (position !== null) found.add(position, keys[at]!, version.value, version.expiryMs);
+    const position =
+      isProven && isExact && sorted === null ? met : positionOf(plan, key, found.documentOf(version), met);
+    if (position !== null) found.add(position, keys[at]!, version, true);
     if (found.budget.left <= 0) return entryKey;
   }
   return reached;
@@ -158,9 +171,8 @@ export function sortHits(hits: Hit[], isReverse: boolean): Hit[] {
 }
 
 /** Null unless the value matches, and the walk has met it at its first entry. */
-function positionOf(plan: Plan, key: string, value: Uint8Array, met: string | null): string | null {
+function positionOf(plan: Plan, key: string, document: Document | null, met: string | null): string | null {
   const { walked, sorted, isReverse } = plan;
-  const document = documentOf(value);
   if (document === null || !matches(plan.filter, document)) return null;
   const position = (order: readonly OrderField[]): string | null =>
     sortedBy(order, isReverse, document)?.concat(key) ?? null;

@@ -13,14 +13,33 @@ export interface Range {
 
 /** A version that is neither removed nor expired. In a walk it is valid until the next move or look-up. */
 export interface Version {
+  /** Only `Rows.hashOf` interprets it. */
+  readonly kind: number;
   readonly value: Uint8Array;
   readonly expiryMs: number;
   readonly stampHigh: number;
   readonly stampLow: number;
 }
 
-/** Both methods throw CORRUPTION. */
+/** A copy that stays valid. */
+export function detached({ kind, value, expiryMs, stampHigh, stampLow }: Version): Version {
+  return { kind, value: value.slice(), expiryMs, stampHigh, stampLow };
+}
+
+/** The names and values of a hash, as byte strings. Both methods throw CORRUPTION. */
+export interface HashFields {
+  readonly byteCount: number;
+  /** A read has missed a page, as during a restore. The fields of that page count as absent. */
+  readonly isIncomplete: boolean;
+  get(name: string): string | null;
+  /** Each name is followed by its value. */
+  all(): string[];
+}
+
+/** All methods throw CORRUPTION. */
 export interface Rows {
+  /** Null unless the version is a hash. */
+  hashOf(version: Version): HashFields | null;
   /** The key is the bytes from `start` on. */
   get(space: Space, key: Uint8Array, start: number): Version | null;
   /**
@@ -65,6 +84,11 @@ export class Budget {
   /** `weight` is the cost of the work on the value, as a multiple of parsing it. */
   read({ value }: Version, weight = 1): void {
     this.left -= weight * (1 + value.length / BYTES_PER_VISIT);
+  }
+
+  /** Counts the pages that may be read besides the value. */
+  spend(byteCount: number): void {
+    this.left -= byteCount / BYTES_PER_VISIT;
   }
 }
 

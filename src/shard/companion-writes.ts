@@ -13,7 +13,7 @@
 import { NewVersion } from "../bridge/memtable/new-version.ts";
 import { assert } from "../core/assert.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
-import { type CompanionKind, companionId } from "../core/companions.ts";
+import { type CompanionKind, companionId, pageSpaceOf } from "../core/companions.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { CommandType } from "../record/command-format.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -31,9 +31,10 @@ export interface Companion {
   readonly bounds: readonly [Uint8Array, Uint8Array];
   /**
    * Writes the space of a bucket by `CompanionWrites.writeAhead`. `versions` are the command's own in this bucket,
-   * which the store does not show yet; there may be none. Throws CORRUPTION.
+   * which the store does not show yet; there may be none. `pages` are those of its collections. Throws
+   * CORRUPTION.
    */
-  follow(bucket: number, versions: readonly ShardVersion[]): CompanionSteps;
+  follow(bucket: number, versions: readonly ShardVersion[], pages: readonly ShardVersion[]): CompanionSteps;
   /** A repair will replace the space, so what is kept of it in memory is outdated. */
   forget(bucket: number): void;
 }
@@ -120,7 +121,8 @@ export class CompanionWrites {
     for (const [bucket, versions] of byBucket) {
       try {
         for (const companion of this.#companions)
-          if (companion.buckets.has(bucket)) yield* companion.follow(bucket, versions);
+          if (companion.buckets.has(bucket))
+            yield* companion.follow(bucket, versions, byBucket.get(pageSpaceOf(bucket)) ?? []);
       } catch (cause) {
         this.damaged(bucket, cause);
       }

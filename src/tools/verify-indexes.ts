@@ -7,9 +7,11 @@ import { MAX_STAMP, stampMs, stampOf } from "../core/stamp.ts";
 import { showKey } from "../core/text/shown-bytes.ts";
 import { type AuditAnswer, auditStep } from "../indexing/audit.ts";
 import { type IndexDefinition, quoted } from "../indexing/definition.ts";
-import type { Range, Rows, Space, Version } from "../indexing/rows.ts";
+import type { HashFields, Range, Rows, Space, Version } from "../indexing/rows.ts";
 import { bucketOfKey, decodeIndexes } from "../indexing/upkeep-format.ts";
+import { pageKey } from "../record/collections/page-format.ts";
 import { isVisible } from "../record/version.ts";
+import { storedHash } from "../record/collections/stored-hash.ts";
 import type { Tree } from "../storage/tree.ts";
 import type { Check } from "./check.ts";
 
@@ -47,21 +49,29 @@ function audit(rows: Rows, index: IndexDefinition): { readonly isSound: boolean;
 /** The rows at the end of the tables. It walks only forward. */
 class TreeRows implements Rows {
   readonly #tree: Tree;
-  readonly #ids: Record<Space, number>;
+  readonly #ids: Record<Space | "pages", number>;
   readonly #nowMs: number;
 
   constructor(tree: Tree, bucket: number) {
     this.#tree = tree;
-    this.#ids = { values: bucket, entries: companionId(COMPANIONS.index, bucket) };
+    this.#ids = {
+      values: bucket,
+      entries: companionId(COMPANIONS.index, bucket),
+      pages: companionId(COMPANIONS.pages, bucket),
+    };
     this.#nowMs = stampMs(stampOf(tree.flushed));
   }
 
-  get(space: Space, key: Uint8Array, start: number): Version | null {
+  hashOf({ kind, value }: Version): HashFields | null {
+    return storedHash(kind, value, (id, number) => this.get("pages", pageKey(id, number), 0)?.value.slice() ?? null);
+  }
+
+  get(space: Space | "pages", key: Uint8Array, start: number): Version | null {
     const bucket = this.#ids[space];
     const found = this.#tree.find(bucket, key, start, key.length, murmur3(key, start, key.length, bucket), MAX_STAMP);
     if (found === null || !isVisible(found.kind, found.expiryMs, this.#nowMs)) return null;
-    const { expiryMs, stampHigh, stampLow } = found;
-    return { value: found.valueBytes.subarray(found.valueStart, found.valueEnd), expiryMs, stampHigh, stampLow };
+    const { kind, expiryMs, stampHigh, stampLow } = found;
+    return { kind, value: found.valueBytes.subarray(found.valueStart, found.valueEnd), expiryMs, stampHigh, stampLow };
   }
 
   walk(space: Space, { low, high }: Range, _isReverse: boolean, visit: Parameters<Rows["walk"]>[3]): boolean {

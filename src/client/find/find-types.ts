@@ -155,6 +155,8 @@ export interface IndexInfo {
   readonly unique: boolean;
   /** Each field has entries of its own, as in an index of FT.CREATE. */
   readonly separate: boolean;
+  /** Present if FT.CREATE has made it for hashes. */
+  readonly on?: "hash";
   /** The index covers the keys that begin with one of these. */
   readonly prefixes: readonly Uint8Array[];
   readonly state: "building" | "ready" | "failed";

@@ -108,6 +108,8 @@ export class NodeIndexes {
       const indexes = caught(() => change(bucket, ifRevision + 1));
       if (indexes instanceof EnvelopeError) return done(errorResult(indexes.code, indexes.message));
       if (indexes === bucket.indexes) return buckets.settings.ensure(bucket, done);
+      if (indexes.some(({ on }) => on === "hash") && !this.#node.features.isAgreed(Feature.collections))
+        return done(NOT_UPGRADED);
       if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) return done(TOO_MANY);
       const result = yield* awaited<Result>((answer) =>
         buckets.alter(bucket.name, { indexes, ifId, ifRevision }, answer),

@@ -37,7 +37,7 @@ export function setOf(members: readonly ReplyValue[]): ReplyValue {
   };
 }
 
-export function mapOf(fields: readonly (readonly [string, ReplyValue | undefined])[]): ReplyValue {
+export function mapOf(fields: readonly (readonly [string | Uint8Array, ReplyValue | undefined])[]): ReplyValue {
   const parts = fields.flatMap(([name, value]) => (value === undefined ? [] : [name, value]));
   return (to) => {
     to.map(parts.length / 2);

@@ -25,7 +25,7 @@ import {
 import { type Part, partsOf, VECTOR, WIDE } from "../../indexing/entry-format.ts";
 import { type IndexAnswer, isUnready, type NearestQuery } from "../../indexing/index-reads.ts";
 import { compareHits, type NearestTerms, type NearHit, type WalkStep } from "../../indexing/nearest-step.ts";
-import { indexNamed, LIMIT_MAX, planQuery } from "../../indexing/planner.ts";
+import { LIMIT_MAX, planQuery, usableIndexes } from "../../indexing/planner.ts";
 import { PAGE_BYTES_MAX } from "../../indexing/query-run.ts";
 import { rangeOfPrefix } from "../../indexing/rows.ts";
 import type { ScanEntry } from "../../record/result.ts";
@@ -58,7 +58,7 @@ type Asking<Value> = Generator<(visitsMax: number) => NearestQuery, Value, unkno
 
 export function nearest(asker: Asker, options: unknown, done: Done<Nearest>): void {
   performing(asker, readingTask(asker, "find|nearest"), done, function* (bucket) {
-    const plan = (): Search => planSearch(bucket.indexes, options, asker.actor.principal.readablePrefixes(bucket.name));
+    const plan = (): Search => planSearch(bucket.indexes, options, asker);
     return yield* withDefinitions(asker, bucket, plan, (search) => runSearch(asker, bucket, search));
   });
 }
@@ -143,20 +143,21 @@ function bestOf(hits: NearHit[], k: number): NearHit[] {
   });
 }
 
-/** `readable` are the prefixes that the user may read. Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
-function planSearch(indexes: readonly IndexDefinition[], given: unknown, readable: readonly string[]): Search {
+/** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
+function planSearch(indexes: readonly IndexDefinition[], given: unknown, asker: Asker): Search {
   const options = optionsOf(given, "a search for the nearest", OPTIONS);
   const { where, keysOnly, prefix, index: name } = options;
-  const asked = commonPrefixes(parsePrefixes(prefix), readable);
-  const { index, head, fields } = vectorPart(
-    name === undefined ? indexes : [indexNamed(indexes, name)],
-    options["field"],
-    asked,
-  );
+  const asked = commonPrefixes(parsePrefixes(prefix), asker.actor.principal.readablePrefixes(asker.bucket));
+  const { index, head, fields } = vectorPart(usableIndexes(indexes, name), options["field"], asked);
   const { dimensions, efSearch } = fields[0]!.vector!;
   const vector = Buffer.from(parseVector(options["vector"], dimensions).buffer).toString("base64");
-  const query = planQuery(indexes, { where, keysOnly, index: name, scan: true }, commonPrefixes(asked, index.prefixes));
-  const { filter, prefixes } = query.plans[0]!.plan;
+  const query = planQuery(
+    indexes,
+    { where, keysOnly, index: name, scan: true },
+    commonPrefixes(asked, index.prefixes),
+    asker.hashFields,
+  );
+  const { filter, prefixes, hashFields } = query.plans[0]!.plan;
   const k = countOf(options, "k", [1, LIMIT_MAX], DEFAULT_K);
   const { number } = index;
   const hasFilter = filter.kind !== "all" || filter.of.length > 0;
@@ -166,7 +167,16 @@ function planSearch(indexes: readonly IndexDefinition[], given: unknown, readabl
   }));
   return {
     index,
-    terms: { number, head, vector, k, filter: hasFilter ? filter : null, prefixes, keysOnly: query.keysOnly },
+    terms: {
+      number,
+      head,
+      vector,
+      k,
+      filter: hasFilter ? filter : null,
+      prefixes,
+      keysOnly: query.keysOnly,
+      hashFields,
+    },
     efSearch: countOf(options, "efSearch", [1, EF_SEARCH_MAX], efSearch),
     walks: [...indexed, { number, ranges: prefixes.map((one) => rangeOfPrefix(head + VECTOR + one)) }],
   };

@@ -58,7 +58,7 @@ export function readingTask({ bucket }: Asker, command: string): Task {
 
 function answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boolean): Waiting<Answered> {
   const readable = asker.actor.principal.readablePrefixes(bucket.name);
-  const plan = (): Query => planQuery(bucket.indexes, options, readable);
+  const plan = (): Query => planQuery(bucket.indexes, options, readable, counts ? [] : asker.hashFields);
   return withDefinitions(asker, bucket, plan, (query) => tryPlans(asker, bucket, query, counts));
 }
 

@@ -5,6 +5,7 @@ import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { needsOneOrder } from "../../core/levels.ts";
 import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
+import type { HitFields } from "../../indexing/hash-document.ts";
 import { type ErrorResult, isError } from "../../record/result.ts";
 import { INVALID_BUCKET, isBucketName } from "../access/bucket-name.ts";
 import { type Actor, type Done, perform, type Task, waiterFor } from "../admin/actor.ts";
@@ -15,6 +16,8 @@ const BEGUN = new WeakSet<Asker>();
 
 /** A client's request about one bucket. */
 export interface Asker {
+  /** Without it, a query on hashes finds only keys. */
+  readonly hashFields?: HitFields;
   readonly actor: Actor;
   readonly bucket: string;
   /** Asked between two steps. True ends the work, because the client has gone or its deadline has passed. */

@@ -9,7 +9,7 @@ import { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
-import { covers } from "../../indexing/definition.ts";
+import { covers, type IndexDefinition } from "../../indexing/definition.ts";
 import {
   ENTRY_BOUNDS,
   type Entry,
@@ -20,15 +20,28 @@ import {
   partsOf,
   VECTOR,
 } from "../../indexing/entry-format.ts";
+import { HashDocument } from "../../indexing/hash-document.ts";
 import { type Document, documentOf } from "../../indexing/json-document.ts";
-import type { Version } from "../../indexing/rows.ts";
+import type { HashFields, Version } from "../../indexing/rows.ts";
 import type { ShardIndex } from "../../indexing/upkeep-format.ts";
+import { pageKey } from "../../record/collections/page-format.ts";
 import { FOREIGN_ORIGIN, VersionKind } from "../../record/version.ts";
+import { storedPage } from "../collection-versions.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Companion, CompanionSteps, CompanionWrites } from "../companion-writes.ts";
 import type { ShardVersion } from "../store/open-versions.ts";
+import { storedHash } from "../../record/collections/stored-hash.ts";
 
-type Stamped = Omit<Version, "value">;
+type Stamped = Omit<Version, "kind" | "value">;
+
+/** The document of a key before a command and after it. */
+interface Documents {
+  readonly before: Document | null;
+  readonly after: Document | null;
+  readonly hasSameExpiry: boolean;
+  /** Whether some of the old value could not be read so far. */
+  isBeforeUnknown(): boolean;
+}
 
 /** A null value removes the entry. */
 export interface EntryChange {
@@ -36,6 +49,10 @@ export interface EntryChange {
   readonly value: Uint8Array | null;
   readonly of: Stamped;
 }
+
+/** The pages that the command writes, by their keys. */
+type NewPages = ReadonlyMap<string, ShardVersion>;
+const NO_PAGES: NewPages = new Map();
 
 export class EntryWriter implements Companion {
   readonly kind = COMPANIONS.index;
@@ -51,10 +68,11 @@ export class EntryWriter implements Companion {
     this.#writes = writes;
   }
 
-  *follow(bucket: number, versions: readonly ShardVersion[]): CompanionSteps {
+  *follow(bucket: number, versions: readonly ShardVersion[], pages: readonly ShardVersion[]): CompanionSteps {
     const indexes = this.buckets.get(bucket)!;
+    const newPages = pages.length === 0 ? NO_PAGES : new Map(pages.map((page) => [byteString(page.keyBytes), page]));
     for (const version of versions) {
-      for (const change of this.#changesOf(indexes, version)) while (!this.write(bucket, change)) yield;
+      for (const change of this.#changesOf(indexes, version, newPages)) while (!this.write(bucket, change)) yield;
     }
   }
 
@@ -72,20 +90,21 @@ export class EntryWriter implements Companion {
     return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, of.expiryMs));
   }
 
-  #changesOf(indexes: readonly ShardIndex[], version: ShardVersion): readonly EntryChange[] {
+  #changesOf(indexes: readonly ShardIndex[], version: ShardVersion, pages: NewPages): readonly EntryChange[] {
     const changes: EntryChange[] = [];
     const key = byteString(version.keyBytes);
-    if (!indexes.some(({ definition }) => covers(definition.prefixes, key))) return changes;
-    const previous = this.#previous(version);
-    const before = { key, document: previous === "damaged" ? null : previous };
-    const hasSameExpiry = before.document !== null && this.#context.store.expiryMs === version.expiryMs;
-    const after = { key, document: documentIn(version) };
+    const read: Partial<Record<IndexDefinition["on"], Documents>> = {};
     for (const { definition, state } of indexes) {
+      const { on, prefixes } = definition;
+      if (!covers(prefixes, key)) continue;
+      read[on] ??= on === "json" ? this.#jsonDocuments(version) : this.#hashDocuments(version, pages);
+      const { before, after, hasSameExpiry, isBeforeUnknown } = read[on];
       for (const part of partsOf(definition)) {
-        const added = entriesOf(part, after);
+        const added = entriesOf(part, { key, document: after });
+        const known = entriesOf(part, { key, document: before });
         // The entry of a vector does not depend on the old value, so it is never left behind.
-        const isBlind = previous === "damaged" && part.fields[0]!.type === "vector";
-        const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : entriesOf(part, before);
+        const isBlind = isBeforeUnknown() && part.fields[0]!.type === "vector";
+        const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : known;
         // During a build, the old value may have no entries yet.
         const kept = hasSameExpiry && state !== "building" ? old : [];
         for (const { key } of old)
@@ -96,15 +115,52 @@ export class EntryWriter implements Companion {
     return changes;
   }
 
-  /** The entries of an expired value have expired too. Damage leaves stale entries, which queries pass over. */
-  #previous({ bucket, keyBytes }: ShardVersion): Document | null | "damaged" {
+  #jsonDocuments(version: ShardVersion): Documents {
+    const { old: before, isDamaged } = this.#previous(version, documentOf);
+    const hasSameExpiry = before !== null && this.#context.store.expiryMs === version.expiryMs;
+    return { before, after: documentIn(version), hasSameExpiry, isBeforeUnknown: () => isDamaged };
+  }
+
+  /** The new hash has the pages of the command over those of the store. A damaged page counts as missing. */
+  #hashDocuments(version: ShardVersion, pages: NewPages): Documents {
     const { store } = this.#context;
+    const { bucket } = version;
+    const stored = (id: string, number: number): Uint8Array | null =>
+      this.#unlessDamaged(bucket, () => storedPage(store, bucket, id, number));
+    const { old: before, isDamaged } = this.#previous(version, (head) => storedHash(store.kind, head, stored));
+    const after = storedHash(version.kind, version.valueBytes, (id, number) => {
+      const page = pages.get(byteString(pageKey(id, number)));
+      return page === undefined ? stored(id, number) : page.kind === VersionKind.tombstone ? null : page.valueBytes;
+    });
+    const documentFor = (hash: HashFields | null): Document | null => hash && new HashDocument(hash);
+    return {
+      before: documentFor(before),
+      after: documentFor(after),
+      hasSameExpiry: before !== null && store.expiryMs === version.expiryMs,
+      isBeforeUnknown: () => isDamaged || before?.isIncomplete === true,
+    };
+  }
+
+  /** Reads the old value. The entries of an expired one have expired too. */
+  #previous<Value>(
+    { bucket, keyBytes }: ShardVersion,
+    read: (bytes: Uint8Array) => Value | null,
+  ): { readonly old: Value | null; readonly isDamaged: boolean } {
+    const { store } = this.#context;
+    const found = this.#unlessDamaged(bucket, () => {
+      const isPresent = this.#context.isPresentAt(keyBytes, bucket);
+      return { old: isPresent ? read(store.valueBytes.subarray(store.valueStart, store.valueEnd)) : null };
+    });
+    return { old: found?.old ?? null, isDamaged: found === null };
+  }
+
+  /** Damage leaves stale entries, which queries pass over. */
+  #unlessDamaged<Value>(bucket: number, read: () => Value): Value | null {
     try {
-      if (!this.#context.isPresentAt(keyBytes, bucket)) return null;
-      return documentOf(store.valueBytes.subarray(store.valueStart, store.valueEnd));
+      return read();
     } catch (cause) {
       this.#writes.damaged(bucket, cause);
-      return "damaged";
+      return null;
     }
   }
 }

@@ -4,6 +4,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { MAX_STAMP } from "../../core/stamp.ts";
 import {
+  type HashFields,
   PASSED_PER_VISIT,
   type QueriedRows,
   type Range,
@@ -13,8 +14,10 @@ import {
 } from "../../indexing/rows.ts";
 import { isVisible, VersionKind } from "../../record/version.ts";
 import { type BatchedKey, LookUpBatch } from "../../storage/look-up-batch.ts";
+import { storedPage } from "../collection-versions.ts";
 import { ShardIterator } from "../reads/shard-iterator.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import { storedHash } from "../../record/collections/stored-hash.ts";
 
 const NOTHING = (): void => undefined;
 
@@ -34,13 +37,17 @@ export class StoreRows implements QueriedRows {
     this.#nowMs = nowMs;
   }
 
+  hashOf({ kind, value }: Version): HashFields | null {
+    return storedHash(kind, value, (id, number) => storedPage(this.#store, this.#bucket, id, number));
+  }
+
   get(space: Space, key: Uint8Array, start: number): Version | null {
     const store = this.#store;
     const bucket = this.#idOf(space);
     if (!store.find(bucket, key, start, key.length, murmur3(key, start, key.length, bucket))) return null;
     const { kind, expiryMs, stampHigh, stampLow } = store;
     if (!isVisible(kind, expiryMs, this.#nowMs)) return null;
-    return { value: store.valueBytes.subarray(store.valueStart, store.valueEnd), expiryMs, stampHigh, stampLow };
+    return { kind, value: store.valueBytes.subarray(store.valueStart, store.valueEnd), expiryMs, stampHigh, stampLow };
   }
 
   *values(keys: readonly Uint8Array[]): Generator<Version | null, void> {
@@ -56,8 +63,14 @@ export class StoreRows implements QueriedRows {
         const found = isKnown ? lookUp!.found : store.find(bucket, key, 0, key.length, HASHES[at]!) ? store : null;
         if (found === null || !isVisible(found.kind, found.expiryMs, this.#nowMs)) yield null;
         else {
-          const { expiryMs, stampHigh, stampLow } = found;
-          yield { value: found.valueBytes.slice(found.valueStart, found.valueEnd), expiryMs, stampHigh, stampLow };
+          const { kind, expiryMs, stampHigh, stampLow } = found;
+          yield {
+            kind,
+            value: found.valueBytes.slice(found.valueStart, found.valueEnd),
+            expiryMs,
+            stampHigh,
+            stampLow,
+          };
         }
       }
     }
@@ -71,7 +84,7 @@ export class StoreRows implements QueriedRows {
     if (isReverse) iterator.last();
     else iterator.first();
     while (iterator.hasKey) {
-      if (!visit(iterator.key, iterator.valid ? iterator : null)) return false;
+      if (!visit(iterator.key, iterator.valid ? versionAt(iterator) : null)) return false;
       if (iterator.isPaused) iterator.resume();
       else if (isReverse) iterator.previous();
       else iterator.next();
@@ -99,4 +112,10 @@ export class StoreRows implements QueriedRows {
   #idOf(space: Space): number {
     return space === "values" ? this.#bucket : companionId(COMPANIONS.index, this.#bucket);
   }
+}
+
+function versionAt(iterator: ShardIterator): Version {
+  if (iterator.kind !== VersionKind.hash) return iterator;
+  const { kind, head, expiryMs, stampHigh, stampLow } = iterator;
+  return { kind, value: head, expiryMs, stampHigh, stampLow };
 }

@@ -3,6 +3,7 @@ import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
 import { violationIn } from "../../indexing/audit.ts";
 import { entriesOf, partsOf } from "../../indexing/entry-format.ts";
+import { documentAt } from "../../indexing/hash-document.ts";
 import { documentOf } from "../../indexing/json-document.ts";
 import { Budget, type Range, type Rows, restOf, type Version, walkStep } from "../../indexing/rows.ts";
 import type { Task, UpkeepStep } from "../../indexing/upkeep-format.ts";
@@ -17,6 +18,7 @@ export function nextStep(rows: Rows, revision: number, { index, walk }: Task, vi
   let why: string | null = null;
   const reached = walkStep(rows, walk, budget, (key, version) => {
     budget.read(version);
+    if (index?.definition.on === "hash") budget.spend(rows.hashOf(version)?.byteCount ?? 0);
     if (index?.state === "building") keyCount += 1;
     if (index?.state !== "checking" || why !== null) return;
     const violation = violationIn(rows, index.definition, [{ key, document: documentOf(version.value.slice()) }]);
@@ -37,9 +39,10 @@ export function changesOfStep(
   if (index?.state === "checking") return changes;
   const end = step.through === null ? null : `${byteString(step.through)}\x00`;
   const ranges = walk.ranges.flatMap((range): Range | [] => (end === null ? range : (restOf(range, end, true) ?? [])));
-  const visit = (key: string, { value, expiryMs, stampHigh, stampLow }: Version): void => {
+  const visit = (key: string, version: Version): void => {
     if (index === null) return void changes.push({ key, value: null, of: now });
-    const keyed = { key, document: documentOf(value) };
+    const { expiryMs, stampHigh, stampLow } = version;
+    const keyed = { key, document: documentAt(rows, index.definition.on, version) };
     const of = { expiryMs, stampHigh, stampLow };
     for (const part of partsOf(index.definition))
       for (const entry of entriesOf(part, keyed)) addEntry(part, entry, of, changes);

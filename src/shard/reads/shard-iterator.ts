@@ -14,7 +14,7 @@
 import { assert } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
-import { isVisible, keyTypeOf, leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
+import { isVisible, keyTypeOf, leapAtTimes, type TwoWayCursor, VersionKind } from "../../record/version.ts";
 import { type KeyRange, successorOf } from "../store/key-range.ts";
 import type { ReadPoint } from "../store/read-points.ts";
 import type { StoreState, VersionStore } from "../store/version-store.ts";
@@ -26,6 +26,7 @@ const NEIGHBOURS_MAX = 8;
 export class ShardIterator implements Disposable {
   /** Whether it is at a key. */
   valid = false;
+  kind: number = VersionKind.value;
   /** Only at a collection. Its head is never shown, so the value is empty. */
   keyType: CollectionType | undefined;
   expiryMs = 0;
@@ -83,6 +84,11 @@ export class ShardIterator implements Disposable {
 
   get value(): Uint8Array {
     return this.keyType === undefined ? (this.#value ?? this.#cursor.value) : EMPTY_BYTES;
+  }
+
+  /** The stored bytes of a collection. */
+  get head(): Uint8Array {
+    return this.#value ?? this.#cursor.value;
   }
 
   copyValue(): Uint8Array {
@@ -268,6 +274,7 @@ export class ShardIterator implements Disposable {
 
   #takeVersion(): void {
     const cursor = this.#cursor;
+    this.kind = cursor.kind;
     this.keyType = keyTypeOf(cursor.kind);
     this.expiryMs = cursor.expiryMs;
     this.stampHigh = cursor.stampHigh;

@@ -7,7 +7,7 @@ import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { covers, type IndexField } from "../../indexing/definition.ts";
 import { keyStartOf, VECTOR } from "../../indexing/entry-format.ts";
 import { matches } from "../../indexing/filter.ts";
-import { documentOf } from "../../indexing/json-document.ts";
+import { documentAt, hitValue } from "../../indexing/hash-document.ts";
 import {
   compareHits,
   type NearestTerms,
@@ -16,7 +16,7 @@ import {
   type WalkStep,
 } from "../../indexing/nearest-step.ts";
 import { PAGE_BYTES_MAX } from "../../indexing/query-run.ts";
-import { Budget, type Rows, type Version, walkStep } from "../../indexing/rows.ts";
+import { Budget, detached, type Rows, type Version, walkStep } from "../../indexing/rows.ts";
 import { exactDistance } from "../../vectors/kernel.ts";
 import { KEY_START } from "./shard-graph.ts";
 
@@ -63,27 +63,28 @@ export class Ranking {
 
   #consider(rows: Rows, found: { key: string; entryKey: Uint8Array; entry: Version }, budget: Budget): void {
     const { key, entryKey, entry } = found;
-    const { filter, prefixes, keysOnly } = this.#terms;
+    const { filter, prefixes, keysOnly, hashFields } = this.#terms;
     const { metric } = this.#field.vector!;
     const { stampHigh, stampLow } = entry;
     const distance = exactDistance(metric, this.vector, entry.value);
     budget.read(entry);
     if (distance > this.#distanceMax || !covers(prefixes, key)) return;
     if (filter === null && keysOnly) return this.#keep([distance, key, EMPTY_BYTES, entry.expiryMs]);
-    const version = rows.get("values", entryKey, KEY_START);
-    if (version === null) return;
+    const stored = rows.get("values", entryKey, KEY_START);
+    if (stored === null) return;
+    const version = hashFields === undefined ? stored : detached(stored);
     // The version that has written the entry has this vector.
     const isProven = version.stampHigh === stampHigh && version.stampLow === stampLow;
     let present = distance;
     if (filter !== null || !isProven) {
       budget.read(version);
-      const document = documentOf(version.value);
+      const document = documentAt(rows, hashFields === undefined ? "json" : "hash", version, budget);
       if (document === null || (filter !== null && !matches(filter, document))) return;
       const floats = isProven ? undefined : document.vectorOf(this.#field);
       if (floats === null) return;
       if (floats !== undefined) present = exactDistance(metric, this.vector, floats);
     }
-    this.#keep([present, key, keysOnly ? EMPTY_BYTES : version.value.slice(), version.expiryMs]);
+    this.#keep([present, key, keysOnly ? EMPTY_BYTES : hitValue(rows, version, hashFields), version.expiryMs]);
   }
 
   #keep(hit: NearHit): void {

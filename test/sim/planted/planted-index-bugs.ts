@@ -14,8 +14,8 @@ export const PLANTED_INDEX_BUGS = {
   "an index misses a write during its build": bug(
     50,
     "shard/indexes/entry-writer",
-    "const added = entriesOf(part, after);",
-    'const added = state === "building" ? [] : entriesOf(part, after);',
+    "const added = entriesOf(part, { key, document: after });",
+    'const added = state === "building" ? [] : entriesOf(part, { key, document: after });',
   ),
   "a unique index gets a duplicate through a two-phase commit": bug(
     20,

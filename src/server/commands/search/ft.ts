@@ -4,7 +4,7 @@ import { NO_BYTES, Write } from "../../../cluster/api/write.ts";
 import { bytesOfString, utf8 } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { awaited, gather, type Waiting } from "../../../core/waiting.ts";
-import { type IndexDefinition, type IndexField, pathText } from "../../../indexing/definition.ts";
+import { type IndexDefinition, type IndexField, showDefinition } from "../../../indexing/definition.ts";
 import { indexNamed } from "../../../indexing/planner.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import { errorAmong, type Result } from "../../../record/result.ts";
@@ -37,9 +37,9 @@ const CHANGES = { rights: onBucket("configureBucket"), flags: "write", exclusive
 
 // biome-ignore format: a table
 export const SEARCH_COMMANDS: readonly CommandEntry[] = [
-  command("ft.create <index> ON JSON [PREFIX <count> <prefix> ...] SCHEMA <path> [AS <name>] <type> ...", -5,
-    "Creates an index on fields of JSON values", create, CHANGES),
-  command("ft.search <index> <query> [<option> ...]", -3, "Finds JSON values by an index", search, READS),
+  command("ft.create <index> [ON HASH|JSON] [PREFIX <count> <prefix> ...] SCHEMA <path> [AS <name>] <type> ...", -5,
+    "Creates an index on fields of hashes or JSON values", create, CHANGES),
+  command("ft.search <index> <query> [<option> ...]", -3, "Finds hashes or JSON values by an index", search, READS),
   command("ft.info <index>", 2, "The definition of an index, and the number of its documents", info, READS),
   command("ft._list", 1, "The names of the indexes in the bucket", list, READS),
   command("ft.dropindex <index> [DD]", -2, "Drops an index, and with DD its documents", drop, CHANGES),
@@ -156,7 +156,9 @@ function* deleteDocuments(client: ConnectedClient, asker: Asker, { name, prefixe
 function info(client: ConnectedClient, request: RequestArguments): void {
   const name = request.text(1);
   answer(client, request, { NO_INDEX: "Unknown index name" }, function* ({ asker, index }) {
-    const { prefixes, fields } = yield* index(name);
+    const definition = yield* index(name);
+    const { on, prefixes, fields } = definition;
+    const shown = showDefinition(definition).fields;
     const { keys, documents, notIndexed } = yield* outcomeOf<IndexCheck>((done) =>
       checkIndex(asker, name, "count", done),
     );
@@ -164,8 +166,8 @@ function info(client: ConnectedClient, request: RequestArguments): void {
     return {
       index_name: name,
       index_options: [],
-      index_definition: { key_type: "JSON", prefixes: prefixes.map(bytesOfString), default_score: double(1) },
-      attributes: fields.map(attributeOf),
+      index_definition: { key_type: on.toUpperCase(), prefixes: prefixes.map(bytesOfString), default_score: double(1) },
+      attributes: fields.map((field, at) => attributeOf(field, shown[at]!.path)),
       num_docs: documents,
       max_doc_id: documents,
       num_terms: 0,
@@ -182,10 +184,10 @@ function info(client: ConnectedClient, request: RequestArguments): void {
 }
 
 /** RESP2 has the flags of a field after its pairs, and RESP3 in a list of their own. */
-function attributeOf(field: IndexField): ReplyValue {
-  const { name, path, type, folds, separator = "", vector } = field;
+function attributeOf(field: IndexField, identifier: string): ReplyValue {
+  const { name, type, folds, separator = "", vector } = field;
   const pairs: ReplyMap = {
-    identifier: pathText(path),
+    identifier,
     attribute: name,
     type: typeName(field),
     ...(type === "string" && { SEPARATOR: separator }),

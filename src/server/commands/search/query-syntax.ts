@@ -5,7 +5,7 @@
  *   any     all | all | …
  *   all     one one …
  *   one     -one   (any)   *   word   word*   "a phrase"   ismissing(@field)   @field >= number
- *           @field:{tag | tag*}   @field:[low high]   @field|field:one
+ *           @field:{tag | tag*}   @field:({tag} | {tag})   @field:[low high]   @field|field:one
  *
  * `$name` stands for a parameter, whose value is never read as syntax. A refusal names its offset in bytes.
  */
@@ -24,9 +24,12 @@ const SPACE = /\s*/y;
 /** Between words, these characters count as spaces. */
 const SEPARATORS = /[\s,.;!?'/&#+^]*/y;
 const NAME = /(?:[^\0-/:-@[-^`{-\x7f\s]|\\.)+/suy;
+/** The fields of a hash often have dots in their names, which LangChain does not escape. */
+const FIELD_NAME = new RegExp(`${NAME.source}(?:\\.${NAME.source})*`, "suy");
 const PARAMETER = /\$(\w+)/y;
 const PHRASE = /"((?:[^"\\]|\\.)*)"/sy;
 const TAG = /(?:[^\\|{}*]|\\.)+/sy;
+const TAG_GROUP = /\((?=\s*\{)/y;
 const OPERAND = /[^\s,;\]})|]+/y;
 const COMPARISON = /==|!=|>=|<=|>|</y;
 const NUMBER = /^([+-]?)(?:(inf(?:inity)?)|(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d{1,4})?)$/i;
@@ -150,7 +153,8 @@ class QueryParser {
     const comparison = this.#match(COMPARISON)?.[0] as keyof typeof OPERATORS | undefined;
     if (comparison === undefined) this.#expect(":");
     const opening = comparison === undefined ? this.#next() : "[";
-    const expected = opening === "{" ? "TAG" : opening === "[" ? "NUMERIC" : "TEXT";
+    const isGroup = this.#match(TAG_GROUP) !== null;
+    const expected = isGroup || opening === "{" ? "TAG" : opening === "[" ? "NUMERIC" : "TEXT";
     if (this.#query.slice(this.#at, this.#at + 13).toUpperCase() === "[VECTOR_RANGE")
       this.#fail("VECTOR_RANGE is not supported");
     const other = fields.find((field) => typeName(field) !== expected);
@@ -160,11 +164,20 @@ class QueryParser {
     let conditions: readonly Where[];
     if (comparison !== undefined)
       conditions = [{ [OPERATORS[comparison]]: numberOf(this.#operand()) ?? this.#fail("a number is expected") }];
-    else conditions = expected === "TAG" ? this.#tags() : [this.#range()];
+    else conditions = isGroup ? this.#tagGroup() : expected === "TAG" ? this.#tags() : [this.#range()];
     return joined(
       "$or",
       fields.flatMap(({ name }) => conditions.map((condition) => ({ [name]: condition }))),
     );
+  }
+
+  #tagGroup(): readonly Where[] {
+    const conditions = [...this.#tags()];
+    while (this.#takes("|")) {
+      this.#countCondition();
+      conditions.push(...this.#tags());
+    }
+    return this.#closed(conditions, ")");
   }
 
   #tags(): readonly Where[] {
@@ -225,7 +238,7 @@ class QueryParser {
 
   #field(mark: string): IndexField {
     this.#expect(mark);
-    const name = unescaped(this.#match(NAME)?.[0] ?? this.#fail("the name of a field is expected"));
+    const name = unescaped(this.#match(FIELD_NAME)?.[0] ?? this.#fail("the name of a field is expected"));
     return (
       this.#context.fields.find((field) => field.name === name) ?? this.#fail(`the index has no field ${quoted(name)}`)
     );

@@ -25,7 +25,7 @@ const VECTOR_COUNTS = new Map(
 );
 
 export interface Returned {
-  /** A field of the index, a JSONPath, or the name of the distance. */
+  /** A field of the index, a JSONPath or a field of the hash, or the name of the distance. */
   readonly source: string;
   readonly name: string;
 }
@@ -51,22 +51,21 @@ export function parseCreate(request: RequestArguments): object {
   let on = "hash";
   let prefix: readonly Uint8Array[] = [];
   for (let option = words.word("SCHEMA"); option !== "schema"; option = words.word("SCHEMA")) {
-    if (option === "on") on = words.word("JSON");
+    if (option === "on") on = words.word("HASH or JSON");
     else if (option === "prefix") prefix = words.list("prefixes", () => words.bytes("a prefix"));
     else if (option !== "stopwords") words.ignore(IGNORED.index, "FT.CREATE");
     else if (words.count("the number of stop words") > 0) throw invalidArgument("stop words are not supported");
   }
-  if (on === "hash")
-    throw invalidArgument("ON HASH, the default, is not supported, as there are no hashes; write ON JSON");
-  if (on !== "json") throw invalidArgument("ON is followed by JSON");
-  const fields = [parseField(words)];
-  while (words.hasMore) fields.push(parseField(words));
-  return { fields, separate: true, ...(prefix.length > 0 && { prefix }) };
+  if (on !== "json" && on !== "hash") throw invalidArgument("ON is followed by HASH or JSON");
+  const fields = [parseField(words, on === "hash")];
+  while (words.hasMore) fields.push(parseField(words, on === "hash"));
+  return { on, fields, separate: true, ...(prefix.length > 0 && { prefix }) };
 }
 
-function parseField(words: Words): object {
+function parseField(words: Words, isOfHash: boolean): object {
   const path = words.text("the path of a field");
-  if (/^[^"]*\.\./.test(path)) throw invalidArgument(`${quoted(path)} is no path of an index, which has no step ..`);
+  if (!isOfHash && /^[^"]*\.\./.test(path))
+    throw invalidArgument(`${quoted(path)} is no path of an index, which has no step ..`);
   const name = words.takes("as") ? words.text("the name of a field") : path;
   const word = words.word(`the type of ${quoted(name)}`);
   const type = FIELD_TYPES.get(word);
@@ -77,11 +76,12 @@ function parseField(words: Words): object {
   const inDoubleQuotes = path.replace(/\['([^'"\\]*)'\]/g, '["$1"]');
   const field: Record<string, unknown> = {
     name,
-    path: inDoubleQuotes,
+    path: isOfHash ? path : inDoubleQuotes,
     type,
     ...(type === "vector" && parseVector(words)),
   };
   if (type === "string") field["caseSensitive"] = false;
+  if (type === "string" && isOfHash) field["separator"] = ",";
   for (;;) {
     if (type === "string" && words.takes("separator")) field["separator"] = words.text("the separator");
     else if (type === "string" && words.takes("casesensitive")) field["caseSensitive"] = true;

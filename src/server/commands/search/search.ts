@@ -1,10 +1,11 @@
 /** Runs FT.SEARCH on server/find/, and shapes its reply as Redis does. Main thread only. */
-import { text } from "../../../core/bytes/bytes.ts";
+import { bytesOfString, byteString, text } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { awaited, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
 import { sortedBy } from "../../../indexing/filter.ts";
-import { documentOf } from "../../../indexing/json-document.ts";
+import { fieldsOfHit, HashDocument, type HitFields, hashFieldOf } from "../../../indexing/hash-document.ts";
+import { type Document, documentOf } from "../../../indexing/json-document.ts";
 import { LIMIT_MAX } from "../../../indexing/planner.ts";
 import { ABOVE_ALL, MISSING } from "../../../indexing/value-format.ts";
 import { QUOTE } from "../../../core/bytes/json-text.ts";
@@ -31,7 +32,10 @@ interface Hit {
   readonly distance?: number;
 }
 
-type Column = readonly [name: string, read: (hit: Hit) => Uint8Array | string | undefined];
+/** A hit with the fields of its hash, which are decoded once. */
+type ReadHit = Hit & { readonly fields: ReadonlyMap<string, Uint8Array> | null };
+
+type Column = readonly [name: string, read: (hit: ReadHit) => Uint8Array | string | undefined];
 
 export class SearchRun {
   /** The size of the reply so far. */
@@ -50,7 +54,6 @@ export class SearchRun {
   /** Throws INVALID_ARGUMENT. */
   constructor(client: ConnectedClient, asker: Asker, index: IndexDefinition, given: SearchArguments) {
     this.#client = client;
-    this.#asker = asker;
     this.#index = index;
     this.#given = given;
     const { fields } = index;
@@ -62,10 +65,12 @@ export class SearchRun {
     this.#where = filters.length === 0 ? where : { $and: [where, ...filters] };
     this.#knn = knn;
     this.#sortField = sortBy === null || sortBy === knn?.distanceName ? null : this.#field(sortBy, null);
-    const usual = [knn?.distanceName, this.#sortField?.name, "$"].flatMap((name) =>
+    const usual = [knn?.distanceName, this.#sortField?.name, index.on === "json" ? "$" : undefined].flatMap((name) =>
       name === undefined ? [] : { source: name, name },
     );
-    this.#columns = given.hasContent ? (given.returned ?? usual).map((one) => this.#column(one)) : [];
+    const returned = given.hasContent ? (given.returned ?? usual) : [];
+    this.#columns = returned.map((one) => this.#column(one));
+    this.#asker = index.on === "json" ? asker : { ...asker, hashFields: this.#hashFields(returned) };
   }
 
   *run(): Waiting<ReplyValue> {
@@ -107,14 +112,16 @@ export class SearchRun {
   *#findNearest({ field, vector, k, efSearch }: Knn): Waiting<number> {
     if (k === 0) return 0;
     const { offset, count, isDescending } = this.#given;
-    const keysOnly = this.#sortField === null && this.#columns.every(([, read]) => read === distanceOf);
+    const isOnlyDistance = this.#asker.hashFields !== "all" && this.#columns.every(([, read]) => read === distanceOf);
+    const keysOnly = this.#sortField === null && isOnlyDistance;
     const options = { index: this.#index.name, field, vector, k, efSearch, where: this.#where, keysOnly };
     const { clock } = this.#client.port;
     const deadlineMs = clock.monotonicMs() + BUILD_WAIT_MS;
     for (;;) {
       const found = yield* awaited<Nearest | EnvelopeError>((done) => nearest(this.#asker, options, done));
       if (!(found instanceof EnvelopeError)) {
-        const sorted = this.#sortField === null ? found.hits : sortedHits(found.hits, this.#sortField, isDescending);
+        const sorted =
+          this.#sortField === null ? found.hits : sortedHits(found.hits, this.#sortField, isDescending, this.#index.on);
         yield* this.#addAll((isDescending ? sorted.toReversed() : sorted).slice(offset, offset + count));
         return sorted.length;
       }
@@ -137,11 +144,19 @@ export class SearchRun {
   #add(hit: Hit): void {
     const { outputBytesMax } = this.#client.limits;
     this.byteCount += ITEM_BYTES + hit.key.length;
-    const fields = this.#columns.map(([name, read]) => {
-      const value = this.byteCount > outputBytesMax ? undefined : read(hit);
+    const { hashFields = [] } = this.#asker;
+    const hasFields = this.#given.hasContent && hashFields.length > 0;
+    const whole = { ...hit, fields: hasFields ? fieldsOfHit(hit.value) : null };
+    const fields: (readonly [Uint8Array | string, Uint8Array | string])[] = [];
+    const add = (name: Uint8Array | string, value: Uint8Array | string | undefined): void => {
       this.byteCount += ITEM_BYTES + name.length + (value?.length ?? 0);
-      return [name, value] as const;
-    });
+      if (value !== undefined) fields.push([name, value]);
+    };
+    for (const [name, read] of this.#columns) add(name, this.byteCount > outputBytesMax ? undefined : read(whole));
+    if (hashFields === "all") {
+      const taken = this.#columns.map(([name]) => hashFieldOf({ path: [name] }));
+      for (const [name, value] of whole.fields!) if (!taken.includes(name)) add(bytesOfString(name), value);
+    }
     if (this.byteCount > outputBytesMax)
       throw new EnvelopeError(
         "TOO_LARGE",
@@ -153,12 +168,29 @@ export class SearchRun {
   /** A name that is neither a field nor a path gives nothing, as in Redis. */
   #column({ source, name }: Returned): Column {
     if (source === this.#knn?.distanceName) return [name, distanceOf];
+    if (this.#index.on === "hash") {
+      const stored = this.#storedName(source);
+      return [name, ({ fields }) => fields?.get(stored)];
+    }
     if (source === "$") return [name, ({ value }) => value];
     const field = this.#index.fields.find((one) => one.name === source && !source.startsWith("$"));
     if (field !== undefined) return [name, ({ value }) => shown(documentOf(value)?.firstAt(field.path))];
     if (!source.startsWith("$")) return [name, () => undefined];
     const { segments } = parseQuery(source);
     return [name, ({ value }) => shown(firstMatch(value, segments))];
+  }
+
+  /** KNN sorts its hits here, so they carry the field of SORTBY. */
+  #hashFields(returned: readonly Returned[]): HitFields {
+    if (this.#given.hasContent && this.#given.returned === null) return "all";
+    const sources = returned.map(({ source }) => source).filter((source) => source !== this.#knn?.distanceName);
+    if (this.#sortField !== null) sources.push(this.#sortField.name);
+    return [...new Set(sources.map((source) => this.#storedName(source)))];
+  }
+
+  /** A name that the index does not have is that of a field of the hash. */
+  #storedName(name: string): string {
+    return hashFieldOf(this.#index.fields.find((one) => one.name === name) ?? { path: [name] });
   }
 
   #field(name: string, type: string | null): IndexField {
@@ -170,10 +202,21 @@ export class SearchRun {
 }
 
 /** Ascending. Documents without the field are where they come last in the wanted direction. */
-function sortedHits(hits: readonly Hit[], field: IndexField, isDescending: boolean): readonly Hit[] {
+function sortedHits(
+  hits: readonly Hit[],
+  field: IndexField,
+  isDescending: boolean,
+  on: IndexDefinition["on"],
+): readonly Hit[] {
   const order = [{ field, intervals: null, absent: isDescending ? MISSING : ABOVE_ALL }];
-  const placed = hits.map((hit) => ({ hit, place: sortedBy(order, isDescending, documentOf(hit.value)!)! }));
+  const placed = hits.map((hit) => ({ hit, place: sortedBy(order, isDescending, documentIn(hit, on))! }));
   return placed.sort((a, b) => Number(a.place > b.place) - Number(a.place < b.place)).map(({ hit }) => hit);
+}
+
+function documentIn({ value }: Hit, on: IndexDefinition["on"]): Document {
+  if (on === "json") return documentOf(value)!;
+  const fields = fieldsOfHit(value);
+  return new HashDocument({ get: (name) => (fields.has(name) ? byteString(fields.get(name)!) : null) });
 }
 
 /** Redis shows twelve digits. */

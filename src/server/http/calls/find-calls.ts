@@ -42,6 +42,6 @@ function jsonOf(options: object): string {
 
 /** The status of an index, with its definition parsed. */
 export function parsedIndex({ definition, ...status }: ReplyIndex) {
-  const { fields, unique, separate }: ShownDefinition = JSON.parse(definition);
-  return { ...status, fields: [...fields], unique, separate };
+  const { fields, unique, separate, on }: ShownDefinition = JSON.parse(definition);
+  return { ...status, fields: [...fields], unique, separate, ...(on && { on }) };
 }

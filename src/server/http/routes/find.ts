@@ -31,6 +31,7 @@ const INDEX = z
     fields: z.array(FIELD),
     unique: z.boolean(),
     separate: z.boolean().describe("Each field has entries of its own, as in an index of FT.CREATE."),
+    on: z.literal("hash").optional().describe("Present if FT.CREATE has made it for hashes."),
     prefixes: z.array(z.object(bytesFields("prefix"))),
     state: z.enum(["building", "ready", "failed"]),
     keysRead: z.int().describe("The keys that the build has read so far."),

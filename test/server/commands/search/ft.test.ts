@@ -107,7 +107,7 @@ describe.each([2, 3])("RESP%d", async (RESP) => {
 
   test.each([
     ["FT.CREATE items ON JSON SCHEMA $.a TAG", "Index already exists"],
-    ["FT.CREATE x SCHEMA a TAG", "ON HASH, the default, is not supported"],
+    ["FT.CREATE x ON LIST SCHEMA a TAG", "ON is followed by HASH or JSON"],
     ["FT.CREATE x ON JSON SCHEMA $.a GEO", '"$.a" has the type "GEO"'],
     ["FT.CREATE x ON JSON SCHEMA $..a TAG", "is no path"],
     ["FT.CREATE x ON JSON SCHEMA $.a TEXT PHONETIC dm:en", '"PHONETIC" of a field is not supported'],
