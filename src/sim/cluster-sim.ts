@@ -8,6 +8,7 @@
  *   - the logs hold every write once, in the order in which its connection sent it (see committed-writes.ts)
  *   - heads and proofs agree with the acknowledged writes (ledger-clients.ts, state-clients.ts, witness.ts)
  *   - queries agree with a model, and every replica's entries with its values (index-clients.ts, replica-entries.ts)
+ *   - collections agree with a model, queues lose nothing, and garbage is collected (collections/)
  *   - quorum buckets converge, lose nothing, and forget what was deleted (quorum-end.ts)
  *
  * and during the whole run:
@@ -24,6 +25,7 @@
 import { hasCommitRecords, openBank } from "./bank/bank.ts";
 import { openBranch } from "./bank/branch.ts";
 import type { ClusterRun } from "./cluster-run.ts";
+import { CollectionClients } from "./collections/collection-clients.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { Divergence } from "./faults/divergence.ts";
@@ -44,7 +46,7 @@ import { Chronicle } from "./clients/chronicle.ts";
 import { QuorumClients } from "./clients/quorum-clients.ts";
 import { QuorumEnd } from "./quorum-end.ts";
 import { RaftRules } from "./checks/raft-rules.ts";
-import { isAtRest } from "./faults/rest.ts";
+import { holds, isAtRest, isBuilding } from "./faults/rest.ts";
 import { Scheduler } from "./world/scheduler.ts";
 import { Schism } from "./faults/schism.ts";
 import {
@@ -114,6 +116,7 @@ class ClusterSim {
   readonly #tasks: Tasks;
   readonly #books: { readonly mergedCount: number };
   readonly #quorum: QuorumClients | null;
+  readonly #collections: CollectionClients | null = null;
   readonly #scenario: Scenario;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
@@ -134,7 +137,8 @@ class ClusterSim {
     const quorumClientCount = quorumClientCountOf(seed, scenario);
     const shape = shapeOf(random, scenario, quorumClientCount > 0);
     // A leader takes scripts only from followers whose clocks agree with its own.
-    this.#shape = weather === "scripts" ? { ...shape, hasExactClocks: true } : shape;
+    const isExact = weather === "scripts" || (weather === "collections" && seed % 2 === 0);
+    this.#shape = isExact ? { ...shape, hasExactClocks: true } : shape;
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
     const syncDelayMs = syncDelayOf(random, scenario);
     this.#scenario = scenario;
@@ -159,6 +163,7 @@ class ClusterSim {
     this.witness = new Witness(hasTurnover(scenario) ? 1 : this.#nodes.length);
     if (weather === "indexes") this.#tasks.start([new IndexClients(new Auditor(this.#tasks, this.witness)).setUp()]);
     if (weather === "scripts") openBranch(this.#tasks, this.#scheduler);
+    if (weather === "collections") this.#collections = new CollectionClients(this.#tasks, this.#scheduler, this.#nodes);
     if (hasProofs(seed, weather)) this.#startProofs();
     else if (scenario === "divergence")
       this.#tasks.start([this.#divergence.inPlainBucket(this.#tasks, random.pick(this.#nodes))]);
@@ -227,6 +232,8 @@ class ClusterSim {
     this.#violations.push(...wrong);
     this.#violations.push(...this.#rules.writes.judge(this.#history.keys()));
     this.#violations.push(...this.#rules.writes.findLost(this.#history.keys()));
+    if (this.#violations.length === 0) this.#collections?.judgePages(this.#pass);
+    this.#gatherViolations();
     if (this.#scenario === "clocks" && this.#violations.length === 0)
       this.#violations.push(...judgeLifetimes(this.#staying, this.#scheduler.random, this.#advance.bind(this)));
     if (this.#quorum !== null && this.#violations.length === 0) this.#judgeQuorum(this.#quorum);
@@ -234,8 +241,8 @@ class ClusterSim {
       seed: this.#seed,
       violations: this.#violations,
       fingerprint: this.#trace.fingerprint,
-      callCount: this.#history.callCount + (this.#quorum?.callCount ?? 0),
-      undecidedCount,
+      callCount: this.#history.callCount + (this.#quorum?.callCount ?? 0) + (this.#collections?.rounds.callCount ?? 0),
+      undecidedCount: undecidedCount + (this.#collections?.rounds.undecidedCount ?? 0),
       renewalCount: this.#history.renewalCount,
       restartCount: this.#nodes.reduce((sum, node) => sum + node.lifeCount - 1, 0),
       misfortuneCount: this.#misfortunes.count,
@@ -250,12 +257,15 @@ class ClusterSim {
   }
 
   #judgeQuorum(clients: QuorumClients): void {
-    const end = new QuorumEnd(this.#nodes, this.#scheduler, clients, this.#nemesis.calendar, (ms) => {
-      this.#advance(ms, () => false);
-      return this.#violations.length === 0;
-    });
+    const end = new QuorumEnd(this.#nodes, this.#scheduler, clients, this.#nemesis.calendar, this.#pass);
     this.#violations.push(...end.judge());
   }
+
+  /** Lets time pass. False after a violation. */
+  readonly #pass = (ms: number): boolean => {
+    this.#advance(ms, () => false);
+    return this.#violations.length === 0;
+  };
 
   /** Collects the violations of all observers, which end the run. */
   #gatherViolations(): void {
@@ -381,12 +391,4 @@ class ClusterSim {
     }
     this.#gatherViolations();
   }
-}
-
-function isBuilding({ coordinator }: SimNode): boolean {
-  return coordinator?.status.figures()["index_builds_unfinished"] !== 0;
-}
-
-function holds(node: SimNode, shard: number): boolean {
-  return (node.coordinator?.status.shards()[shard]?.appliedIndex ?? 0) > 0;
 }

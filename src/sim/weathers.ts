@@ -23,6 +23,7 @@
  *   moves      the same clients, while nodes also join, leave, and lose their disks and are removed by force
  *   indexes    indexes are built, queried and dropped while documents are written, under the faults of other weathers
  *   scripts    scripts run at the leader of a bucket in one shard (bank/branch.ts), under the faults of other weathers
+ *   collections  all five types, queues with blocking consumers, and garbage (collections/), under the same faults
  */
 import type { QuorumLimits } from "../core/levels.ts";
 
@@ -44,6 +45,7 @@ export const WEATHERS = [
   "moves",
   "indexes",
   "scripts",
+  "collections",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 

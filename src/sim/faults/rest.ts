@@ -45,3 +45,11 @@ function leaderOf(views: readonly (ShardStatus | undefined)[]): ShardStatus | un
   const leaders = views.filter((view) => view?.role === "leader");
   return leaders.sort((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
 }
+
+export function isBuilding({ coordinator }: SimNode): boolean {
+  return coordinator?.status.figures()["index_builds_unfinished"] !== 0;
+}
+
+export function holds(node: SimNode, shard: number): boolean {
+  return (node.coordinator?.status.shards()[shard]?.appliedIndex ?? 0) > 0;
+}

@@ -11,7 +11,7 @@ import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
-export type Scenario = "ordinary" | Exclude<Weather, "mixed" | "proofs" | "indexes" | "scripts">;
+export type Scenario = "ordinary" | Exclude<Weather, "mixed" | "proofs" | "indexes" | "scripts" | "collections">;
 
 /** Shares of the runs in mixed weather. */
 const SHARES: readonly (readonly [number, Scenario])[] = [
@@ -41,6 +41,9 @@ const INDEX_SHARES: typeof SHARES = [[0.5, "transfers"], [0.3, "rot"], [0.2, "me
 
 /** The weather `scripts` has more runs with leaders that do not know that they are deposed. */
 const SCRIPT_SHARES: typeof SHARES = [[0.5, "leases"], [0.3, "transfers"], ...SHARES];
+
+/** The weather `collections` has more runs with three shards, and with repairs. */
+const COLLECTION_SHARES: typeof SHARES = [[0.5, "transfers"], [0.4, "rot"], [0.1, "divergence"], ...SHARES];
 
 const PADDING_BYTES = 6000;
 /** Chance that a client opens sessions. */
@@ -123,6 +126,7 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
 /** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
 export function scenarioOf(weather: Weather, random: Random): Scenario {
   if (weather === "scripts") return random.weighted(SCRIPT_SHARES);
+  if (weather === "collections") return random.weighted(COLLECTION_SHARES);
   const scenario = random.weighted(weather === "proofs" ? PROOF_SHARES : weather === "indexes" ? INDEX_SHARES : SHARES);
   return weather === "mixed" || weather === "proofs" || weather === "indexes" ? scenario : weather;
 }
@@ -233,7 +237,9 @@ export function hasProofs(seed: number, weather: Weather): boolean {
 
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
-  return ["proofs", "quorum", "moves", "indexes", "scripts"].includes(weather) ? 1 : random.between(3, 6);
+  return ["proofs", "quorum", "moves", "indexes", "scripts", "collections"].includes(weather)
+    ? 1
+    : random.between(3, 6);
 }
 
 export function syncDelayOf(random: Random, scenario: Scenario): Range {

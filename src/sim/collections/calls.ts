@@ -1,0 +1,190 @@
+/** Sends commands on collections in every way that a client has, and flattens their replies as the model does. */
+import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
+import { retryOf } from "../../core/errors.ts";
+import { keyPositions } from "../../keys/collections/command.ts";
+import { COLLECTION_COMMANDS, isWrite, nameOf } from "../../keys/collections/commands.ts";
+import { runWithout } from "../../cluster/waits/waiter-calls.ts";
+import { logTypeOf } from "../../keys/collections/writes.ts";
+import { finishQuery } from "../../keys/query.ts";
+import { encodeArgs } from "../../record/collections/call-format.ts";
+import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
+import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
+import type { ErrorResult, Result } from "../../record/result.ts";
+import type { TransactionOperation } from "../../record/transaction-format.ts";
+import { waiterOf } from "../../cluster/api/request.ts";
+import { pipeline } from "../bank/script-requests.ts";
+import { type Request, transact, write, writing } from "../requests.ts";
+import type { Task, Tasks } from "../tasks.ts";
+import { type Command, REFUSED } from "./model.ts";
+
+const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
+const GENERIC: Readonly<Record<string, CommandType>> = {
+  del: CommandType.delete,
+  rename: CommandType.rename,
+  copy: CommandType.copy,
+};
+const ONCE_TRIES = 4;
+const SESSION_MS = 600_000;
+const TRANSACTION_MS = 1000;
+
+/** The reply of a command that has exceeded a limit, and so has changed nothing. */
+export const SKIPPED = "-";
+
+/** Its arguments are commands, each after its number of words. */
+const SCRIPT = `
+  local function flatten(reply, words)
+    if type(reply) ~= 'table' then words[#words + 1] = reply or nil
+    elseif reply.err or reply.ok then words[1] = reply.ok or '!' .. reply.err
+    else for _, item in ipairs(reply) do flatten(item, words) end end
+    return words
+  end
+  local replies, at = {}, 1
+  while ARGV[at] do
+    replies[#replies + 1] = table.concat(flatten(redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])), {}), ' ')
+    at = at + ARGV[at] + 1
+  end
+  return table.concat(replies, '|')`;
+/** The errors of commands that the model knows. A script sees only their texts. */
+const EXPECTED_ERROR = /no such key|index out of range|equal or smaller|NOGROUP|BUSYGROUP/;
+const LIMIT_ERROR = /longest value|too large|too long/;
+const MISMATCH = /do not match its head|could not be read/;
+
+/** A reply for each command, or whether the commands may have been executed. */
+export type Replies = readonly string[] | "refused" | "unknown";
+
+export class Caller {
+  readonly #tasks: Tasks;
+  #once: Once | null = null;
+
+  constructor(tasks: Tasks) {
+    this.#tasks = tasks;
+  }
+
+  /** Runs the commands atomically, in a random way. Each tilde is sent as `padding`. */
+  *send(bucket: string, commands: readonly Command[], padding = "~"): Task<Replies> {
+    const { random } = this.#tasks;
+    const padded = commands.map((command) => command.map((word) => word.replaceAll("~", padding)));
+    const way = random.fraction();
+    let answer: Result;
+    if (way < 0.3) answer = scriptResults(yield script(bucket, padded));
+    else if (way < 0.38) answer = yield interactive(bucket, padded);
+    else if (way < 0.6 && !commands.every(isRead)) return yield* this.#sendOnce(bucket, padded, padding);
+    else answer = yield direct(bucket, padded, undefined, random.chance(0.3));
+    return this.#repliesOf(commands, answer, padding);
+  }
+
+  /** Repeats the commands until they are answered. */
+  *insist(bucket: string, commands: readonly Command[], padding = "~"): Task<readonly string[]> {
+    for (;;) {
+      const replies = yield* this.send(bucket, commands, padding);
+      if (typeof replies !== "string") return replies;
+    }
+  }
+
+  *#sendOnce(bucket: string, commands: readonly Command[], padding: string): Task<Replies> {
+    if (this.#once === null) {
+      const opened = yield (node, waiter) => node.clients.openSession("", SESSION_MS, waiter, 0);
+      if (opened.kind !== "integer") return "refused";
+      this.#once = { session: Number(opened.value), sequence: 0 };
+    }
+    this.#once = { ...this.#once, sequence: this.#once.sequence + 1 };
+    for (let tries = 0; tries < ONCE_TRIES; tries++) {
+      const answer = yield direct(bucket, commands, this.#once, false);
+      const replies = this.#repliesOf(commands, answer, padding);
+      if (typeof replies !== "string" || (tries === 0 && replies === "refused")) return replies;
+      if (answer.kind === "error" && answer.code === "SESSION_GONE") break;
+    }
+    this.#once = null;
+    return "unknown";
+  }
+
+  #repliesOf(commands: readonly Command[], answer: Result, padding: string): Replies {
+    const results = answer.kind === "results" ? answer.results : commands.map(() => answer);
+    const errors = results.filter((one) => one.kind === "error").filter(({ message }) => !EXPECTED_ERROR.test(message));
+    const mismatch = errors.find(({ message }) => MISMATCH.test(message));
+    if (mismatch !== undefined) this.#tasks.violations.push(`${commands.map(([name]) => name)}: ${mismatch.message}`);
+    if (answer.kind === "error" && errors.length > 0) return isUnknown(answer) ? "unknown" : "refused";
+    if (errors.some(({ code }) => code !== "TOO_LARGE")) return "unknown";
+    return results.map((result, at) => {
+      if (result.kind === "error" && result.code === "TOO_LARGE") return SKIPPED;
+      if (commands[at]![0]! in GENERIC) return "";
+      return result.kind === "reply" ? wordsOf(result.reply).join(" ").replaceAll(padding, "~") : REFUSED;
+    });
+  }
+}
+
+/** A damaged leader refuses a command that the other replicas execute. */
+export function isUnknown({ code }: ErrorResult): boolean {
+  return retryOf(code) === "unknown" || code === "CORRUPTION";
+}
+
+export function isRead([name]: Command): boolean {
+  return ROWS.has(name!) && !isWrite(ROWS.get(name!)!);
+}
+
+export function wordsOf(reply: Reply): string[] {
+  if (typeof reply !== "object") return [String(reply)];
+  return reply === null ? [] : (isFormed(reply) ? reply.items : reply).flatMap(wordsOf);
+}
+
+function operationOf(args: Command): TransactionOperation {
+  const row = ROWS.get(args[0]!);
+  if (row === undefined) return writing(GENERIC[args[0]!]!, bytesOfString(args[1]!), bytesOfString(args[2] ?? ""));
+  const positions = keyPositions(row, args);
+  const [key, call] = [bytesOfString(args[positions[0]!]!), encodeArgs(row.number, args).slice()];
+  if (isWrite(row)) return writing(logTypeOf(row, positions.length), key, call);
+  return { kind: "read", key, metadataOnly: false, query: call };
+}
+
+/** A single command on one key is sent alone, and anything else like MULTI. */
+function direct(bucket: string, commands: readonly Command[], once: Once | undefined, mayFollow: boolean): Request {
+  const [args, operations] = [commands[0]!, commands.map(operationOf)];
+  const [operation, row] = [operations[0]!, ROWS.get(args[0]!)];
+  const options = { once, isVersioned: false };
+  if (commands.length > 1 || row === undefined || keyPositions(row, args).length > 1)
+    return transact(bucket, { conditions: [], operations }, options);
+  if (operation.kind === "write") return write(bucket, operation, options);
+  const query = { encoded: operation.query!, run: (value: Uint8Array | null) => runWithout(args, value) };
+  return (node, waiter, tag, ordering) => {
+    const ref = node.buckets.ref(bucket);
+    const finish = waiterOf((result) => waiter.resolve(tag, finishQuery(query, result)));
+    node.clients.setReadMode(ordering, mayFollow ? "follower" : "linearizable", 0);
+    node.keysOf(ref).read(ordering, ref, rangeOf(operation.key), false, finish, 0, query.encoded);
+    node.clients.executeReads();
+  };
+}
+
+function interactive(bucket: string, commands: readonly Command[]): Request {
+  return (node, waiter) => {
+    const transaction = node.interactive.begin({ timeoutMs: TRANSACTION_MS, owner: "", mayLock: () => true });
+    const results: Result[] = [];
+    transaction.start(() => undefined);
+    for (const command of commands) {
+      transaction.execute(bucket, [{ conditions: [], operations: [operationOf(command)] }], 1 << 20, (groups) => {
+        const group = groups.kind === "results" ? groups.results[0]! : groups;
+        results.push(group.kind === "results" ? group.results[0]! : group);
+      });
+    }
+    transaction.commit(undefined, (end) =>
+      waiter.resolve(0, end.kind === "error" ? end : { kind: "results", results }),
+    );
+  };
+}
+
+function script(bucket: string, commands: readonly Command[]): Request {
+  const args = commands.flatMap(([name, ...rest]) => [String(1 + rest.length), name!.split("|")[0]!, ...rest]);
+  return pipeline([{ source: SCRIPT, bucket, keys: [], args }]);
+}
+
+/** Gives the answer of a script the form of a transaction's. */
+function scriptResults(answer: Result): Result {
+  const result = answer.kind === "results" ? answer.results[0]! : answer;
+  if (result.kind !== "bytes") return result;
+  const [header, body] = byteString(result.bytes).split("\r\n");
+  if (body === "" && header![0] === "-") return { kind: "error", code: "UNKNOWN_OUTCOME", message: header! };
+  const resultOf = (reply: string): Result =>
+    reply[0] === REFUSED
+      ? { kind: "error", code: LIMIT_ERROR.test(reply) ? "TOO_LARGE" : "INVALID_ARGUMENT", message: reply }
+      : { kind: "reply", reply };
+  return { kind: "results", results: body!.split("|").map(resultOf) };
+}

@@ -1,0 +1,129 @@
+/**
+ * The clients of the weather `collections`: teams that share collections (rounds.ts), producers with their waiters
+ * (queues.ts), and one that leaves garbage. They use a spread bucket and a single one.
+ *
+ * At any time, every head in a replica must reach its pages. After the faults, all replicas must have the same heads
+ * and pages, and the collector must free all other pages.
+ */
+import { ownedResult } from "../../cluster/commit/read-results.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { OK } from "../../record/result.ts";
+import { startScripts } from "../bank/script-requests.ts";
+import { atNode, write, writing } from "../requests.ts";
+import type { SimNode } from "../sim-node.ts";
+import type { Pace, Task, Tasks } from "../tasks.ts";
+import type { Scheduler } from "../world/scheduler.ts";
+import { Caller } from "./calls.ts";
+import { Queues } from "./queues.ts";
+import { type Survey, surveyPages } from "./replica-pages.ts";
+import { Rounds } from "./rounds.ts";
+
+const [SPREAD, SINGLE] = ["heaps", "heap"];
+const BUCKETS = [SPREAD, SINGLE];
+const TEAMS = [0, 0, 0, 1, 1, 1];
+const PRODUCER_COUNT = 3;
+const SURVEY_MS = 300;
+const COLLECTION_MS = 30_000;
+const LITTER_PADDING = "~".repeat(900);
+
+export class CollectionClients {
+  readonly rounds: Rounds;
+  readonly #queues: Queues;
+  readonly #tasks: Tasks;
+  readonly #nodes: readonly SimNode[];
+  readonly #pace: Pace;
+
+  constructor(tasks: Tasks, scheduler: Scheduler, nodes: readonly SimNode[]) {
+    this.#tasks = tasks;
+    this.#nodes = nodes;
+    this.rounds = new Rounds(tasks, BUCKETS);
+    this.#queues = new Queues(tasks, BUCKETS, (node) => nodes.some(({ coordinator }) => coordinator === node));
+    this.#pace = {
+      giveUpMs: 700,
+      delayMs: (node, previous) => {
+        if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process);
+        return tasks.random.fraction() * (previous.kind === "error" ? 60 : tasks.isClosing ? 2 : 20);
+      },
+      deliver: (result, resume) => {
+        const owned = ownedResult(result);
+        scheduler.schedule(0, null, () => resume(owned));
+      },
+    };
+    tasks.start([this.#setUp()]);
+  }
+
+  *#setUp(): Task {
+    for (const bucket of BUCKETS) {
+      for (let isOpen = false; !isOpen; ) {
+        const settings = bucket === SINGLE ? ({ placement: "single" } as const) : {};
+        const result = yield (node, waiter) => node.buckets.create(bucket, settings, waiter, 0);
+        isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
+      }
+    }
+    const players = TEAMS.map((team) => this.rounds.client(team));
+    const producers = Array.from({ length: PRODUCER_COUNT }, () => this.#queues.producer());
+    const tasks = [...thenOnce(players, this.rounds.judge()), ...thenOnce(producers, this.#queues.judge())];
+    this.#tasks.start([...tasks, this.#litter()], this.#pace);
+    this.#tasks.start([this.#inspect()], { ...this.#pace, delayMs: () => SURVEY_MS });
+  }
+
+  /** Fills lists, and lets them expire, overwrites or renames them. Some are saved just before their expiry. */
+  *#litter(): Task {
+    const { random } = this.#tasks;
+    const caller = new Caller(this.#tasks);
+    const someKey = (): string => `litter${random.below(4)}`;
+    for (let count = 0; !this.#tasks.isClosing; count++) {
+      const [key, lifeMs] = [someKey(), random.between(1, 60)];
+      const expire = (ms: number) =>
+        atNode((node) => write(SPREAD, writing(CommandType.expire, utf8(key), undefined, ms && node.wallMs() + ms)));
+      yield* caller.send(SPREAD, [["rpush", key, "~", "~", "~", "~", "~"]], LITTER_PADDING);
+      if (random.chance(0.2)) yield* caller.send(SPREAD, [["rename", key, someKey()]]);
+      else if (random.chance(0.2)) yield write(SPREAD, writing(CommandType.put, utf8(key), utf8(`litter ${count}`)));
+      yield expire(lifeMs);
+      if (random.chance(0.5)) yield expire(random.pick([lifeMs, 1000, 86_400_000_000]));
+    }
+  }
+
+  *#inspect(): Task {
+    while (!this.#tasks.isClosing) {
+      yield (_, waiter) => waiter.resolve(0, OK);
+      this.#surveys(this.#tasks.random.pick(this.#nodes));
+    }
+  }
+
+  /** By shard. Null if the node has no replica, or cannot read it now. A fault becomes a violation. */
+  #surveys(node: SimNode): (Survey | null)[] {
+    const { coordinator } = node;
+    if (coordinator === null) return [];
+    const ids = coordinator.buckets.list().flatMap(({ name, id }) => (BUCKETS.includes(name) ? [id] : []));
+    return coordinator.status.shards().map(({ shard, appliedIndex }) => {
+      const survey = appliedIndex === 0 ? null : node.read(shard, (reader) => surveyPages(reader, ids));
+      if (survey?.fault) this.#tasks.violations.push(`in shard ${shard} of ${node.name}, ${survey.fault}`);
+      return survey;
+    });
+  }
+
+  /** Call it when the cluster is at rest. `advance` lets time pass, and returns false after a violation. */
+  judgePages(advance: (ms: number) => boolean): void {
+    const { violations } = this.#tasks;
+    for (let ms = 0; ; ms += SURVEY_MS) {
+      const all = this.#nodes.filter(({ isRetired }) => !isRetired).map((node) => this.#surveys(node));
+      const isClean = all.flat().every((survey) => !survey?.garbageCount);
+      const differs = (survey: Survey | null, shard: number): boolean =>
+        survey !== null && all.some((other) => (other[shard] ?? survey).checksum !== survey.checksum);
+      if (all.some((surveys) => surveys.some(differs))) violations.push("replicas have different heads or pages");
+      else if (!isClean && ms > COLLECTION_MS) violations.push(`garbage is not collected: ${JSON.stringify(all)}`);
+      if (!advance(isClean ? 0 : SURVEY_MS) || isClean) return;
+    }
+  }
+}
+
+/** The task that ends last continues with `last`. */
+function thenOnce(tasks: readonly Task[], last: Task): Task[] {
+  let openCount = tasks.length;
+  return tasks.map(function* (task): Task {
+    yield* task;
+    if (--openCount === 0) yield* last;
+  });
+}

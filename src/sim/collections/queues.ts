@@ -1,0 +1,200 @@
+/**
+ * Producers and blocking consumers. A queue gets a few elements and a few waiters and is then left alone, so that no
+ * later write hides a lost wake-up, and an unknown outcome excuses only one element of its own queue.
+ *
+ *   - no element is delivered twice, or delivered and still there, or there although its push was refused
+ *   - no more acknowledged elements are missing than pops had an unknown outcome
+ *   - a waiter moves at most one element, and none unless it says so
+ *   - after the faults, no waiter sleeps beside an element
+ */
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import { TIMED_OUT, type WaitingCall } from "../../cluster/waits/waits.ts";
+import { OK, type Result } from "../../record/result.ts";
+import type { Request } from "../requests.ts";
+import type { Task, Tasks } from "../tasks.ts";
+import { Caller, isUnknown, SKIPPED, wordsOf } from "./calls.ts";
+import type { Command } from "./model.ts";
+
+/** The time that a waiter has to take an element after the faults. */
+const PATIENCE_MS = 10_000;
+/** Each producer uses so many queues after the faults, where no election wakes their waiters. */
+const CALM_QUEUE_COUNT = 2;
+
+/** In these commands K is the key, E the element, N a number that rises, W the waiter, and T and M its timeout. */
+interface QueueType {
+  readonly open?: string;
+  readonly push: string;
+  readonly pops: readonly string[];
+  readonly read: readonly string[];
+}
+
+const LIST = { push: "rpush K E", read: ["lrange K 0 -1"] };
+const MOVING = { ...LIST, pops: ["blmove K {K}W left right T", "brpoplpush K W T"] };
+const TYPES: readonly QueueType[] = [
+  { ...LIST, pops: ["blpop K T", "brpop W K T", "blmpop T 2 K W left"] },
+  MOVING,
+  { push: "zadd K N E", pops: ["bzpopmin K T", "bzmpop T 2 W K max"], read: ["zrange K 0 -1"] },
+  {
+    open: "xgroup|create create K g 0 mkstream",
+    push: "xadd K * f E",
+    pops: ["xreadgroup group g W count 1 block M streams K >"],
+    read: ["xrange K - +", "xpending K g - + 99"],
+  },
+];
+
+interface Waiter {
+  readonly args: Command;
+  started: { readonly node: Coordinator; readonly call: WaitingCall } | null;
+  /** The simulator learns it even if a client would have given up. */
+  result: Result | null;
+}
+
+interface Queue {
+  readonly bucket: string;
+  readonly key: string;
+  readonly type: QueueType;
+  readonly padding: string;
+  /** The elements that may have been pushed, and whether that was acknowledged. */
+  readonly pushed: Map<string, boolean>;
+  readonly waiters: Waiter[];
+}
+
+export class Queues {
+  readonly #tasks: Tasks;
+  readonly #buckets: readonly string[];
+  readonly #isRunning: (node: Coordinator) => boolean;
+  readonly #queues: Queue[] = [];
+  #count = 0;
+  #isOver = false;
+
+  constructor(tasks: Tasks, buckets: readonly string[], isRunning: (node: Coordinator) => boolean) {
+    this.#tasks = tasks;
+    this.#buckets = buckets;
+    this.#isRunning = isRunning;
+  }
+
+  *producer(): Task {
+    const { random } = this.#tasks;
+    const caller = new Caller(this.#tasks);
+    for (let left = CALM_QUEUE_COUNT; left > 0; left -= Number(this.#tasks.isClosing)) {
+      const [bucket, type, padding] = [
+        random.pick(this.#buckets),
+        random.pick(TYPES),
+        "~".repeat(random.pick([1, 1500])),
+      ];
+      const queue: Queue = { bucket, key: `q${++this.#count}`, type, padding, pushed: new Map(), waiters: [] };
+      if (type.open !== undefined) yield* caller.insist(bucket, [this.#command(type.open, queue)]);
+      this.#queues.push(queue);
+      for (let step = random.between(2, 9); step > 0; step--) {
+        const leaving = random.chance(0.1) ? random.pickIfAny(queue.waiters) : undefined;
+        if (leaving !== undefined) yield stopping(leaving);
+        else if (random.chance(0.6)) yield this.#waiting(queue);
+        else yield* this.#push(caller, queue);
+      }
+    }
+  }
+
+  /** Run it after the producers. */
+  *judge(): Task {
+    const caller = new Caller(this.#tasks);
+    this.#isOver = true;
+    for (const queue of this.#queues) {
+      const fault = (yield* this.#dismiss(caller, queue)) ?? (yield* this.#account(caller, queue));
+      if (fault === null) continue;
+      const waiters = queue.waiters.map(({ args, result }) => `\n  ${args.join(" ")} → ${JSON.stringify(result)}`);
+      this.#tasks.violations.push(`in ${queue.bucket}/${queue.key}, ${fault}${waiters.join("").replace(/~+/g, "~")}`);
+    }
+  }
+
+  #command(template: string, { key }: Queue, timeoutMs = 0): Command {
+    const N = ++this.#count;
+    const words = { K: key, N, E: `e${N}~`, W: `w${N}`, T: timeoutMs / 1000, M: timeoutMs };
+    return template.replace(/[A-Z]/g, (letter) => String(words[letter as keyof typeof words])).split(" ");
+  }
+
+  /** Some pushes are part of a transaction over shards. */
+  *#push(caller: Caller, queue: Queue): Task {
+    const { random } = this.#tasks;
+    const pushes = Array.from({ length: random.pick([1, 1, 2, 3]) }, () => this.#command(queue.type.push, queue));
+    const others = random.chance(0.2) ? [this.#command("sadd W N", queue)] : [];
+    const replies = yield* caller.send(queue.bucket, [...pushes, ...others], queue.padding);
+    for (const [at, push] of pushes.entries())
+      if (replies !== "refused" && replies[at] !== SKIPPED) queue.pushed.set(push.at(-1)!, replies !== "unknown");
+  }
+
+  /** The request is answered at once, and leaves a waiter at its node. */
+  #waiting(queue: Queue): Request {
+    const { random } = this.#tasks;
+    const args = this.#command(random.pick(queue.type.pops), queue, random.chance(0.7) ? 0 : random.between(1, 200));
+    return (node, answer, tag, ordering) => {
+      const call = this.#isOver ? null : node.waits.prepare({ ordering, bucket: node.buckets.ref(queue.bucket), args });
+      const waiter: Waiter = { args, started: call && { node, call }, result: null };
+      const ended = (result: Result): void => {
+        if (waiter.result !== null) this.#tasks.violations.push(`${args.join(" ")} has ended twice`);
+        waiter.result = result;
+      };
+      if (call !== null) queue.waiters.push(waiter);
+      call?.start({ blocked: () => undefined, ended });
+      answer.resolve(tag, OK);
+    };
+  }
+
+  /** Lets the waiters take what they can, and then stops the others. */
+  *#dismiss(caller: Caller, queue: Queue): Task<string | null> {
+    const isAsleep = ({ started, result }: Waiter): boolean => result === null && this.#isRunning(started!.node);
+    for (let sinceMs: number | null = null; queue.waiters.some(isAsleep); ) {
+      const [element] = yield* elementsLeft(
+        caller,
+        queue,
+        queue.type.read.map((line) => this.#command(line, queue)),
+      );
+      sinceMs ??= this.#tasks.nowMs;
+      if (element === undefined) break;
+      if (this.#tasks.nowMs > sinceMs + PATIENCE_MS) return `a waiter sleeps beside ${element}`;
+    }
+    for (const waiter of queue.waiters) while (isAsleep(waiter)) yield stopping(waiter);
+    return null;
+  }
+
+  *#account(caller: Caller, queue: Queue): Task<string | null> {
+    const { bucket, type, padding, pushed, waiters } = queue;
+    const found = yield* elementsLeft(
+      caller,
+      queue,
+      type.read.map((line) => this.#command(line, queue)),
+    );
+    let unknownCount = 0;
+    for (const { args, result } of waiters) {
+      const isOpen = result === null || (result.kind === "error" && isUnknown(result));
+      const told = result?.kind === "reply" ? elementsIn(wordsOf(result.reply).join(" ").replaceAll(padding, "~")) : [];
+      const [moved] = type === MOVING ? yield* caller.insist(bucket, [["lrange", args[2]!, "0", "-1"]], padding) : [];
+      const taken = moved === undefined ? told : elementsIn(moved);
+      if (taken.length > 1 || (!isOpen && String(taken) !== String(told))) return `${args.join(" ")} took [${taken}]`;
+      found.push(...taken.filter((element) => !isOpen || !found.includes(element)));
+      if (isOpen && taken.length === 0) unknownCount += 1;
+    }
+    const wrong = found.find((element, at) => !pushed.has(element) || found.indexOf(element) !== at);
+    if (wrong !== undefined) return `${wrong} ${pushed.has(wrong) ? "exists twice" : "was never pushed"}`;
+    const lost = [...pushed.keys()].filter((element) => pushed.get(element) && !found.includes(element));
+    return lost.length > unknownCount ? `${lost} got lost, but ${unknownCount} pops had an unknown outcome` : null;
+  }
+}
+
+/** Like CLIENT UNBLOCK, it works only if it reaches the waiter's node. */
+function stopping(waiter: Waiter): Request {
+  return (node, answer, tag) => {
+    if (waiter.result === null && waiter.started?.node === node) waiter.started.call.stop(TIMED_OUT);
+    answer.resolve(tag, OK);
+  };
+}
+
+/** The entries of a stream stay, but those that were delivered are pending. */
+function* elementsLeft(caller: Caller, { bucket, padding }: Queue, reads: readonly Command[]): Task<string[]> {
+  const [all, pending] = yield* caller.insist(bucket, reads, padding);
+  const delivered = pending?.split(" ") ?? [];
+  return elementsIn(all!.replace(/(\S+) f \S+/g, (entry, id) => (delivered.includes(id) ? "" : entry)));
+}
+
+function elementsIn(reply: string): string[] {
+  return reply.match(/\be\d+~/g) ?? [];
+}

@@ -1,0 +1,153 @@
+/**
+ * Clients that share a few collections of one type, and whose history must be linearizable under the model. They
+ * change to new keys from time to time, because the search for an order grows with every unknown outcome.
+ */
+import { checkLinearizable, type Model, type Operation } from "../checks/linearizability.ts";
+import type { Task, Tasks } from "../tasks.ts";
+import { Caller, isRead, SKIPPED } from "./calls.ts";
+import { areSameReplies, type Command, execute, type Kind, type State } from "./model.ts";
+import { type Dice, growing, KINDS, randomCommand, wholeReads } from "./random-commands.ts";
+
+const CALLS_MAX = 70;
+const UNKNOWN_MAX = 3;
+const STEPS_MAX = 30_000;
+const PADDINGS = [1, 100, 300, 300, 400];
+/** A list needs 240 leaves for a second level of pages. Only then does a trim leave trash. */
+const TALL = { paddingBytes: 510, count: 20, callCount: 14 };
+
+type Call = Operation<readonly Command[], readonly string[]>;
+
+interface Round {
+  readonly bucket: string;
+  readonly kind: Kind;
+  readonly keys: readonly string[];
+  readonly padding: string;
+  readonly calls: Call[];
+  /** So many more calls fill the first key. */
+  fillCount: number;
+}
+
+const MODEL: Model<State, readonly Command[], readonly string[]> = {
+  initial: {},
+  step(before, commands, replies) {
+    let state = before;
+    for (const [at, command] of commands.entries()) {
+      if (replies?.[at] === SKIPPED) continue;
+      const after = execute(state, command);
+      if (replies !== null && !areSameReplies(command, after.reply, replies[at]!)) return undefined;
+      state = after.state;
+    }
+    return state;
+  },
+  describe: (state) => JSON.stringify(state),
+  isRead: (commands) => commands.every(isRead),
+};
+
+export class Rounds {
+  undecidedCount = 0;
+  readonly #tasks: Tasks;
+  readonly #buckets: readonly string[];
+  readonly #rounds: Round[] = [];
+  /** The present round of each team of clients. */
+  readonly #present: Round[] = [];
+  #ticks = 0;
+
+  constructor(tasks: Tasks, buckets: readonly string[]) {
+    this.#tasks = tasks;
+    this.#buckets = buckets;
+  }
+
+  get callCount(): number {
+    return this.#rounds.reduce((sum, { calls }) => sum + calls.length, 0);
+  }
+
+  *client(team: number): Task {
+    const { random } = this.#tasks;
+    const caller = new Caller(this.#tasks);
+    while (!this.#tasks.isClosing) {
+      const round = this.#roundOf(team);
+      const isFilling = round.fillCount-- > 0;
+      const [length, isReading] = [random.pick([1, 1, 1, 2, 3]), random.chance(0.25)];
+      const next = (): Command => randomCommand(round.kind, this.#dice(round, length), isReading);
+      const fill = (): Command => growing(round.kind, this.#dice(round, 0));
+      yield* this.#call(caller, round, isFilling ? [fill()] : Array.from({ length }, next));
+    }
+  }
+
+  /** Reads all keys once more, and judges the histories. Run it after the clients. */
+  *judge(): Task {
+    const caller = new Caller(this.#tasks);
+    for (const round of this.#rounds) {
+      for (const command of round.keys.flatMap((key) => wholeReads(round.kind, key)))
+        while (!(yield* this.#call(caller, round, [command])));
+      let verdict = checkLinearizable(MODEL, round.calls, [], STEPS_MAX);
+      if (verdict === "not linearizable") verdict = checkLinearizable(MODEL, round.calls.flatMap(apart), [], STEPS_MAX);
+      if (verdict === "undecided") this.undecidedCount += 1;
+      if (verdict === "not linearizable")
+        this.#tasks.violations.push(`${round.bucket}/${round.keys} are not linearizable:\n${describe(shortened(round.calls))}`);
+    }
+  }
+
+  /** False if the call was not answered. */
+  *#call(caller: Caller, { bucket, padding, calls }: Round, input: readonly Command[]): Task<boolean> {
+    const calledAt = ++this.#ticks;
+    const output = yield* caller.send(bucket, input, padding);
+    if (typeof output !== "string") calls.push({ input, calledAt, outcome: { output, returnedAt: ++this.#ticks } });
+    else if (output === "unknown" && !MODEL.isRead(input)) calls.push({ input, calledAt, outcome: null });
+    return typeof output !== "string";
+  }
+
+  #roundOf(team: number): Round {
+    const { random } = this.#tasks;
+    const calls = this.#present[team]?.calls;
+    const unknownCount = calls?.filter(({ outcome }) => outcome === null).length ?? UNKNOWN_MAX;
+    if (unknownCount < UNKNOWN_MAX && calls!.length < CALLS_MAX) return this.#present[team]!;
+    const [number, kind] = [this.#rounds.length, random.pick(KINDS)];
+    const isTall = kind === "list" && random.chance(0.4);
+    const round = {
+      bucket: random.pick(this.#buckets),
+      kind,
+      keys: [`{${number}}a`, `{${number}}b`, `${number}c`].slice(random.below(2)),
+      padding: "~".repeat(isTall ? TALL.paddingBytes : random.pick(PADDINGS)),
+      calls: [],
+      fillCount: isTall ? TALL.callCount : random.below(8),
+    };
+    this.#rounds.push(round);
+    this.#present[team] = round;
+    return round;
+  }
+
+  /** `length` is the number of commands in the call, or 0 for one that fills the first key. */
+  #dice({ keys, padding }: Round, length: number): Dice {
+    const { random } = this.#tasks;
+    const key = length === 0 || random.chance(0.4) ? keys[0]! : random.pick(keys);
+    const filling = padding.length === TALL.paddingBytes ? TALL.count : 10;
+    const count = length === 0 ? filling : random.between(1, length === 1 ? 8 : 2);
+    return { random, key, other: random.pick(keys.filter((one) => one !== key)), count, tick: () => ++this.#ticks };
+  }
+}
+
+/** Any command of an unanswered transaction may have exceeded a limit, while the others were executed. */
+function apart(call: Call): Call[] {
+  return call.outcome !== null ? [call] : call.input.map((command) => ({ ...call, input: [command] }));
+}
+
+/** The history up to the first answer that is impossible. Calls that were open then have an unknown outcome. */
+function shortened(calls: readonly Call[]): readonly Call[] {
+  for (const { outcome: last } of calls) {
+    const endAt = last?.returnedAt ?? 0;
+    const start = calls
+      .filter(({ calledAt }) => calledAt < endAt)
+      .map((call) => ((call.outcome?.returnedAt ?? 0) > endAt ? { ...call, outcome: null } : call));
+    if (checkLinearizable(MODEL, start.flatMap(apart), [], STEPS_MAX) === "not linearizable") return start;
+  }
+  return calls;
+}
+
+function describe(calls: readonly Call[]): string {
+  const lines = calls.map(({ input, calledAt, outcome }) => {
+    const end = outcome === null ? "unknown" : `${outcome.output!.join("; ")} @${outcome.returnedAt}`;
+    return `  @${calledAt} ${input.map((command) => command.join(" ")).join("; ")} → ${end}`;
+  });
+  return lines.join("\n");
+}
