@@ -54,6 +54,7 @@ const ARROWS: Record<string, readonly string[]> = {
   "verify.ts": ["proofs"],
   "client.ts": ["client"],
   sim: [
+    "keys",
     "indexing",
     "proofs",
     "core",

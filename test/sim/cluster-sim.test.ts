@@ -40,6 +40,12 @@ test("transactions that share a commit break no promise", async () => {
   expect(result.mergedCount).toBeGreaterThan(0);
 });
 
+test("collections agree with their model, and their queues lose nothing", async () => {
+  const run = await runClusterSim(8, "collections");
+  expect(run.violations).toEqual([]);
+  expect(run.callCount).toBeGreaterThan(100);
+});
+
 test("a bucket that is emptied again and again while leaders change keeps the order of every connection", async () => {
   const result = await runSeeds("renewals", RENEWALS_SEED_COUNT);
   expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);

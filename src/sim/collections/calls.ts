@@ -52,7 +52,7 @@ const MISMATCH = /do not match its head|could not be read/;
 /** A reply for each command, or whether the commands may have been executed. */
 export type Replies = readonly string[] | "refused" | "unknown";
 
-export class Caller {
+export class CommandSender {
   readonly #tasks: Tasks;
   #once: Once | null = null;
 

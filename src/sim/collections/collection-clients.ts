@@ -14,10 +14,10 @@ import { atNode, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
-import { Caller } from "./calls.ts";
+import { CommandSender } from "./calls.ts";
 import { Queues } from "./queues.ts";
 import { type Survey, surveyPages } from "./replica-pages.ts";
-import { Rounds } from "./rounds.ts";
+import { SharedCollections } from "./rounds.ts";
 
 const [SPREAD, SINGLE] = ["heaps", "heap"];
 const BUCKETS = [SPREAD, SINGLE];
@@ -28,7 +28,7 @@ const COLLECTION_MS = 30_000;
 const LITTER_PADDING = "~".repeat(900);
 
 export class CollectionClients {
-  readonly rounds: Rounds;
+  readonly rounds: SharedCollections;
   readonly #queues: Queues;
   readonly #tasks: Tasks;
   readonly #nodes: readonly SimNode[];
@@ -37,7 +37,7 @@ export class CollectionClients {
   constructor(tasks: Tasks, scheduler: Scheduler, nodes: readonly SimNode[]) {
     this.#tasks = tasks;
     this.#nodes = nodes;
-    this.rounds = new Rounds(tasks, BUCKETS);
+    this.rounds = new SharedCollections(tasks, BUCKETS);
     this.#queues = new Queues(tasks, BUCKETS, (node) => nodes.some(({ coordinator }) => coordinator === node));
     this.#pace = {
       giveUpMs: 700,
@@ -71,14 +71,14 @@ export class CollectionClients {
   /** Fills lists, and lets them expire, overwrites or renames them. Some are saved just before their expiry. */
   *#litter(): Task {
     const { random } = this.#tasks;
-    const caller = new Caller(this.#tasks);
+    const sender = new CommandSender(this.#tasks);
     const someKey = (): string => `litter${random.below(4)}`;
     for (let count = 0; !this.#tasks.isClosing; count++) {
       const [key, lifeMs] = [someKey(), random.between(1, 60)];
       const expire = (ms: number) =>
         atNode((node) => write(SPREAD, writing(CommandType.expire, utf8(key), undefined, ms && node.wallMs() + ms)));
-      yield* caller.send(SPREAD, [["rpush", key, "~", "~", "~", "~", "~"]], LITTER_PADDING);
-      if (random.chance(0.2)) yield* caller.send(SPREAD, [["rename", key, someKey()]]);
+      yield* sender.send(SPREAD, [["rpush", key, "~", "~", "~", "~", "~"]], LITTER_PADDING);
+      if (random.chance(0.2)) yield* sender.send(SPREAD, [["rename", key, someKey()]]);
       else if (random.chance(0.2)) yield write(SPREAD, writing(CommandType.put, utf8(key), utf8(`litter ${count}`)));
       yield expire(lifeMs);
       if (random.chance(0.5)) yield expire(random.pick([lifeMs, 1000, 86_400_000_000]));

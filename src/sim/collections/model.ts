@@ -30,7 +30,7 @@ export const REFUSED = "!";
 type Answer = string | number | null | undefined | readonly Answer[];
 
 /** The keys while one command runs. */
-class Draft {
+class ModelKeys {
   state: State;
 
   constructor(state: State) {
@@ -89,16 +89,16 @@ const byScore = (a: Row, b: Row): number => Number(a[1]) - Number(b[1]) || byNam
 const bare = (names: readonly string[]): Row[] => names.map((name) => [name, ""]);
 const pairs = (words: readonly string[]): Row[] => words.flatMap((word, i) => (i % 2 ? [[words[i - 1]!, word]] : []));
 const entries = (rows: readonly Row[]): Answer => rows.map(([id, value]) => [`${id}-0`, "f", value]);
-const count = (keys: Draft, key: string): number => keys.rows(key).length;
-const remove = (keys: Draft, key: string, ...names: string[]): number => keys.remove(key, names);
+const count = (keys: ModelKeys, key: string): number => keys.rows(key).length;
+const remove = (keys: ModelKeys, key: string, ...names: string[]): number => keys.remove(key, names);
 
-function push(keys: Draft, key: string, rows: readonly Row[], isLeft: boolean): number {
+function push(keys: ModelKeys, key: string, rows: readonly Row[], isLeft: boolean): number {
   keys.store(key, isLeft ? [...rows.toReversed(), ...keys.rows(key)] : [...keys.rows(key), ...rows]);
   return count(keys, key);
 }
 
 /** Each function gets the words after the name. It knows only the options that random-commands.ts uses. */
-const COMMANDS: Readonly<Record<string, (keys: Draft, ...args: string[]) => Answer>> = {
+const COMMANDS: Readonly<Record<string, (keys: ModelKeys, ...args: string[]) => Answer>> = {
   del: (keys, key) => void keys.put(key, undefined),
   copy: (keys, key, target) => void keys.put(target, keys.state[key] ?? keys.state[target]),
   rename(keys, key, target) {
@@ -197,7 +197,7 @@ const COMMANDS: Readonly<Record<string, (keys: Draft, ...args: string[]) => Answ
 };
 
 export function execute(state: State, [name, ...args]: Command): { readonly state: State; readonly reply: string } {
-  const keys = new Draft(state);
+  const keys = new ModelKeys(state);
   const reply = wordsOf(COMMANDS[name!]!(keys, ...args)).join(" ");
   return { state: keys.state, reply };
 }

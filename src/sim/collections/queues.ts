@@ -12,7 +12,7 @@ import { TIMED_OUT, type WaitingCall } from "../../cluster/waits/waits.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Request } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
-import { Caller, isUnknown, SKIPPED, wordsOf } from "./calls.ts";
+import { CommandSender, isUnknown, SKIPPED, wordsOf } from "./calls.ts";
 import type { Command } from "./model.ts";
 
 /** The time that a waiter has to take an element after the faults. */
@@ -75,7 +75,7 @@ export class Queues {
 
   *producer(): Task {
     const { random } = this.#tasks;
-    const caller = new Caller(this.#tasks);
+    const sender = new CommandSender(this.#tasks);
     for (let left = CALM_QUEUE_COUNT; left > 0; left -= Number(this.#tasks.isClosing)) {
       const [bucket, type, padding] = [
         random.pick(this.#buckets),
@@ -83,23 +83,23 @@ export class Queues {
         "~".repeat(random.pick([1, 1500])),
       ];
       const queue: Queue = { bucket, key: `q${++this.#count}`, type, padding, pushed: new Map(), waiters: [] };
-      if (type.open !== undefined) yield* caller.insist(bucket, [this.#command(type.open, queue)]);
+      if (type.open !== undefined) yield* sender.insist(bucket, [this.#command(type.open, queue)]);
       this.#queues.push(queue);
       for (let step = random.between(2, 9); step > 0; step--) {
         const leaving = random.chance(0.1) ? random.pickIfAny(queue.waiters) : undefined;
         if (leaving !== undefined) yield stopping(leaving);
         else if (random.chance(0.6)) yield this.#waiting(queue);
-        else yield* this.#push(caller, queue);
+        else yield* this.#push(sender, queue);
       }
     }
   }
 
   /** Run it after the producers. */
   *judge(): Task {
-    const caller = new Caller(this.#tasks);
+    const sender = new CommandSender(this.#tasks);
     this.#isOver = true;
     for (const queue of this.#queues) {
-      const fault = (yield* this.#dismiss(caller, queue)) ?? (yield* this.#account(caller, queue));
+      const fault = (yield* this.#dismiss(sender, queue)) ?? (yield* this.#account(sender, queue));
       if (fault === null) continue;
       const waiters = queue.waiters.map(({ args, result }) => `\n  ${args.join(" ")} → ${JSON.stringify(result)}`);
       this.#tasks.violations.push(`in ${queue.bucket}/${queue.key}, ${fault}${waiters.join("").replace(/~+/g, "~")}`);
@@ -113,11 +113,11 @@ export class Queues {
   }
 
   /** Some pushes are part of a transaction over shards. */
-  *#push(caller: Caller, queue: Queue): Task {
+  *#push(sender: CommandSender, queue: Queue): Task {
     const { random } = this.#tasks;
     const pushes = Array.from({ length: random.pick([1, 1, 2, 3]) }, () => this.#command(queue.type.push, queue));
     const others = random.chance(0.2) ? [this.#command("sadd W N", queue)] : [];
-    const replies = yield* caller.send(queue.bucket, [...pushes, ...others], queue.padding);
+    const replies = yield* sender.send(queue.bucket, [...pushes, ...others], queue.padding);
     for (const [at, push] of pushes.entries())
       if (replies !== "refused" && replies[at] !== SKIPPED) queue.pushed.set(push.at(-1)!, replies !== "unknown");
   }
@@ -140,11 +140,11 @@ export class Queues {
   }
 
   /** Lets the waiters take what they can, and then stops the others. */
-  *#dismiss(caller: Caller, queue: Queue): Task<string | null> {
+  *#dismiss(sender: CommandSender, queue: Queue): Task<string | null> {
     const isAsleep = ({ started, result }: Waiter): boolean => result === null && this.#isRunning(started!.node);
     for (let sinceMs: number | null = null; queue.waiters.some(isAsleep); ) {
       const [element] = yield* elementsLeft(
-        caller,
+        sender,
         queue,
         queue.type.read.map((line) => this.#command(line, queue)),
       );
@@ -156,10 +156,10 @@ export class Queues {
     return null;
   }
 
-  *#account(caller: Caller, queue: Queue): Task<string | null> {
+  *#account(sender: CommandSender, queue: Queue): Task<string | null> {
     const { bucket, type, padding, pushed, waiters } = queue;
     const found = yield* elementsLeft(
-      caller,
+      sender,
       queue,
       type.read.map((line) => this.#command(line, queue)),
     );
@@ -167,7 +167,7 @@ export class Queues {
     for (const { args, result } of waiters) {
       const isOpen = result === null || (result.kind === "error" && isUnknown(result));
       const told = result?.kind === "reply" ? elementsIn(wordsOf(result.reply).join(" ").replaceAll(padding, "~")) : [];
-      const [moved] = type === MOVING ? yield* caller.insist(bucket, [["lrange", args[2]!, "0", "-1"]], padding) : [];
+      const [moved] = type === MOVING ? yield* sender.insist(bucket, [["lrange", args[2]!, "0", "-1"]], padding) : [];
       const taken = moved === undefined ? told : elementsIn(moved);
       if (taken.length > 1 || (!isOpen && String(taken) !== String(told))) return `${args.join(" ")} took [${taken}]`;
       found.push(...taken.filter((element) => !isOpen || !found.includes(element)));
@@ -189,8 +189,8 @@ function stopping(waiter: Waiter): Request {
 }
 
 /** The entries of a stream stay, but those that were delivered are pending. */
-function* elementsLeft(caller: Caller, { bucket, padding }: Queue, reads: readonly Command[]): Task<string[]> {
-  const [all, pending] = yield* caller.insist(bucket, reads, padding);
+function* elementsLeft(sender: CommandSender, { bucket, padding }: Queue, reads: readonly Command[]): Task<string[]> {
+  const [all, pending] = yield* sender.insist(bucket, reads, padding);
   const delivered = pending?.split(" ") ?? [];
   return elementsIn(all!.replace(/(\S+) f \S+/g, (entry, id) => (delivered.includes(id) ? "" : entry)));
 }

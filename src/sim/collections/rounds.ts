@@ -4,7 +4,7 @@
  */
 import { checkLinearizable, type Model, type Operation } from "../checks/linearizability.ts";
 import type { Task, Tasks } from "../tasks.ts";
-import { Caller, isRead, SKIPPED } from "./calls.ts";
+import { CommandSender, isRead, SKIPPED } from "./calls.ts";
 import { areSameReplies, type Command, execute, type Kind, type State } from "./model.ts";
 import { type Dice, growing, KINDS, randomCommand, wholeReads } from "./random-commands.ts";
 
@@ -43,7 +43,7 @@ const MODEL: Model<State, readonly Command[], readonly string[]> = {
   isRead: (commands) => commands.every(isRead),
 };
 
-export class Rounds {
+export class SharedCollections {
   undecidedCount = 0;
   readonly #tasks: Tasks;
   readonly #buckets: readonly string[];
@@ -63,35 +63,37 @@ export class Rounds {
 
   *client(team: number): Task {
     const { random } = this.#tasks;
-    const caller = new Caller(this.#tasks);
+    const sender = new CommandSender(this.#tasks);
     while (!this.#tasks.isClosing) {
       const round = this.#roundOf(team);
       const isFilling = round.fillCount-- > 0;
       const [length, isReading] = [random.pick([1, 1, 1, 2, 3]), random.chance(0.25)];
       const next = (): Command => randomCommand(round.kind, this.#dice(round, length), isReading);
       const fill = (): Command => growing(round.kind, this.#dice(round, 0));
-      yield* this.#call(caller, round, isFilling ? [fill()] : Array.from({ length }, next));
+      yield* this.#call(sender, round, isFilling ? [fill()] : Array.from({ length }, next));
     }
   }
 
   /** Reads all keys once more, and judges the histories. Run it after the clients. */
   *judge(): Task {
-    const caller = new Caller(this.#tasks);
+    const sender = new CommandSender(this.#tasks);
     for (const round of this.#rounds) {
       for (const command of round.keys.flatMap((key) => wholeReads(round.kind, key)))
-        while (!(yield* this.#call(caller, round, [command])));
+        while (!(yield* this.#call(sender, round, [command])));
       let verdict = checkLinearizable(MODEL, round.calls, [], STEPS_MAX);
       if (verdict === "not linearizable") verdict = checkLinearizable(MODEL, round.calls.flatMap(apart), [], STEPS_MAX);
       if (verdict === "undecided") this.undecidedCount += 1;
       if (verdict === "not linearizable")
-        this.#tasks.violations.push(`${round.bucket}/${round.keys} are not linearizable:\n${describe(shortened(round.calls))}`);
+        this.#tasks.violations.push(
+          `${round.bucket}/${round.keys} are not linearizable:\n${describe(shortened(round.calls))}`,
+        );
     }
   }
 
   /** False if the call was not answered. */
-  *#call(caller: Caller, { bucket, padding, calls }: Round, input: readonly Command[]): Task<boolean> {
+  *#call(sender: CommandSender, { bucket, padding, calls }: Round, input: readonly Command[]): Task<boolean> {
     const calledAt = ++this.#ticks;
-    const output = yield* caller.send(bucket, input, padding);
+    const output = yield* sender.send(bucket, input, padding);
     if (typeof output !== "string") calls.push({ input, calledAt, outcome: { output, returnedAt: ++this.#ticks } });
     else if (output === "unknown" && !MODEL.isRead(input)) calls.push({ input, calledAt, outcome: null });
     return typeof output !== "string";

@@ -3,6 +3,7 @@
  * of them: `plant-bug.ts` changes the text while the module is loaded.
  */
 import type { Weather } from "../../../src/sim/weathers.ts";
+import { PLANTED_COLLECTION_BUGS } from "./planted-collection-bugs.ts";
 import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
 import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
 import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
@@ -32,6 +33,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_QUORUM_BUGS,
   ...PLANTED_INDEX_BUGS,
   ...PLANTED_SCRIPT_BUGS,
+  ...PLANTED_COLLECTION_BUGS,
   "a tool repeats a write without a session": {
     changes: [{ file: "src/sim/clients/loader.ts", text: "{ session, sequence: 1 }", replacement: "undefined" }],
     seedCount: 20,
