@@ -61,12 +61,12 @@ export class CommandSender {
   }
 
   /** Runs the commands atomically, in a random way. Each tilde is sent as `padding`. */
-  *send(bucket: string, commands: readonly Command[], padding = "~"): Task<Replies> {
+  *send(bucket: string, commands: readonly Command[], padding = "~", isScript = false): Task<Replies> {
     const { random } = this.#tasks;
     const padded = commands.map((command) => command.map((word) => word.replaceAll("~", padding)));
     const way = random.fraction();
     let answer: Result;
-    if (way < 0.3) answer = scriptResults(yield script(bucket, padded));
+    if (isScript || way < 0.3) answer = scriptResults(yield script(bucket, padded));
     else if (way < 0.38) answer = yield interactive(bucket, padded);
     else if (way < 0.6 && !commands.every(isRead)) return yield* this.#sendOnce(bucket, padded, padding);
     else answer = yield direct(bucket, padded, undefined, random.chance(0.3));

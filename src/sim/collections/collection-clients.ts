@@ -21,7 +21,7 @@ import { SharedCollections } from "./rounds.ts";
 
 const [SPREAD, SINGLE] = ["heaps", "heap"];
 const BUCKETS = [SPREAD, SINGLE];
-const TEAMS = [0, 0, 0, 1, 1, 1];
+const TEAMS = [0, 1];
 const PRODUCER_COUNT = 3;
 const SURVEY_MS = 300;
 const COLLECTION_MS = 30_000;
@@ -61,7 +61,7 @@ export class CollectionClients {
         isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
       }
     }
-    const players = TEAMS.map((team) => this.rounds.client(team));
+    const players = TEAMS.flatMap((team) => [false, false, true].map((isReader) => this.rounds.client(team, isReader)));
     const producers = Array.from({ length: PRODUCER_COUNT }, () => this.#queues.producer());
     const tasks = [...thenOnce(players, this.rounds.judge()), ...thenOnce(producers, this.#queues.judge())];
     this.#tasks.start([...tasks, this.#litter()], this.#pace);
@@ -72,16 +72,16 @@ export class CollectionClients {
   *#litter(): Task {
     const { random } = this.#tasks;
     const sender = new CommandSender(this.#tasks);
-    const someKey = (): string => `litter${random.below(4)}`;
     for (let count = 0; !this.#tasks.isClosing; count++) {
+      const someKey = (): string => `litter${(count >> 1) + random.below(3)}`;
       const [key, lifeMs] = [someKey(), random.between(1, 60)];
       const expire = (ms: number) =>
         atNode((node) => write(SPREAD, writing(CommandType.expire, utf8(key), undefined, ms && node.wallMs() + ms)));
       yield* sender.send(SPREAD, [["rpush", key, "~", "~", "~", "~", "~"]], LITTER_PADDING);
       if (random.chance(0.2)) yield* sender.send(SPREAD, [["rename", key, someKey()]]);
-      else if (random.chance(0.2)) yield write(SPREAD, writing(CommandType.put, utf8(key), utf8(`litter ${count}`)));
+      else if (random.chance(0.1)) yield write(SPREAD, writing(CommandType.put, utf8(key), utf8(`litter ${count}`)));
       yield expire(lifeMs);
-      if (random.chance(0.5)) yield expire(random.pick([lifeMs, 1000, 86_400_000_000]));
+      if (random.chance(0.5)) yield expire(random.pick([lifeMs, 1000, 1500, 86_400_000_000]));
     }
   }
 

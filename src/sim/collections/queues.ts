@@ -18,7 +18,7 @@ import type { Command } from "./model.ts";
 /** The time that a waiter has to take an element after the faults. */
 const PATIENCE_MS = 10_000;
 /** Each producer uses so many queues after the faults, where no election wakes their waiters. */
-const CALM_QUEUE_COUNT = 2;
+const CALM_QUEUE_COUNT = 8;
 
 /** In these commands K is the key, E the element, N a number that rises, W the waiter, and T and M its timeout. */
 interface QueueType {
@@ -85,7 +85,7 @@ export class Queues {
       const queue: Queue = { bucket, key: `q${++this.#count}`, type, padding, pushed: new Map(), waiters: [] };
       if (type.open !== undefined) yield* sender.insist(bucket, [this.#command(type.open, queue)]);
       this.#queues.push(queue);
-      for (let step = random.between(2, 9); step > 0; step--) {
+      for (let step = random.between(2, random.pick([3, 9])); step > 0; step--) {
         const leaving = random.chance(0.1) ? random.pickIfAny(queue.waiters) : undefined;
         if (leaving !== undefined) yield stopping(leaving);
         else if (random.chance(0.6)) yield this.#waiting(queue);

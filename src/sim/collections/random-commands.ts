@@ -111,15 +111,19 @@ export function growing(kind: Kind, dice: Dice): Command {
   return MAKERS[kind].grow(dice).split(" ");
 }
 
-export function randomCommand(kind: Kind, dice: Dice, isRead: boolean): Command {
+export function randomCommand(kind: Kind, dice: Dice): Command {
   const { grow, writes, reads } = MAKERS[kind];
   const makers = dice.random.weighted([
-    [isRead ? 0 : 0.4, [grow]],
-    [isRead ? 0 : 0.35, writes],
-    [isRead ? 0 : 0.04, GENERIC],
+    [0.4, [grow]],
+    [0.35, writes],
+    [0.04, GENERIC],
     [0.2, reads],
   ]);
   return dice.random.pick(makers)(dice).split(" ");
+}
+
+export function randomRead(kind: Kind, dice: Dice): Command {
+  return dice.random.pick(MAKERS[kind].reads)(dice).split(" ");
 }
 
 export function wholeReads(kind: Kind, key: string): Command[] {

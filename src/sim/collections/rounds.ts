@@ -6,14 +6,23 @@ import { checkLinearizable, type Model, type Operation } from "../checks/lineari
 import type { Task, Tasks } from "../tasks.ts";
 import { CommandSender, isRead, SKIPPED } from "./calls.ts";
 import { areSameReplies, type Command, execute, type Kind, type State } from "./model.ts";
-import { type Dice, growing, KINDS, randomCommand, wholeReads } from "./random-commands.ts";
+import { type Dice, growing, KINDS, randomCommand, randomRead, wholeReads } from "./random-commands.ts";
 
 const CALLS_MAX = 70;
 const UNKNOWN_MAX = 3;
 const STEPS_MAX = 30_000;
 const PADDINGS = [1, 100, 300, 300, 400];
 /** A list needs 240 leaves for a second level of pages. Only then does a trim leave trash. */
-const TALL = { paddingBytes: 510, count: 20, callCount: 14 };
+const TALL = {
+  paddingBytes: 510,
+  count: 20,
+  callCount: 15,
+  trims: [
+    ["0", "40"],
+    ["-70", "-1"],
+    ["130", "150"],
+  ],
+};
 
 type Call = Operation<readonly Command[], readonly string[]>;
 
@@ -61,14 +70,27 @@ export class SharedCollections {
     return this.#rounds.reduce((sum, { calls }) => sum + calls.length, 0);
   }
 
-  *client(team: number): Task {
+  /** A script that only reads one key commits nothing, so a reader sends many of them. */
+  *client(team: number, isReader: boolean): Task {
     const { random } = this.#tasks;
     const sender = new CommandSender(this.#tasks);
     while (!this.#tasks.isClosing) {
       const round = this.#roundOf(team);
+      if (isReader && random.chance(0.7)) {
+        const dice = this.#dice(round, 0);
+        yield* this.#call(
+          sender,
+          round,
+          [0, 1].map(() => randomRead(round.kind, dice)),
+          true,
+        );
+        continue;
+      }
       const isFilling = round.fillCount-- > 0;
-      const [length, isReading] = [random.pick([1, 1, 1, 2, 3]), random.chance(0.25)];
-      const next = (): Command => randomCommand(round.kind, this.#dice(round, length), isReading);
+      if (round.fillCount === -2 && round.padding.length === TALL.paddingBytes)
+        yield* this.#call(sender, round, [["ltrim", round.keys[0]!, ...random.pick(TALL.trims)]]);
+      const [length, isReading] = [random.pick([1, 1, 1, 2, 3]), random.chance(0.15)];
+      const next = (): Command => (isReading ? randomRead : randomCommand)(round.kind, this.#dice(round, length));
       const fill = (): Command => growing(round.kind, this.#dice(round, 0));
       yield* this.#call(sender, round, isFilling ? [fill()] : Array.from({ length }, next));
     }
@@ -91,9 +113,14 @@ export class SharedCollections {
   }
 
   /** False if the call was not answered. */
-  *#call(sender: CommandSender, { bucket, padding, calls }: Round, input: readonly Command[]): Task<boolean> {
+  *#call(
+    sender: CommandSender,
+    { bucket, padding, calls }: Round,
+    input: readonly Command[],
+    isScript = false,
+  ): Task<boolean> {
     const calledAt = ++this.#ticks;
-    const output = yield* sender.send(bucket, input, padding);
+    const output = yield* sender.send(bucket, input, padding, isScript);
     if (typeof output !== "string") calls.push({ input, calledAt, outcome: { output, returnedAt: ++this.#ticks } });
     else if (output === "unknown" && !MODEL.isRead(input)) calls.push({ input, calledAt, outcome: null });
     return typeof output !== "string";
