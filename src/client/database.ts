@@ -396,7 +396,17 @@ export type CountOptions = KeyOptions & Pick<ScanOptions, "prefix" | "start" | "
 export interface PastBucket<T, K = string>
   extends Pick<
     Bucket<T, K>,
-    "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan" | "scanPage"
+    | "name"
+    | "get"
+    | "getVersioned"
+    | "getMany"
+    | "getManyVersioned"
+    | "has"
+    | "metadata"
+    | "path"
+    | "scan"
+    | "scanPage"
+    | "call"
   > {
   count(options?: CountOptions): Promise<number>;
 }

@@ -10,16 +10,20 @@
  * The encoding of a CSV row is `text` (cells are literal), `escaped` (key-entry.ts) or `base64` (the value; the key is
  * escaped). In the last two, an apostrophe at the start of a cell is not data: it keeps a spreadsheet from seeing a
  * formula.
+ *
+ * A row of a collection has the fields of collection-json.ts in place of the value. In CSV they are one JSON object in
+ * the value's cell, and the encoding is `collection`.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible, visibleJson } from "../../core/text/visible-text.ts";
-import { escapeBytes, type KeyEntry, unescapeBytes } from "./key-entry.ts";
+import type { Part } from "../../record/rdb/value-format.ts";
+import { pieceJson, pieceOfJson, TEXT_BYTES_MAX } from "./collection-json.ts";
+import { entryOfPiece } from "./collection-parts.ts";
+import { escapeBytes, type KeyEntry, type Piece, unescapeBytes } from "./key-entry.ts";
 import { textIn } from "../../core/text/shown-bytes.ts";
 
 export const CSV_HEADER = "key,value,expiresAt,encoding\r\n";
 
-/** Escapes can make a text six times as long. Longer values are base64, so that their line can be imported. */
-const TEXT_BYTES_MAX = 8 * 1024 * 1024;
 const DATE_MS_MAX = 253_402_300_799_999;
 const FIELDS = ["key", "keyBase64", "value", "valueBase64", "expiresAtMs", "expiresAt", "encoding"];
 const FIELD_OF = new Map(FIELDS.map((name) => [name.toLowerCase(), name]));
@@ -36,6 +40,20 @@ export function jsonRow({ key, value, expiryMs }: KeyEntry): string {
   return `{${jsonField("key", key)},${jsonField("value", value)}${expiry}}\n`;
 }
 
+export function jsonPieceRow(key: Uint8Array, expiryMs: number, piece: Piece<Part>): string {
+  const expiry = expiryMs === 0 ? "" : `,"expiresAtMs":${expiryMs}`;
+  return `{${jsonField("key", key)},${visibleJson(pieceJson(piece)).slice(1, -1)}${expiry}}\n`;
+}
+
+export function csvPieceRow(key: Uint8Array, expiryMs: number, piece: Piece<Part>): string {
+  const cell = visibleJson(pieceJson(piece)).replace(INNER_FORMULA, "\\u003b");
+  return `${guarded(escapeBytes(key))},${quoted(cell)},${expiryCell(expiryMs)},collection\r\n`;
+}
+
+function expiryCell(expiryMs: number): string {
+  return expiryMs === 0 ? "" : expiryMs > DATE_MS_MAX ? `${expiryMs}` : new Date(expiryMs).toISOString();
+}
+
 function jsonField(name: string, bytes: Uint8Array): string {
   const text = textOf(bytes);
   if (text === null) return `"${name}Base64":"${bytes.toBase64()}"`;
@@ -44,7 +62,7 @@ function jsonField(name: string, bytes: Uint8Array): string {
 }
 
 export function csvRow({ key, value, expiryMs }: KeyEntry): string {
-  const expiry = expiryMs === 0 ? "" : expiryMs > DATE_MS_MAX ? expiryMs : new Date(expiryMs).toISOString();
+  const expiry = expiryCell(expiryMs);
   const keyText = textOf(key);
   const valueText = textOf(value);
   if (keyText !== null && valueText !== null && isHarmless(keyText) && isHarmless(valueText)) {
@@ -75,6 +93,11 @@ function quoted(text: string): string {
 /** Null unless the record has the fields of an export, in any letter case, and no others. */
 export function exportFields(record: unknown): Fields | null {
   if (typeof record !== "object") return null;
+  if (record !== null && "members" in record && "type" in record) {
+    const { key, keyBase64, expiresAtMs, ...collection } = record as Fields;
+    if ((key === undefined) === (keyBase64 === undefined)) return null;
+    return { ...(key === undefined ? { keyBase64 } : { key }), expiresAtMs, collection };
+  }
   const row: Record<string, unknown> = {};
   for (const [name, cell] of Object.entries(record ?? {})) {
     const field = FIELD_OF.get(name.toLowerCase());
@@ -87,16 +110,30 @@ export function exportFields(record: unknown): Fields | null {
 /** The entry in a row of either form, or the problem. */
 export function entryOfRow(row: Fields): KeyEntry | string {
   const encoding = row["encoding"] ?? "text";
-  if (encoding !== "text" && encoding !== "escaped" && encoding !== "base64") {
-    return "the row is incomplete, or its encoding is not text, escaped or base64";
+  if (encoding !== "text" && encoding !== "escaped" && encoding !== "base64" && encoding !== "collection") {
+    return "the row is incomplete, or its encoding is not text, escaped, base64 or collection";
   }
   const key = fieldBytes(row, "key", encoding === "text" ? "text" : "escaped");
   if (typeof key === "string") return key;
-  const value = fieldBytes(row, "value", encoding);
+  const value =
+    encoding === "collection"
+      ? pieceOfCell(row["value"])
+      : "collection" in row
+        ? pieceOfJson(row["collection"])
+        : fieldBytes(row, "value", encoding);
   if (typeof value === "string") return value;
   const expiryMs = expiryOf(row["expiresAtMs"] ?? row["expiresAt"] ?? "");
   if (expiryMs === null) return "the expiry is neither milliseconds since 1970 nor a time like 2030-01-31T12:00:00Z";
-  return { key, value, expiryMs };
+  return value instanceof Uint8Array ? { key, value, expiryMs } : entryOfPiece(key, expiryMs, value);
+}
+
+function pieceOfCell(cell: unknown): Piece | string {
+  try {
+    return pieceOfJson(JSON.parse(String(cell)));
+  } catch (cause) {
+    if (cause instanceof SyntaxError) return "the collection is not JSON";
+    throw cause;
+  }
 }
 
 function fieldBytes(row: Fields, name: string, encoding: "text" | "escaped" | "base64"): Uint8Array | string {

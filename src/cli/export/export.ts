@@ -5,14 +5,18 @@ import { pipeline } from "node:stream/promises";
 import { createGzip, createZstdCompress } from "node:zlib";
 import { bytes } from "../../client/codec.ts";
 import { connect } from "../../client/connect.ts";
-import type { Entry } from "../../client/database.ts";
+import type { CallResult, Entry } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
-import { utf8 } from "../../core/bytes/bytes.ts";
+import { bytesOfString, byteString, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Level } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
-import { CSV_HEADER, csvRow, jsonRow } from "./export-format.ts";
-import { type KeyEntry, setRequest, shownKey } from "./key-entry.ts";
+import { encodeRequest } from "../resp/request.ts";
+import { CommandWriter } from "./collection-commands.ts";
+import { piecesOf } from "./collection-parts.ts";
+import { type Answer, COLLECTIONS_AHEAD, readCollection, started } from "./collection-reader.ts";
+import { CSV_HEADER, csvPieceRow, csvRow, jsonPieceRow, jsonRow } from "./export-format.ts";
+import { type KeyEntry, type Piece, setRequest, shownKey } from "./key-entry.ts";
 import { connectOptions } from "../login.ts";
 
 const WRITE_BYTES = 256 * 1024;
@@ -58,11 +62,17 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   const listed = options.snapshot ? await database.buckets.list({ signal }) : [];
   const isQuorum = listed.some(({ name, consistency }) => name === bucket && consistency === "quorum");
   await using snapshot = options.snapshot && !isQuorum ? await database.snapshot({ signal }) : null;
-  const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, level, signal });
+  const source = (snapshot ?? database).bucket(bucket, { codec: bytes });
+  const nowMs = (): number => snapshot?.time.getTime() ?? Date.now();
+  const groups = groupsOf(source.scan({ prefix, level, signal }), (key, type) => {
+    const ask = async (name: string, ...args: string[]): Promise<Answer> =>
+      answerOfCall(await source.call(name, key, args.map(bytesOfString), { signal }));
+    return started(piecesOf(readCollection({ ask, nowMs }, type)));
+  });
   const progress = new ProgressLine("export", "keys", process.stderr);
   if (isQuorum) progress.note(`${bucket} is a quorum bucket, so the export is a scan and shows no single moment`);
   let keyCount = 0;
-  const chunks = chunksOf(entries, format, (count) => {
+  const chunks = chunksOf(groups, format, (count) => {
     keyCount = count;
     if (file !== "-") progress.update(count, null);
   });
@@ -71,30 +81,61 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   progress.note(`${keyCount} keys exported to ${file} as ${NAME_OF[format]}`);
 }
 
-async function* chunksOf(
+type Pieces = AsyncIterable<Piece>;
+
+/** The entries in their order, in groups. The reading of a group's collections has begun. */
+async function* groupsOf(
   entries: AsyncIterable<Entry<Uint8Array>>,
+  read: (key: Uint8Array, type: string) => Pieces,
+): AsyncGenerator<readonly (readonly [Entry<Uint8Array>, Pieces | null])[]> {
+  let [group, weight] = [[] as [Entry<Uint8Array>, Pieces | null][], 0];
+  for await (const entry of entries) {
+    const { keyBytes, keyType, value } = entry;
+    group.push([entry, keyType === undefined ? null : read(keyBytes, keyType)]);
+    weight += keyType === undefined ? keyBytes.length + value.length + 64 : WRITE_BYTES / COLLECTIONS_AHEAD;
+    if (weight < WRITE_BYTES) continue;
+    yield group;
+    [group, weight] = [[], 0];
+  }
+  yield group;
+}
+
+async function* chunksOf(
+  groups: ReturnType<typeof groupsOf>,
   format: ExportFormat,
   counted: (keyCount: number) => void,
 ): AsyncGenerator<Uint8Array> {
   const rows = format === "csv" ? [utf8(CSV_HEADER)] : [];
-  let byteCount = 0;
+  const commands = new CommandWriter();
+  const pieceRows = (...row: Parameters<CommandWriter["commandsOf"]>): Uint8Array[] =>
+    format === "resp"
+      ? commands.commandsOf(...row).map(encodeRequest)
+      : [utf8((format === "csv" ? csvPieceRow : jsonPieceRow)(...row))];
   let keyCount = 0;
-  for await (const { keyBytes: key, value, expiresAt, keyType } of entries) {
-    if (keyType !== undefined)
-      throw new EnvelopeError("WRONGTYPE", `${shownKey(key)} is a ${keyType}, and this format holds only strings`);
-    // The latest expiry is beyond the range of Date.
-    const expiryMs = expiresAt === null ? 0 : expiresAt.getTime() || Number.MAX_SAFE_INTEGER;
-    const row = ROW_OF[format]({ key, value, expiryMs });
-    rows.push(row);
-    byteCount += row.length;
-    keyCount += 1;
-    if (byteCount < WRITE_BYTES) continue;
+  for await (const group of groups) {
+    for (const [{ keyBytes: key, value, expiresAt }, pieces] of group) {
+      // The latest expiry is beyond the range of Date.
+      const expiryMs = expiresAt === null ? 0 : expiresAt.getTime() || Number.MAX_SAFE_INTEGER;
+      if (pieces === null) {
+        rows.push(ROW_OF[format]({ key, value, expiryMs }));
+        keyCount += 1;
+        continue;
+      }
+      for await (const { part, index, isLast } of pieces) {
+        if (typeof part === "string") throw new EnvelopeError("CONFLICT", `${shownKey(key)}: ${part}`);
+        rows.push(...pieceRows(key, expiryMs, { part, index, isLast }));
+        if (isLast) keyCount += 1;
+        else yield Buffer.concat(rows.splice(0));
+      }
+    }
     counted(keyCount);
     yield Buffer.concat(rows.splice(0));
-    byteCount = 0;
   }
-  counted(keyCount);
-  yield Buffer.concat(rows);
+}
+
+function answerOfCall(result: CallResult): Answer {
+  if (result instanceof Uint8Array) return byteString(result);
+  return result === null ? null : typeof result === "object" ? result.map(answerOfCall) : `${result}`;
 }
 
 /** Stops at a failure, which main.ts reports. */

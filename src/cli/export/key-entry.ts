@@ -2,6 +2,14 @@
 import { concatBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible } from "../../core/text/visible-text.ts";
 import { textIn } from "../../core/text/shown-bytes.ts";
+import type { Part } from "../../record/rdb/value-format.ts";
+
+/** A part of a collection and its place (collection-parts.ts). A text tells why the collection ends unfinished. */
+export interface Piece<Content = Part | string> {
+  readonly part: Content;
+  readonly index: number;
+  readonly isLast: boolean;
+}
 
 export interface KeyEntry {
   readonly key: Uint8Array;
@@ -10,6 +18,8 @@ export interface KeyEntry {
   readonly expiryMs: number;
   /** How much `expiryMs` may differ between two readings of a source that reports only the time left. */
   readonly expirySlackMs?: number;
+  /** Only for a collection. The value is then the part as a payload of RESTORE. */
+  readonly piece?: Piece;
 }
 
 /** An entry to store, or with a null value a key to delete. */

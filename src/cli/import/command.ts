@@ -29,7 +29,7 @@ interface ImportFlags extends TargetFlags, Omit<ImportOptions, keyof typeof NOT_
 
 export function addImport(parent: Command, finish: (code: number) => void): void {
   addTargetOptions(parent.command("import"))
-    .description("load records from JSON or CSV files, or keys from Redis, etcd, LevelDB, LMDB or an export")
+    .description("load records from JSON or CSV files, or keys from Redis, dump.rdb, etcd, LevelDB, LMDB or an export")
     .argument("<file>", "a file, - for standard input, redis://host:port, etcd://host:port, or a database's directory")
     .option(
       "--key <path>",
@@ -61,7 +61,7 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     .option("--verify", "afterwards read every record back from every target and compare", false)
     .option("--verify-only", "only read back and compare", false)
     .option("--prefix <text>", "of a database or an export: only keys that begin with this")
-    .option("--source-database <name>", "a named database of LMDB")
+    .option("--source-database <name>", "a named database of LMDB, or the number of one in an RDB file")
     .option("--source-authority <file>", "PEM file with the authorities of a source with TLS")
     .option("--source-certificate <file>", "PEM file with the client certificate for the source")
     .option("--source-key <file>", "PEM file with its key")
@@ -94,10 +94,8 @@ async function loadKeys(file: string, flags: ImportFlags, interrupted: AbortSign
     throw new EnvelopeError("CONFIG", "--source-certificate and --source-key are given together or not at all");
   }
   const tls = { authority: readPem(sourceAuthority), certificate: readPem(sourceCertificate), key: readPem(sourceKey) };
-  const { runImport } = await import("./import.ts");
-  const { keysTask } = await import("./sources/keys-task.ts");
-  const options = optionsOf(file, flags);
-  return runImport(keysTask(options, { prefix: utf8(prefix), database, tls }), options, interrupted);
+  const { importKeys } = await import("./sources/import-keys.ts");
+  return importKeys(optionsOf(file, flags), { prefix: utf8(prefix), database, tls }, interrupted);
 }
 
 function optionsOf(file: string, flags: ImportFlags): ImportOptions {

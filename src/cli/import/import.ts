@@ -96,6 +96,8 @@ class ImportRun<Position> {
   #path: string | null;
   #tally: Tally = { doneCount: 0, failedCount: 0, problems: [] };
   #destination: Destination | null = null;
+  /** The refusal of an earlier piece of the current collection. */
+  #pieceProblem: string | null = null;
   /** Changes only with acknowledgements, so it can be saved at any time. */
   #reached: { readonly position: Position; readonly doneCount: number; readonly failedCount: number } | null = null;
   /** Never resolves; rejects if a checkpoint that is needed cannot be written. */
@@ -132,7 +134,8 @@ class ImportRun<Position> {
     } finally {
       clearInterval(saving);
     }
-    if (this.#path !== null) rmSync(this.#path, { force: true });
+    if (options.keepsCheckpoint === true) this.#save();
+    else if (this.#path !== null) rmSync(this.#path, { force: true });
     this.#report((performance.now() - startedAt) / 1000);
     const { doneCount, failedCount } = this.#tally;
     if (doneCount + failedCount === 0) progress.note(`warning: ${input.emptyWarning}`);
@@ -173,8 +176,12 @@ class ImportRun<Position> {
     this.#destination = checkpoint?.destination ?? null;
   }
 
-  #count({ entry, isStored, line, position }: Step<Position>, reason: string | null): void {
+  #count({ entry, isStored, line, position }: Step<Position>, refusal: string | null): void {
     const tally = this.#tally;
+    if (entry?.piece !== undefined) this.#pieceProblem = (entry.piece.index > 0 ? this.#pieceProblem : null) ?? refusal;
+    // A collection counts with its last piece.
+    if (entry?.piece?.isLast === false) return;
+    const reason = entry?.piece === undefined ? refusal : this.#pieceProblem;
     if (reason !== null) fail(tally, this.#pass.input.describe({ ...entry, line, reason }));
     else if (entry !== undefined) {
       if (isStored !== true) tally.doneCount += 1;
@@ -235,12 +242,13 @@ async function compare<Position>(
     // A copy, because the key may be a view of a large buffer.
     else wrongSoFar.set(byteString(key), { key: Uint8Array.from(key), line, reason });
   };
-  const rounds = new Rounds(options.pipeline, (round) => differences(link, round));
+  const rounds = new Rounds(options.pipeline, differences(link));
   const walk = async (): Promise<void> => {
     for await (const steps of input.steps(null)) {
       for (const { entry, line, problem } of steps) {
         if (!rounds.hasRoom) await rounds.room();
-        if (entry !== undefined) rounds.push(entry, (reason) => check(entry.key, line, reason));
+        if (entry !== undefined)
+          rounds.push(entry, (reason) => entry.piece?.isLast === false || check(entry.key, line, reason));
         if (problem !== undefined) fail(unread, problem);
       }
       progress.update(found.readCount, input.fraction(found.readCount));
@@ -266,7 +274,8 @@ function print(lines: readonly string[]): void {
 }
 
 /** After an interruption the work still fails or ends by itself, and its result is ignored. */
-async function unlessInterrupted(work: Promise<void>, interrupted: AbortSignal): Promise<void> {
-  const signal = await Promise.race([work, whenAborted(interrupted)]);
-  if (signal !== undefined) throw new EnvelopeError("CANCELLED", "the import was interrupted");
+export async function unlessInterrupted<Result>(work: Promise<Result>, interrupted: AbortSignal): Promise<Result> {
+  const finished = await Promise.race([work.then((result) => ({ result })), whenAborted(interrupted)]);
+  if (typeof finished === "string") throw new EnvelopeError("CANCELLED", "the import was interrupted");
+  return finished.result;
 }

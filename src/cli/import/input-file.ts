@@ -34,7 +34,7 @@ const REFUSED: readonly (readonly [magic: RegExp, what: string])[] = [
   [/^d0cf11e0a1b11ae1/, `an Excel workbook (.xls, or with a password) or another office document: ${SAVE_AS_CSV}`],
   [
     new RegExp(`^(${hexOf("REDIS00")}|${hexOf("VALKEY0")})3.3.f[a-f]`),
-    "an RDB file of Redis: load it with redis-server --dir DIRECTORY --dbfilename NAME --save '', then import redis://127.0.0.1:6379",
+    "an RDB file of Redis, which has keys already: import it without --key",
   ],
   [
     /^0{16}.{16}edda0ced/,
@@ -61,9 +61,9 @@ export async function isPipe(path: string): Promise<boolean> {
 
 /**
  * Throws MISSING_FILE; while reading, CORRUPTION for incomplete compressed data, INVALID_ARGUMENT for a format that is
- * not read.
+ * not read. `isTaken` exempts a format by its first bytes.
  */
-export async function openInput(path: string): Promise<InputFile> {
+export async function openInput(path: string, isTaken?: (head: Uint8Array) => boolean): Promise<InputFile> {
   const totalBytes = await fileBytes(path);
   const isStandard = STANDARD_INPUT.includes(path);
   const raw: Readable = isStandard ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES });
@@ -79,7 +79,7 @@ export async function openInput(path: string): Promise<InputFile> {
     }
   }
   const fraction = (): number | null => (totalBytes === null ? null : bytesRead / Math.max(1, totalBytes));
-  return { fraction, chunks: () => readable(unpacked(counted(), path), path) };
+  return { fraction, chunks: () => readable(unpacked(counted(), path), path, isTaken) };
 }
 
 /** Null if the input has no length. */
@@ -94,11 +94,15 @@ async function fileBytes(path: string): Promise<number | null> {
   }
 }
 
-async function* readable(source: AsyncGenerator<Uint8Array>, path: string): AsyncGenerator<Uint8Array> {
+async function* readable(
+  source: AsyncGenerator<Uint8Array>,
+  path: string,
+  isTaken?: (head: Uint8Array) => boolean,
+): AsyncGenerator<Uint8Array> {
   const { head, chunks } = await peek(source, HEAD_BYTES);
   const hex = head.subarray(0, HEAD_BYTES).toHex();
   const [, what] = REFUSED.find(([magic]) => magic.test(hex)) ?? [];
-  if (what !== undefined) throw new EnvelopeError("INVALID_ARGUMENT", `${path} is ${what}`);
+  if (what !== undefined && isTaken?.(head) !== true) throw new EnvelopeError("INVALID_ARGUMENT", `${path} is ${what}`);
   yield* chunks;
 }
 

@@ -33,6 +33,8 @@ export interface ImportOptions extends ImportInput {
   readonly resume: boolean;
   /** Null: next to the input. Standard input has none unless it is set. */
   readonly checkpoint: string | null;
+  /** The caller removes the checkpoint, when further imports have ended too. */
+  readonly keepsCheckpoint?: boolean;
   /** In milliseconds. */
   readonly giveUpAfter: number;
   /** Read all records back afterwards, from every target. */

@@ -9,8 +9,12 @@ import type { Argument } from "../resp/request.ts";
 import { CLOSED, mayPass, RespClient } from "../resp/resp-client.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { withRetries } from "../../env/retries.ts";
+import { CommandWriter } from "../export/collection-commands.ts";
+import { CollectionDigest } from "../export/collection-parts.ts";
+import { answerOf, readCollection, requestOf } from "../export/collection-reader.ts";
 import type { KeyWrite } from "../export/key-entry.ts";
 import { type LinkOptions, SessionWriter } from "./session-writer.ts";
+import type { SendRound } from "./rounds.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import type { Request } from "../resp/connection.ts";
 
@@ -30,6 +34,7 @@ export class KeyLink implements AsyncDisposable {
   readonly #options: LinkOptions;
   readonly #closing = new AbortController();
   readonly #client: RespClient;
+  readonly #commands = new CommandWriter();
   /** Resolves to null for a server without sessions. */
   #writer: Promise<SessionWriter | null> | null = null;
 
@@ -43,8 +48,16 @@ export class KeyLink implements AsyncDisposable {
   readonly write = async (writes: readonly KeyWrite[]): Promise<readonly (string | null)[]> => {
     const writer = await this.#sessions();
     if (writer !== null) return writer.write(writes).catch(throwRefusal);
-    const replies = await this.#exchange(writes.map(commandOf), false);
-    return replies.map((reply) => (reply.kind === "error" ? `${reply.code} ${reply.message}` : null));
+    const commands = writes.map((write) => commandsOf(write, this.#commands));
+    const replies = (await this.#exchange(commands.flat(), false)).values();
+    return writes.map(({ piece }, i) => {
+      const error = commands[i]!.map(() => replies.next().value!).find((reply) => reply.kind === "error");
+      return typeof piece?.part === "string"
+        ? piece.part
+        : error === undefined
+          ? null
+          : `${error.code} ${error.message}`;
+    });
   };
 
   /** The replies to commands that change nothing. */
@@ -132,10 +145,15 @@ export class KeyLink implements AsyncDisposable {
   }
 }
 
-function commandOf({ key, value, expiryMs, command }: KeyWrite): Request {
-  if (value === null) return ["DEL", key];
-  if (command !== undefined) return [command, key, value];
-  return expiryMs === 0 ? ["SET", key, value] : ["SET", key, value, "PXAT", String(expiryMs)];
+function commandsOf({ key, value, expiryMs, command, piece }: KeyWrite, collections: CommandWriter): Request[] {
+  if (piece !== undefined) {
+    const { part } = piece;
+    if (typeof part !== "string") return collections.commandsOf(key, expiryMs, { ...piece, part });
+    return [[piece.index > 0 ? "DEL" : "EXISTS", key]];
+  }
+  if (value === null) return [["DEL", key]];
+  if (command !== undefined) return [[command, key, value]];
+  return [expiryMs === 0 ? ["SET", key, value] : ["SET", key, value, "PXAT", String(expiryMs)]];
 }
 
 function refusal(reason: string): EnvelopeError {
@@ -150,21 +168,50 @@ function throwRefusal(cause: unknown): never {
 }
 
 // `--verify` compares each key with the stored one: the value byte for byte, and the expiry within a second.
+// A collection is compared by its digest when its last piece has come.
 
 const EXPIRY_SLACK_MS = 1_000;
 const NO_EXPIRY = -1;
 const NO_KEY = -2;
 
 /** For each key, how the server's entry differs from it, or null. */
-export async function differences(link: KeyLink, round: readonly KeyWrite[]): Promise<(string | null)[]> {
-  const ask = (...commands: string[]): Promise<readonly Reply[]> =>
-    link.read(commands.flatMap((command) => round.map(({ key }) => [command, key]))).catch(throwWithRight);
-  const replies = await ask("GET", "PEXPIRETIME");
-  // Redis before 7.0 only tells the time that is left.
-  const isRelative = replies.at(-1)?.kind === "error";
-  const expiries = isRelative ? await ask("PTTL") : replies.slice(round.length);
-  const since = isRelative ? Date.now() : 0;
-  return round.map((entry, i) => difference(entry, replies[i]!, expiries[i]!, since));
+export function differences(link: KeyLink): SendRound<string | null> {
+  let digest = new CollectionDigest();
+  return async (round) => {
+    const ask = (requests: readonly Request[]): Promise<readonly Reply[]> => link.read(requests).catch(throwWithRight);
+    const replies = await ask([
+      ...round.map(({ key, piece }) => [piece === undefined ? "GET" : "TYPE", key]),
+      ...round.map(({ key }) => ["PEXPIRETIME", key]),
+    ]);
+    // Redis before 7.0 only tells the time that is left.
+    const isRelative = replies.at(-1)?.kind === "error";
+    const expiries = isRelative ? await ask(round.map(({ key }) => ["PTTL", key])) : replies.slice(round.length);
+    const since = isRelative ? Date.now() : 0;
+    return Promise.all(
+      round.map(async (entry, i) => {
+        const [{ key, value, piece }, stored] = [entry, replies[i]!];
+        const isEqual = stored.kind === "bytes" && value !== null && equalBytes(stored.bytes, value);
+        if (piece === undefined) return difference(entry, stored, isEqual, expiries[i]!, since);
+        if (typeof piece.part === "string") return piece.part;
+        if (piece.index === 0) digest = new CollectionDigest();
+        digest.add(piece.part);
+        if (!piece.isLast) return null;
+        const [expected, { type }] = [digest.value, piece.part];
+        const isSame = replyText(stored) === type && (await storedDigest(link, key, type)) === expected;
+        return difference(entry, stored, isSame, expiries[i]!, since);
+      }),
+    );
+  };
+}
+
+async function storedDigest(link: KeyLink, key: Uint8Array, type: string): Promise<string | null> {
+  const ask = async (name: string, ...args: string[]) => answerOf((await link.read([requestOf(name, key, args)]))[0]!);
+  const digest = new CollectionDigest();
+  for await (const part of readCollection({ ask, nowMs: Date.now }, type)) {
+    if (typeof part === "string") return null;
+    digest.add(part);
+  }
+  return digest.value;
 }
 
 function throwWithRight(cause: unknown): never {
@@ -172,15 +219,15 @@ function throwWithRight(cause: unknown): never {
   throw new EnvelopeError(cause.code, `${cause.message} (verifying needs the right read)`);
 }
 
-function difference(entry: KeyWrite, stored: Reply, expiry: Reply, since: number): string | null {
-  const { value, expiryMs, expirySlackMs = 0 } = entry;
+function difference(entry: KeyWrite, stored: Reply, isEqual: boolean, expiry: Reply, since: number): string | null {
+  const { expiryMs, expirySlackMs = 0 } = entry;
   for (const reply of [stored, expiry]) if (reply.kind === "error") return `${reply.code} ${reply.message}`;
   const slackMs = EXPIRY_SLACK_MS + expirySlackMs;
   const ms = Number(replyText(expiry));
-  if (stored.kind !== "bytes" || ms === NO_KEY) {
+  if (stored.kind === "null" || ms === NO_KEY) {
     return expiryMs !== 0 && expiryMs <= Date.now() + EXPIRY_SLACK_MS ? null : "missing";
   }
-  if (value === null || !equalBytes(stored.bytes, value)) return "different";
+  if (!isEqual) return "different";
   const storedMs = ms === NO_EXPIRY ? 0 : since + ms;
   const isSame = storedMs === 0 || expiryMs === 0 ? storedMs === expiryMs : Math.abs(storedMs - expiryMs) <= slackMs;
   return isSame ? null : `its expiry is ${shownExpiry(storedMs)} instead of ${shownExpiry(expiryMs)}`;

@@ -6,6 +6,9 @@
  *
  * A quorum bucket has neither sessions nor atomic batches. There each write gets its stamp here, once, and every copy
  * carries the same stamp. So a late copy loses to every later write.
+ *
+ * A collection arrives by RESTORE. If it has several pieces, each is a write of its own, because the repetition of a
+ * refused batch would append a piece twice.
  */
 import { type Call, plainCall, RetryingCaller } from "../../client/transport/retrying-caller.ts";
 import type { Channel, ChannelEvents } from "../../client/transport/channel.ts";
@@ -14,10 +17,12 @@ import { openSocketChannel } from "../../client/transport/open-socket.ts";
 import { errorFrom } from "../../client/transport/retry-policy.ts";
 import { type Settings, settingsOf } from "../../client/settings.ts";
 import type { Target } from "../../client/target.ts";
+import { byteString, utf8 } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { outcomeOf, type RetryOptions, withRetries } from "../../env/retries.ts";
-import type { KeyWrite } from "../export/key-entry.ts";
+import { entryOfPiece, halvesOf } from "../export/collection-parts.ts";
+import type { KeyWrite, Piece } from "../export/key-entry.ts";
 import { bytesOf } from "./rounds.ts";
 import { connectOptions } from "../login.ts";
 
@@ -38,6 +43,7 @@ const OF_KEYS: ReadonlySet<ErrorCode> = new Set([
   "APPEND_ONLY",
   "SCHEMA_VIOLATION",
   "DUPLICATE",
+  "WRONGTYPE",
 ]);
 
 export interface LinkOptions extends RetryOptions {
@@ -59,6 +65,8 @@ export class SessionWriter {
   /** The server's clock minus `performance.now()`. This machine's wall clock may be wrong. */
   #clockOffset: Promise<number> | null = null;
   #nextStamp = 0n;
+  /** The keys of refused collections whose last piece is still to come. */
+  readonly #refused = new Set<string>();
 
   private constructor(options: LinkOptions, calls: KeyCalls, serverMs: () => Promise<number>) {
     this.#serverMs = serverMs;
@@ -107,6 +115,8 @@ export class SessionWriter {
 
   /** A refused batch is halved until the refusal belongs to one key. */
   async #writeBatch(batch: readonly KeyWrite[], problems: Map<KeyWrite, string>): Promise<void> {
+    if (batch.length === 1 && batch[0]!.piece !== undefined)
+      return this.#writePiece(batch[0]!, batch[0]!.piece, problems);
     if (this.#calls.isQuorum) return this.#writeStamped(batch, problems);
     const refusal = await outcomeOf(withRetries(this.#options, () => this.#send(batch.map(operationOf))));
     if (refusal === undefined) return;
@@ -119,8 +129,39 @@ export class SessionWriter {
     }
   }
 
+  /** No part of a refused collection stays, and its remaining pieces are skipped. */
+  async #writePiece(write: KeyWrite, piece: Piece, problems: Map<KeyWrite, string>): Promise<void> {
+    const { key, expiryMs } = write;
+    const name = byteString(key);
+    if (piece.index === 0) this.#refused.delete(name);
+    let { index } = piece;
+    const add = async (part: Piece["part"]): Promise<string | null> => {
+      if (typeof part === "string") return part;
+      const one = part === piece.part ? write : entryOfPiece(key, expiryMs, { ...piece, part, index });
+      const refusal = await outcomeOf(withRetries(this.#options, () => this.#send([operationOf(one)])));
+      if (refusal !== undefined && !OF_KEYS.has(refusal.code)) throw refusal;
+      if (refusal?.code === "QUOTA_EXCEEDED") await this.#awaitQuota(one);
+      else if (refusal !== undefined) {
+        const [first, second] = (refusal.code === "TOO_LARGE" ? halvesOf(part) : null) ?? [];
+        return first === undefined ? `${refusal.code} ${refusal.message}` : ((await add(first)) ?? add(second!));
+      }
+      index += 1;
+      return null;
+    };
+    const problem = this.#refused.has(name) ? null : await add(piece.part);
+    if (problem !== null) {
+      problems.set(write, problem);
+      this.#refused.add(name);
+      if (index > 0) await this.#writeBatch([{ key, value: null, expiryMs: 0 }], problems);
+    }
+    if (piece.isLast) this.#refused.delete(name);
+  }
+
   /** The batch may be repeated like a read, so the caller also waits for missing replicas. */
-  async #writeStamped(batch: readonly KeyWrite[], problems: Map<KeyWrite, string>): Promise<void> {
+  async #writeStamped(writes: readonly KeyWrite[], problems: Map<KeyWrite, string>): Promise<void> {
+    for (const write of writes)
+      if (write.piece !== undefined) problems.set(write, "a quorum bucket holds only strings");
+    const batch = writes.filter(({ piece }) => piece === undefined);
     const { caller, bucket } = this.#calls;
     const stamp = await this.#takeStamps(batch.length);
     const head = { type: "batch", bucket, mode: "linearizable", staleMs: 0, once: null, isAtomic: false } as const;
@@ -161,7 +202,7 @@ export class SessionWriter {
   async #send(operations: readonly Operation[]): Promise<void> {
     try {
       // A single write may be longer than a transaction.
-      if (operations.length === 1) await this.#calls.write(operations[0]!, this.#call, "done", "flag");
+      if (operations.length === 1) await this.#calls.write(operations[0]!, this.#call, "done", "flag", "value");
       else {
         const failed = (await this.#calls.batch(operations, true, this.#call)).find((one) => one.type === "error");
         if (failed !== undefined) throw errorFrom(failed);
@@ -215,7 +256,9 @@ function* batchesOf(writes: readonly KeyWrite[]): Generator<readonly KeyWrite[]>
   let byteCount = 0;
   for (const [i, write] of writes.entries()) {
     byteCount += bytesOf(write);
-    if (i === first || (i - first < BATCH_KEYS_MAX && byteCount <= BATCH_BYTES_MAX)) continue;
+    if (i === first) continue;
+    if (i - first < BATCH_KEYS_MAX && byteCount <= BATCH_BYTES_MAX && !goesAlone(write) && !goesAlone(writes[first]!))
+      continue;
     yield writes.slice(first, i);
     first = i;
     byteCount = bytesOf(write);
@@ -223,10 +266,18 @@ function* batchesOf(writes: readonly KeyWrite[]): Generator<readonly KeyWrite[]>
   yield writes.slice(first);
 }
 
-function operationOf({ key, value, expiryMs, command }: KeyWrite): Operation {
+function goesAlone({ piece }: KeyWrite): boolean {
+  return piece !== undefined && (piece.index > 0 || !piece.isLast || typeof piece.part === "string");
+}
+
+function operationOf({ key, value, expiryMs, command, piece }: KeyWrite): Operation {
   const condition = { kind: "always" } as const;
   if (value === null) return { type: "delete", key, condition, returnOld: false };
   if (command !== undefined) return { type: "call", name: command, key, arguments: [value] };
+  if (piece !== undefined) {
+    const options = ["ABSTTL", piece.index === 0 ? "REPLACE" : "APPEND"].map((word) => utf8(word));
+    return { type: "call", name: "restore", key, arguments: [utf8(`${expiryMs}`), value, ...options] };
+  }
   const expiry = expiryMs === 0 ? ({ kind: "none" } as const) : ({ kind: "at", ms: expiryMs } as const);
   return { type: "put", key, value, expiry, condition, returnOld: false };
 }

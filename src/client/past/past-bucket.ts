@@ -16,6 +16,7 @@ export function pastBucket<T>(reader: Bucket<T>, calls: PastCalls, values: Value
     has: (key, options) => reader.has(key, options),
     metadata: (key, options) => reader.metadata(key, options),
     path: (key, path, options) => reader.path(key, path, options),
+    call: (name, key, args, options) => reader.call(name, key, args, options),
     scan: ((options: ScanOptions = {}) => scanEntries(pages, values, options)) as PastBucket<T>["scan"],
     scanPage: ((options: PageOptions = {}) => scanPage(pages, values, options)) as PastBucket<T>["scanPage"],
     count: (options) => calls.count(options),

@@ -33,6 +33,15 @@ export class PastCalls extends KeyCalls {
     return expected(reply, types);
   }
 
+  /** Only the node knows whether a `call` writes, and it refuses one that does. */
+  override write<Type extends OperationReply["type"]>(
+    operation: KeyOperation,
+    options: CallOptions,
+    ...types: readonly Type[]
+  ): Promise<ReplyOf<Type>> {
+    return this.read(operation, options, ...types);
+  }
+
   /** The batch must have at least one operation. */
   override async batch(
     operations: readonly KeyOperation[],

@@ -8,6 +8,7 @@ import { Write, type WriteOptions } from "../../cluster/api/write.ts";
 import { parseLevel, termsProblem } from "../../core/levels.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import { stampOfNumber } from "../../core/stamp.ts";
+import { isCall } from "../../record/collections/call-format.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -48,7 +49,10 @@ const STAMP_MAX = 2n ** 63n;
 /** Room in a frame besides values. */
 const REPLY_SLACK_BYTES = 4096;
 
-const PAST_IS_FINAL = failure("INVALID_ARGUMENT", "only get, metadata and getField can be done at a moment");
+const PAST_IS_FINAL = failure(
+  "INVALID_ARGUMENT",
+  "only get, metadata, getField and a call that reads can be done at a moment",
+);
 
 const KEY = new WholeRange();
 const VALUE = new WholeRange();
@@ -249,7 +253,9 @@ export class KeyRequests implements Waiter {
     const view = viewAt(this.#coordinator.moments, request.at, this.#guard.sessionOwner);
     this.#runBatch(pending, operations, (place, waiter) => {
       const { key, type } = operations[place]!;
-      view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place);
+      const call = pending.forms[place]!.query?.encoded;
+      if (isCall(call)) view.call({ name }, new Uint8Array(key), call, (result) => waiter.resolve(place, result));
+      else view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place);
     });
   }
 

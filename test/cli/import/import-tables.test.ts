@@ -191,8 +191,6 @@ describe("other files", () => {
   const hex = (text: string) => Buffer.from(text.replaceAll(" ", ""), "hex");
 
   test.each([
-    ["redis-server --dir", Buffer.from("REDIS0010\xfa\x09redis-ver", "latin1")],
-    ["redis-server --dir", gzipSync(Buffer.from("REDIS0009\xfa\x09redis-ver", "latin1"))],
     ["(.xls,", hex("d0cf11e0a1b11ae1 0000")],
     ["(.xlsx,", Buffer.concat([hex("504b0304"), Buffer.alloc(26), Buffer.from("[Content_Types].xml")])],
     ["snapshot restore", hex("0000000000000000 0400000000000000 edda0ced 02000000")],

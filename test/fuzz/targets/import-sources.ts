@@ -1,5 +1,5 @@
 /**
- * The files of LevelDB and LMDB. Checksums are computed after the mutation, or the decoders behind them would never be
+ * The files of LevelDB, LMDB and Redis, and the collections of an export. Checksums are computed after the mutation, or the decoders behind them would never be
  * reached.
  */
 
@@ -10,6 +10,11 @@ import {
   tableVersions,
 } from "../../../src/cli/import/sources/leveldb-format.ts";
 import { leavesOf, readSnapshot } from "../../../src/cli/import/sources/lmdb-format.ts";
+import { RdbReader } from "../../../src/cli/import/sources/rdb-format.ts";
+import { CollectionAssembler } from "../../../src/cli/export/collection-commands.ts";
+import { entryOfRow } from "../../../src/cli/export/export-format.ts";
+import { encodePayload } from "../../../src/record/rdb/value-format.ts";
+import { streamId } from "../../../src/record/collections/stream-format.ts";
 import { expandSnappy } from "../../../src/cli/import/sources/snappy.ts";
 import { readerOf, type SourceFile } from "../../../src/cli/import/sources/source-file.ts";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
@@ -82,7 +87,61 @@ function lmdbOf(random: Random): Uint8Array {
   return file;
 }
 
+function rdbOf(random: Random): Uint8Array {
+  const id = streamId(1, random.below(9));
+  const pending = [{ id, consumer: "c", timeMs: 1, count: 1n }];
+  const groups = [
+    { name: "g", position: { lastId: id, entriesRead: 1n }, consumers: [{ name: "c", seenMs: 1 }], pending },
+  ];
+  const values = [
+    { type: "string", words: ["v"] },
+    { type: "hash", words: ["a", "b"] },
+    { type: "zset", members: [{ member: "a", score: 1 }] },
+    { type: "stream", entries: [{ id, words: ["a", "b"] }], lastId: id, deletedIdMax: id, entriesAdded: 1n, groups },
+  ].map(encodePayload);
+  const keys = values.map((payload) =>
+    join([252], fixed(7, 8), [payload[0]], slice(some(random)), payload.subarray(1, -10)),
+  );
+  const others = [
+    250, 1, 97, 0xc0, 64, 254, 1, 251, 4, 4, 244, 1, 2, 3, 243, 1, 97, 1, 0, 9, 7, 1, 109, 9, 2, 1, 5, 1, 97, 0,
+  ];
+  return join(utf8("REDIS0011"), others, ...keys, [255], fixed(0, 8));
+}
+
+const STREAM_ROW =
+  '{"type":"stream","members":[["1-0",["a",{"base64":"/w=="}]]],"lastId":"2-0","entriesAdded":2,"groups":[{"name":"g",' +
+  '"lastId":"1-0","entriesRead":-1,"consumers":[{"name":"c","seenMs":1}],"pending":[{"id":"1-0","consumer":"c","timeMs":1,"count":1}]}]}';
+const COMMANDS =
+  "DEL z\nZADD z 1 a\nPERSIST z\nDEL s\nXADD s 1-0 a b\nXSETID s 2-0 ENTRIESADDED 2 MAXDELETEDID 0-0\n" +
+  "XGROUP CREATE s g 1-0 ENTRIESREAD 1\nXCLAIM s g c 0 1-0 TIME 1 RETRYCOUNT 1 JUSTID FORCE\nPEXPIREAT s 9";
+
 export const IMPORT_SOURCES: readonly FuzzTarget[] = [
+  {
+    name: "rdb-file",
+    refusals: ["CORRUPTION", "NEWER_FORMAT", "TOO_LARGE"],
+    make: (random) => nearly(rdbOf, random),
+    take: (input) => {
+      const reader = new RdbReader(fileOf(input), "input");
+      const sizes = Array.from(reader.keys(), ({ value }) => [...value].length);
+      return sizes.length + [...reader.checkEnd()].length;
+    },
+  },
+  {
+    name: "export-collection-row",
+    refusals: [],
+    make: (random) => nearly(() => utf8(STREAM_ROW), random),
+    take: (input) =>
+      entryOfRow({ key: "k", value: Buffer.from(input).toString(), encoding: "collection" }).piece ? 1 : 0,
+  },
+  {
+    name: "export-collection-commands",
+    refusals: [],
+    make: (random) => nearly(() => utf8(COMMANDS), random),
+    take: (input) => {
+      const [reader, lines] = [new CollectionAssembler(), Buffer.from(input).toString().split("\n")];
+      return lines.flatMap((line) => reader.take(line.split(" ").map((word) => utf8(word))) ?? []).length;
+    },
+  },
   {
     name: "snappy",
     refusals: REFUSALS,

@@ -86,9 +86,10 @@ test.skipIf(Bun.which("redis-server") === null)(
     const resumed = await server.cli(...command, "--resume");
     expect(resumed.err).toMatch(/resuming after \d{3,} keys/);
     expect(resumed).toMatchObject({
-      code: 1,
-      out: '3002 keys imported, 1 failed\n  key "a\\x1bhash": a hash; only strings can be imported\n',
+      code: 0,
+      out: "3003 keys imported, 0 failed\n",
     });
+    expect(await server.database.bucket("redis").delete("a\x1bhash")).toBe(true);
     expect(await contents(server.database, "redis")).toEqual(EXPECTED.with(1, `${EXPECTED[1]}@4102444800123`));
 
     const file = join(directory.path, "back.resp");

@@ -1,7 +1,6 @@
 /**
  * `import SOURCE`: copies the entries of another database or an export. A position is that of the source after a batch.
  */
-import { statSync } from "node:fs";
 import { z } from "zod";
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { crc32 } from "../../../core/bytes/crc32.ts";
@@ -18,7 +17,7 @@ import {
 } from "../import-task.ts";
 import type { ImportOptions } from "../options.ts";
 import type { KeySource, SourceOptions } from "./key-source.ts";
-import { isDatabase, openSource } from "./open-source.ts";
+import { isDatabase, isFile } from "./open-source.ts";
 
 const FORMAT = "envelopedb-import-keys/1";
 const CHECKPOINT = z.object({
@@ -33,13 +32,14 @@ const CHECKPOINT = z.object({
   problems: z.array(z.string()),
 });
 
-export function keysTask(options: ImportOptions, given: Omit<SourceOptions, "note">): ImportTask<string> {
+export function keysTask(
+  options: ImportOptions,
+  given: Omit<SourceOptions, "note">,
+  openSource: (options: ImportOptions, source: SourceOptions) => Promise<KeySource>,
+): ImportTask<string> {
   return {
     unit: "keys",
-    // A missing source or a directory gets the advice of `openSource`.
-    isFile:
-      options.file === "-" ||
-      (statSync(options.file, { throwIfNoEntry: false })?.isDirectory() === false && !isDatabase(options.file)),
+    isFile: isFile(options.file),
     open: async (note) => inputOf(await openSource(options, { ...given, note }), options, { ...given, note }),
   };
 }

@@ -2,6 +2,7 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../../../core/errors.ts";
+import { type InputFile, openInput } from "../input-file.ts";
 import type { ImportInput } from "../options.ts";
 import { EtcdSource } from "./etcd-source.ts";
 import { openExportSource } from "./export-source.ts";
@@ -27,10 +28,18 @@ export function isDatabase(source: string): boolean {
   return ADDRESS.test(source) || isLevelDb(source) || isLmdb(source);
 }
 
-export async function openSource(input: ImportInput, options: SourceOptions): Promise<KeySource> {
+/** Whether it is a file or a pipe. A missing source or a directory gets the advice of `openSource`. */
+export function isFile(source: string): boolean {
+  return (
+    source === "-" || (!isDatabase(source) && statSync(source, { throwIfNoEntry: false })?.isDirectory() === false)
+  );
+}
+
+export async function openSource(input: ImportInput, options: SourceOptions, opened?: InputFile): Promise<KeySource> {
   const { file } = input;
   if (isLmdb(file)) return new LmdbSource(file, options);
-  if (options.database !== null) throw new EnvelopeError("INVALID_ARGUMENT", "--source-database is for LMDB only");
+  if (options.database !== null)
+    throw new EnvelopeError("INVALID_ARGUMENT", "--source-database is for LMDB and RDB files only");
   if (isLevelDb(file)) return openLevelDb(file, options);
   if (ADDRESS.test(file)) return openServer(file, options);
   const found = statSync(file, { throwIfNoEntry: false });
@@ -46,7 +55,7 @@ export async function openSource(input: ImportInput, options: SourceOptions): Pr
       `${what}; Redis and etcd are imported from a running server, by its address`,
     );
   }
-  return openExportSource(input, options);
+  return openExportSource(input, options, opened ?? (await openInput(file)));
 }
 
 function isLevelDb(path: string): boolean {

@@ -1,13 +1,25 @@
 /**
- * Reads the strings of one Redis database by SCAN, with their expiry. It only sends commands that read, so a replica
+ * Reads the keys of one Redis database by SCAN, with their expiry. It only sends commands that read, so a replica
  * will do, and so will a user with +@read, who may send neither PING nor INFO. A cursor is valid only in the process
  * that gave it, so a position contains the server's run id.
  */
-import { type Reply, replyText } from "../../resp/reply.ts";
+import { type Reply, replyText, textsOf } from "../../resp/reply.ts";
 import type { Argument } from "../../resp/request.ts";
 import { RespClient } from "../../resp/resp-client.ts";
 import { parseTarget } from "../../../client/target.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
+import type { Part } from "../../../record/rdb/value-format.ts";
+import { EXPIRING_FIELDS, entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
+import {
+  answerOf,
+  COLLECTIONS_AHEAD,
+  type CollectionServer,
+  isCollectionType,
+  REPLACED,
+  readCollection,
+  requestOf,
+  started,
+} from "../../export/collection-reader.ts";
 import { type KeyEntry, shownKey } from "../../export/key-entry.ts";
 import {
   type KeyBatch,
@@ -35,6 +47,8 @@ export class RedisSource implements KeySource {
   #keyCount = 0;
   /** PEXPIRETIME exists since Redis 7.0. */
   #tellsExpiry = false;
+  /** Fields of a hash can expire since Redis 7.4 and Valkey 9. */
+  #hasExpiringFields = false;
 
   private constructor(name: string, client: RespClient, prefix: Uint8Array) {
     this.name = name;
@@ -103,6 +117,8 @@ export class RedisSource implements KeySource {
     }
     const probe = await this.#send("PEXPIRETIME", this.#prefix);
     this.#tellsExpiry = probe.kind === "integer" || (probe.kind === "error" && probe.code === "MOVED");
+    const fields = await this.#send("HPTTL", this.#prefix, "FIELDS", "1", "");
+    this.#hasExpiringFields = fields.kind !== "error" || fields.code === "WRONGTYPE" || fields.code === "MOVED";
     const counts = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)].map(([, number, keys]) => [
       Number(number),
       Number(keys),
@@ -143,9 +159,12 @@ export class RedisSource implements KeySource {
     const lengths = await Promise.all(keys.map((key) => this.#send("STRLEN", key)));
     let reads: Promise<KeyEntry | string | null>[] = [];
     let byteCount = 0;
+    const others: Uint8Array[] = [];
     for (const [index, key] of keys.entries()) {
-      const length = Number(replyText(lengths[index]!) ?? 0);
-      reads.push(this.#read(key, length));
+      const reply = lengths[index]!;
+      const length = Number(replyText(reply) ?? 0);
+      if (reply.kind === "error" && reply.code === "WRONGTYPE") others.push(key);
+      else reads.push(this.#read(key, length));
       byteCount += length;
       if (byteCount < BATCH_BYTES && index < keys.length - 1) continue;
       const found = (await Promise.all(reads)).filter((one) => one !== null);
@@ -154,21 +173,53 @@ export class RedisSource implements KeySource {
       reads = [];
       byteCount = 0;
     }
+    while (others.length > 0) {
+      const collections = others.splice(0, COLLECTIONS_AHEAD).map((key) => started(this.#pieces(key)));
+      for (const pieces of collections)
+        for await (const entry of pieces) yield { entries: [entry], problems: [], position };
+    }
+  }
+
+  /** Nothing if the key has gone since the scan. */
+  async *#pieces(key: Uint8Array): AsyncGenerator<KeyEntry> {
+    const [type, expiryMs] = await Promise.all([this.#ask("TYPE", key), this.#expiryOf(key)]);
+    if (expiryMs === null || replyText(type) === "none") return;
+    for await (const piece of piecesOf(this.#parts(key, replyText(type) ?? "")))
+      yield entryOfPiece(key, expiryMs, piece);
+  }
+
+  async *#parts(key: Uint8Array, type: string): AsyncGenerator<Part | string> {
+    if (!isCollectionType(type))
+      return yield type === "string" ? REPLACED : `a value of the module type ${type}, which is not imported`;
+    const ask: CollectionServer["ask"] = async (name, ...args) =>
+      answerOf(await this.#send(...requestOf(name, key, args)));
+    for await (const part of readCollection({ ask, nowMs: Date.now }, type)) {
+      const isChecked = this.#hasExpiringFields && typeof part === "object" && part.type === "hash";
+      const fields = isChecked ? part.words.filter((_, i) => i % 2 === 0) : [];
+      const lives = isChecked
+        ? textsOf(await this.#send(...requestOf("HPTTL", key, ["FIELDS", `${fields.length}`, ...fields])))
+        : [];
+      yield lives.some((ms) => Number(ms) >= 0) ? EXPIRING_FIELDS : part;
+    }
+  }
+
+  /** Null if the key is gone. */
+  async #expiryOf(key: Uint8Array): Promise<number | null> {
+    const ms = Number(replyText(await this.#ask(this.#tellsExpiry ? "PEXPIRETIME" : "PTTL", key)));
+    return ms === -2 ? null : ms < 0 ? 0 : this.#tellsExpiry ? ms : Date.now() + ms;
   }
 
   /** The entry, a problem, or null if the key has gone since the scan. */
   async #read(key: Uint8Array, length: number): Promise<KeyEntry | string | null> {
     const tooLong = whyTooLong(length);
     if (tooLong !== null) return `${shownKey(key)}: ${tooLong}`;
-    const askLife = this.#tellsExpiry ? "PEXPIRETIME" : "PTTL";
-    const [value, life] = await Promise.all([this.#send("GET", key), this.#send(askLife, key)]);
-    if (value.kind === "error" && value.code === "WRONGTYPE") {
-      return `${shownKey(key)}: a ${replyText(await this.#ask("TYPE", key))}; only strings can be imported`;
-    }
-    const checked = this.#checked("GET", value);
-    const ms = Number(replyText(this.#checked(askLife, life)));
-    if (checked.kind !== "bytes" || ms === -2) return null;
-    return { key, value: checked.bytes, expiryMs: ms < 0 ? 0 : this.#tellsExpiry ? ms : Date.now() + ms };
+    const read = async (): Promise<Reply> => {
+      const reply = await this.#send("GET", key);
+      return reply.kind === "error" && reply.code === "WRONGTYPE" ? reply : this.#checked("GET", reply);
+    };
+    const [value, expiryMs] = await Promise.all([read(), this.#expiryOf(key)]);
+    if (value.kind === "error") return `${shownKey(key)}: ${REPLACED}`;
+    return value.kind !== "bytes" || expiryMs === null ? null : { key, value: value.bytes, expiryMs };
   }
 
   async #ask(command: string, ...args: Argument[]): Promise<Reply> {

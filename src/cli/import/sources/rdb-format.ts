@@ -1,0 +1,179 @@
+/**
+ * An RDB file of Redis 5 to 7.4 or Valkey. record/rdb/ has its lengths, strings and values.
+ *
+ *   file     "REDIS" and 4 digits, or "VALKEY" and 3; items; 0xff; u64 CRC-64 of all before, or 0
+ *   item     an opcode and its operands; or a type, a key and a value
+ *   module   a length that holds the module's name; then pairs of a code and an operand, up to the code 0
+ */
+import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { Crc64, RdbInput } from "../../../record/rdb/rdb-input.ts";
+import { isKnownVersion, type Part, readValue } from "../../../record/rdb/value-format.ts";
+import { EXPIRING_FIELDS, PART_BYTES } from "../../export/collection-parts.ts";
+import { whyTooLong } from "./key-source.ts";
+import type { SourceFile } from "./source-file.ts";
+
+export const RDB_HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/;
+export const RDB_HEADER_BYTES = 9;
+const WINDOW_BYTES = 256 * 1024;
+/** A member of the greatest size in its container. */
+const STRING_BYTES_MAX = 49 * 1024 * 1024;
+const STRING_HEAD_BYTES = 19;
+const LZF = 0xc3;
+const CHECKSUM_SINCE_VERSION = 5;
+/** `redis-cli --rdb -` leaves the mark of the transfer's end. */
+const END_MARK = /^[0-9a-f]{40}$/;
+const MODULE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+// biome-ignore format: a list
+const Code = {
+  string: 0, module: 7, slotImport: 243, slotInfo: 244, function: 245, moduleAux: 247, idle: 248, frequency: 249,
+  aux: 250, sizes: 251, expiryMs: 252, expirySeconds: 253, select: 254, end: 255,
+} as const;
+
+export interface RdbKey {
+  readonly database: number;
+  /** Of the key's first opcode. */
+  readonly offset: number;
+  readonly key: Uint8Array;
+  /** Null: never. */
+  readonly expiryMs: number | null;
+  /** A string, the reason why the key cannot be imported, or parts, which must be read to their end. */
+  readonly value: Uint8Array | string | Generator<Part | string, void>;
+}
+
+export class RdbReader {
+  readonly input: RdbInput;
+  /** What the file has besides keys, for the user. */
+  readonly omitted = new Set<string>();
+  readonly #file: SourceFile;
+  readonly #version: number;
+  readonly #size: number;
+  #window: Uint8Array = EMPTY_BYTES;
+  #windowStart = 0;
+
+  /** `name` is for errors. Throws NEWER_FORMAT, and while reading also CORRUPTION and TOO_LARGE. */
+  constructor(file: SourceFile, name: string) {
+    this.#file = file;
+    this.#size = file.size();
+    this.input = new RdbInput((offset, byteCount) => this.#read(offset, byteCount), name, STRING_BYTES_MAX);
+    const [header, redis, valkey] = RDB_HEADER.exec(this.input.bytes(RDB_HEADER_BYTES).toString("latin1")) ?? [];
+    if (header === undefined) throw this.input.damaged("it does not begin as an RDB file");
+    this.#version = Number(redis ?? valkey);
+    if (isKnownVersion(this.#version)) return;
+    const what = `${name} has the header ${header} at offset 0, which is newer than those of Redis 7.4 and Valkey 9`;
+    throw new EnvelopeError("NEWER_FORMAT", `${what}; load it into its server, and import from redis://host:port`);
+  }
+
+  /** The keys from the input's offset on, which is in `database`. */
+  *keys(database = 0): Generator<RdbKey, void> {
+    const { input } = this;
+    let [offset, expiryMs] = [input.offset, null as number | null];
+    for (let code = input.u8(); code !== Code.end; code = input.u8()) {
+      if (code === Code.expiryMs) expiryMs = input.time();
+      else if (code === Code.expirySeconds) expiryMs = 1000 * input.bytes(4).readInt32LE();
+      else if (code === Code.select) [database, offset] = [input.length(), input.offset];
+      else if (!this.#skipOperands(code)) {
+        const key = Uint8Array.from(input.stringBytes());
+        yield { database, offset, key, expiryMs, value: this.#value(code) };
+        [offset, expiryMs] = [input.offset, null];
+      }
+    }
+  }
+
+  /** Call it after the last key. It yields between its steps, and returns the checksum. */
+  *checkEnd(): Generator<void, bigint> {
+    const [crc, end] = [new Crc64(), this.input.offset];
+    for (let at = 0; at < end; at += WINDOW_BYTES) {
+      crc.add(this.#file.read(at, Math.min(WINDOW_BYTES, end - at)));
+      yield;
+    }
+    const stored = this.#version < CHECKSUM_SINCE_VERSION ? 0n : this.input.bytes(8).readBigUInt64LE();
+    if (stored !== 0n && stored !== crc.value)
+      throw this.input.damaged("the checksum does not fit the bytes before it");
+    const rest = Buffer.from(this.#file.read(this.input.offset, 64)).toString("latin1");
+    if (rest === "" || END_MARK.test(rest)) return crc.value;
+    throw this.input.damaged(
+      "bytes follow its end; if it is an append-only file, load it into Redis, and import from there",
+    );
+  }
+
+  /** False if the code is the type of a value. */
+  #skipOperands(code: number): boolean {
+    const { input } = this;
+    const skipLengths = (count: number): void => {
+      for (let left = count; left > 0; left--) input.length();
+    };
+    if (code === Code.idle) skipLengths(1);
+    else if (code === Code.frequency) input.u8();
+    else if (code === Code.sizes) skipLengths(2);
+    else if (code === Code.slotInfo) skipLengths(3);
+    else if (code === Code.slotImport) {
+      this.#skipString();
+      skipLengths(2 * input.length());
+    } else if (code === Code.aux) for (const _ of ["name", "value"]) this.#skipString();
+    else if (code === Code.moduleAux) this.#omit(`the data of the module ${this.#skipModule()}`);
+    else if (code === Code.function)
+      this.#omit(`the library of functions ${/^#!.*?name=(\w{1,100})/.exec(input.string())?.[1] ?? "without a name"}`);
+    else return false;
+    return true;
+  }
+
+  #omit(what: string): void {
+    if (this.omitted.size < 100) this.omitted.add(what);
+  }
+
+  #value(type: number): RdbKey["value"] {
+    if (type === Code.module) return `a value of the module type ${this.#skipModule()}, which is not imported`;
+    if (type !== Code.string) return this.#parts(type);
+    const tooLong = whyTooLong(this.#nextString().plainBytes);
+    if (tooLong === null) return new Uint8Array(this.input.stringBytes());
+    this.#skipString();
+    return tooLong;
+  }
+
+  *#parts(type: number): Generator<Part | string, void> {
+    for (const part of readValue(this.input, type, this.#version, PART_BYTES))
+      yield part.type === "hash" && part.expiries?.some((ms) => ms !== 0) ? EXPIRING_FIELDS : part;
+  }
+
+  /** Returns its name: nine letters of six bits, before ten bits of version. */
+  #skipModule(): string {
+    const { input } = this;
+    const id = input.longLength();
+    for (let code = input.length(); code !== 0; code = input.length()) {
+      if (code <= 2) input.longLength();
+      else if (code <= 4) input.bytes(code === 3 ? 4 : 8);
+      else if (code === 5) this.#skipString();
+      else throw input.damaged("a module's value has an unknown code");
+    }
+    return Array.from({ length: 9 }, (_, i) => MODULE_LETTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]).join("");
+  }
+
+  /** Reads only the head of the next string, and leaves the offset where it is. */
+  #nextString(): { readonly plainBytes: number; readonly end: number } {
+    const { input } = this;
+    const start = input.offset;
+    const first = input.u8();
+    const storedBytes =
+      first === LZF ? input.length() : first >= 0xc0 && first < LZF ? 1 << (first - 0xc0) : input.length(first);
+    const plainBytes = first === LZF ? input.length() : storedBytes;
+    const end = input.offset + storedBytes;
+    if (end > this.#size) throw input.damaged(`it ends ${end - this.#size} bytes too early`);
+    input.offset = start;
+    return { plainBytes, end };
+  }
+
+  #skipString(): void {
+    this.input.offset = this.#nextString().end;
+  }
+
+  /** A new window begins a little early, because `#nextString` goes back. */
+  #read(offset: number, byteCount: number): Uint8Array {
+    if (offset < this.#windowStart || offset + byteCount > this.#windowStart + this.#window.length) {
+      this.#windowStart = Math.max(0, offset - STRING_HEAD_BYTES);
+      this.#window = this.#file.read(this.#windowStart, STRING_HEAD_BYTES + Math.max(byteCount, WINDOW_BYTES));
+    }
+    return this.#window.subarray(offset - this.#windowStart, offset - this.#windowStart + byteCount);
+  }
+}
