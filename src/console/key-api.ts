@@ -1,6 +1,8 @@
 /** Requests on keys. The console holds a key as its shown text (core/text/shown-bytes.ts) and sends it as base64url. */
+import type { CollectionType } from "../core/key-types.ts";
 import { showKey, typedKey } from "../core/text/shown-bytes.ts";
-import { ApiError, bucketPath, getLines, request } from "./api.ts";
+import { type CallReply, type MemberSource, TYPE_VIEWS } from "../overview/member-pages.ts";
+import { ApiError, bucketPath, getLines, request, send } from "./api.ts";
 
 const PAGE_KEYS = 50;
 
@@ -13,15 +15,30 @@ export interface EditedKey extends KeyPlace {
   readonly isQuorum: boolean;
 }
 
-export interface StoredValue {
+export interface ListedKey {
+  readonly name: string;
+  readonly expiresAtMs: number | null;
+  /** Null for a string. The count is null if the key has changed meanwhile. */
+  readonly collection: { readonly type: CollectionType; readonly count: number | null } | null;
+}
+
+export interface StoredValue extends Pick<ListedKey, "collection"> {
+  /** Empty for a collection. */
   readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly byteCount: number;
   readonly etag: string;
   readonly expiresAtMs: number | null;
 }
 
 export interface KeyPage {
-  readonly keys: readonly { readonly name: string; readonly expiresAtMs: number | null }[];
+  readonly keys: readonly ListedKey[];
   readonly hasMore: boolean;
+}
+
+interface CallResult {
+  readonly value?: string;
+  readonly valueBase64?: string;
+  readonly items?: readonly CallResult[];
 }
 
 export function base64Of(name: string): string {
@@ -43,23 +60,68 @@ export function keyPath({ bucket, name }: KeyPlace, part = ""): string {
   return `${bucketPath(bucket)}/keys/${encoded(name)}${part}?keyEncoding=base64url`;
 }
 
-export async function listKeys(bucket: string, prefix: string, after: string | undefined): Promise<KeyPage> {
-  const query = new URLSearchParams({ keyEncoding: "base64url", keysOnly: "true", limit: String(PAGE_KEYS + 1) });
+export async function listKeys(
+  bucket: string,
+  prefix: string,
+  after: string | undefined,
+  count = PAGE_KEYS,
+): Promise<KeyPage> {
+  const query = new URLSearchParams({ keyEncoding: "base64url", keysOnly: "true", limit: String(count + 1) });
   if (prefix !== "") query.set("prefix", encoded(prefix));
   if (after !== undefined) query.set("after", encoded(after));
-  type Line = { key?: string; keyBase64?: string; expiresAtMs: number | null };
+  type Line = { key?: string; keyBase64?: string; expiresAtMs: number | null; keyType?: CollectionType };
   const lines = await getLines<Line>(`${bucketPath(bucket)}/keys?${query}`);
-  const keys = lines.map(({ key, keyBase64, expiresAtMs }) => ({
-    name: showKey(bytesOf(key, keyBase64)),
-    expiresAtMs,
-  }));
-  return { keys: keys.slice(0, PAGE_KEYS), hasMore: keys.length > PAGE_KEYS };
+  const shown = lines.slice(0, count);
+  const operations = shown.flatMap(({ key, keyBase64, keyType }) =>
+    keyType === undefined ? [] : { type: "call", key, keyBase64, name: TYPE_VIEWS[keyType].countCommand },
+  );
+  const { results } =
+    operations.length === 0
+      ? { results: [] }
+      : await post<{ results: CallResult[] }>(`${bucketPath(bucket)}/batch`, { operations });
+  const keys = shown.map(({ key, keyBase64, expiresAtMs, keyType: type }) => {
+    const size = type && results.shift()?.value;
+    const collection = type === undefined ? null : { type, count: size === undefined ? null : Number(size) };
+    return { name: showKey(bytesOf(key, keyBase64)), expiresAtMs, collection };
+  });
+  return { keys, hasMore: lines.length > count };
 }
 
 export async function readKey(place: KeyPlace): Promise<StoredValue> {
-  const { headers, bytes } = await request("GET", keyPath(place));
+  try {
+    return await readStored(place, null);
+  } catch (cause) {
+    // A collection has no value, and only a scan tells its type.
+    const [first] = hasStatus(cause, 409) ? (await listKeys(place.bucket, place.name, undefined, 1)).keys : [];
+    if (first?.name !== place.name) throw cause;
+    return await readStored(place, first.collection);
+  }
+}
+
+async function readStored(place: KeyPlace, collection: StoredValue["collection"]): Promise<StoredValue> {
+  const { headers, bytes } = await request(collection === null ? "GET" : "HEAD", keyPath(place));
   const expiry = headers.get("envelope-expires-at");
-  return { bytes, etag: headers.get("etag") ?? "", expiresAtMs: expiry === null ? null : Number(expiry) };
+  const byteCount = collection === null ? bytes.length : Number(headers.get("content-length"));
+  return {
+    bytes,
+    byteCount,
+    collection,
+    etag: headers.get("etag") ?? "",
+    expiresAtMs: expiry === null ? null : Number(expiry),
+  };
+}
+
+export function memberSource(place: KeyPlace): MemberSource {
+  const replyOf = ({ items, value, valueBase64 }: CallResult): CallReply =>
+    items?.map(replyOf) ?? bytesOf(value, valueBase64);
+  return {
+    call: async (name, args) => replyOf(await post(keyPath(place, "/call"), { name, arguments: args })),
+    isTooLarge: (cause) => hasStatus(cause, 413),
+  };
+}
+
+async function post<Reply>(path: string, body: object): Promise<Reply> {
+  return JSON.parse(new TextDecoder().decode((await send("POST", path, body)).bytes));
 }
 
 /**

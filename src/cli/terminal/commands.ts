@@ -22,7 +22,7 @@ export function addTerminalViews(parent: Command, finish: (exitCode: number) => 
     .option("--prefix <prefix>", "prefix to start at", "")
     .option("--separators <characters>", "each of them ends a level of prefixes", separators, ":/")
     .option("--limit <count>", "keys and prefixes on one page", wholeNumber(1, 10_000), 1_000)
-    .option("--from <key>", "first key of the page")
+    .option("--from <key>", "first key of the page, or with --key the cursor of a page of members")
     .option("--exact", "count all keys of each prefix, not only the first 10,000", false)
     .option("--key <key>", "print the value of this key and exit")
     .option("--json", "print one line of JSON and exit", false)

@@ -1,12 +1,14 @@
-/** The screen of `explore`: a stack of places, from the buckets through prefixes to one value. It only reads. */
+/** The screen of `explore`: a stack of places, from the buckets through prefixes to one key. It only reads. */
 import { bytes } from "../../client/codec.ts";
-import type { Database, Versioned } from "../../client/database.ts";
+import type { Database } from "../../client/database.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
-import { showKey, showValue, typedKey } from "../../core/text/shown-bytes.ts";
+import { showBytes, showCount } from "../../core/text/quantities.ts";
+import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { escapeInvisible, visibleText } from "../../core/text/visible-text.ts";
+import { TYPE_VIEWS } from "../../overview/member-pages.ts";
 import { type KeyGroup, parentOf, type Survey, surveyKeys } from "./key-space.ts";
 import { type Line, List, moved, type Screen, type Size } from "./screen.ts";
+import { readShownKey } from "./shown-key.ts";
 
 const PROGRESS_MS = 200;
 const BAR_CELLS = 12;
@@ -25,6 +27,9 @@ interface Value {
   readonly kind: "value";
   readonly bucket: string;
   readonly key: Uint8Array;
+  /** Of a collection: the cursors of the pages from the second to the shown one, and that of the next. */
+  readonly cursors: string[];
+  next: string | null;
   summary: string;
   text: string;
   top: number;
@@ -46,7 +51,12 @@ export function groupList(prefixBytes = 0): List<KeyGroup> {
     (kind === "prefix" ? "*" : "");
   const atLeast = ({ isComplete }: KeyGroup): string => (isComplete ? "" : "≥ ");
   const size = (group: KeyGroup): string => atLeast(group) + showBytes(group.bytes);
-  const keys = (group: KeyGroup): string => (group.kind === "key" ? "" : atLeast(group) + showCount(group.keys, "key"));
+  const keys = (group: KeyGroup): string =>
+    group.kind === "key"
+      ? group.type === undefined
+        ? ""
+        : TYPE_VIEWS[group.type].name
+      : atLeast(group) + showCount(group.keys, "key");
   const bar = (group: KeyGroup): string => {
     const most = list.rows.reduce((largest, row) => Math.max(largest, row.bytes), 1);
     return "█".repeat(Math.round((BAR_CELLS * group.bytes) / most)).padEnd(BAR_CELLS, "·");
@@ -58,15 +68,6 @@ export function groupList(prefixBytes = 0): List<KeyGroup> {
     { title: "SHARE", width: BAR_CELLS, text: bar, rank: (group) => group.bytes },
   ]);
   return list;
-}
-
-export function describeValue({ value, expiresAt }: Versioned<Uint8Array>): Pick<Value, "summary" | "text"> {
-  const { format, text, isCut } = showValue(value);
-  const expiry = expiresAt === null ? "no expiry" : `expires in ${showMs(expiresAt.getTime() - Date.now())}`;
-  return {
-    summary: `${format} · ${showBytes(value.length)} · ${expiry}${isCut ? " · only the beginning is shown" : ""}`,
-    text,
-  };
 }
 
 export class ExploreScreen implements Screen {
@@ -134,10 +135,20 @@ export class ExploreScreen implements Screen {
     else if (["left", "escape", "backspace", "h"].includes(key)) this.#leave();
     else if (["enter", "right", "l"].includes(key)) this.#openSelected();
     else if (key === "u") void this.#load();
-    else if (place.kind === "value") {
-      place.top = moved(place.top, key, this.#size.rows, this.#wrapped(place).length - this.#size.rows);
-    } else if (place.kind === "level") this.#pressInLevel(place, key);
+    else if (place.kind === "value") this.#pressInValue(place, key);
+    else if (place.kind === "level") this.#pressInLevel(place, key);
     else place.list.press(key);
+  }
+
+  #pressInValue(value: Value, key: string): void {
+    const { rows } = this.#size;
+    if (key === "n" && value.next !== null) value.cursors.push(value.next);
+    else if (key !== "p" || value.cursors.pop() === undefined) {
+      value.top = moved(value.top, key, rows, this.#wrapped(value).length - rows);
+      return;
+    }
+    Object.assign(value, { next: null, top: 0 });
+    void this.#load();
   }
 
   #pressInLevel(level: Level, key: string): void {
@@ -172,7 +183,17 @@ export class ExploreScreen implements Screen {
     if (place.kind === "buckets") return this.#enter(this.#level(place.list.selected, EMPTY_BYTES));
     const { kind, name } = place.list.selected;
     if (kind === "prefix") this.#enter(this.#level(place.bucket, name));
-    else this.#enter({ kind: "value", bucket: place.bucket, key: name, summary: "", text: "", top: 0 });
+    else
+      this.#enter({
+        kind: "value",
+        bucket: place.bucket,
+        key: name,
+        cursors: [],
+        next: null,
+        summary: "",
+        text: "",
+        top: 0,
+      });
   }
 
   #enter(place: Place): void {
@@ -227,17 +248,19 @@ export class ExploreScreen implements Screen {
       place.next = await surveyKeys(bucket, place.survey, groups, signal);
       return;
     }
-    const found = await bucket.getVersioned(place.key, { signal });
-    Object.assign(
-      place,
-      found === undefined ? { summary: "The key does not exist any more.", text: "" } : describeValue(found),
-    );
+    const shown = await readShownKey(bucket, { key: place.key, cursor: place.cursors.at(-1) ?? null, signal });
+    const { summary = "The key does not exist any more.", text = "", next = null } = shown ?? {};
+    if (!signal.aborted) Object.assign(place, { summary, text, next });
   }
 }
 
 function summaryOf(place: Place): string {
   if (place.isLoaded !== true) return "reading…";
-  if (place.kind === "value") return place.summary;
+  if (place.kind === "value") {
+    const { summary, cursors, next } = place;
+    const keys = [...(next === null ? [] : ["n next"]), ...(cursors.length === 0 ? [] : ["p previous"])];
+    return keys.length === 0 ? summary : `${summary} · page ${cursors.length + 1}: ${keys.join(", ")}`;
+  }
   if (place.kind === "buckets") return showCount(place.list.rows.length, "bucket");
   const { rows } = place.list;
   if (rows.length === 0) return "No keys here. ← goes up, to the list of buckets at the top.";

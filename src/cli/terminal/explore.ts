@@ -2,10 +2,11 @@
 import { bytes } from "../../client/codec.ts";
 import type { Bucket, Database } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
-import { showKey, textIn, typedKey } from "../../core/text/shown-bytes.ts";
-import { describeValue, ExploreScreen, groupList } from "./explore-screen.ts";
+import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
+import { ExploreScreen, groupList } from "./explore-screen.ts";
 import { type KeyGroup, type Survey, surveyKeys } from "./key-space.ts";
 import { isTerminal, printJson, printList } from "./nodes.ts";
+import { readShownKey } from "./shown-key.ts";
 import { connectOptions } from "../login.ts";
 import { connect } from "../../client/connect.ts";
 
@@ -23,7 +24,7 @@ export interface ExploreOptions {
 export async function runExplore(targets: readonly Target[], options: ExploreOptions): Promise<number> {
   await using database = await connect({ ...connectOptions(targets), exactlyOnce: false });
   const bucket = database.bucket(options.bucket ?? (await defaultBucket(database)), { codec: bytes });
-  if (options.key !== undefined) return await printValue(bucket, typedKey(options.key), options.json);
+  if (options.key !== undefined) return await printValue(bucket, typedKey(options.key), options);
   const { prefix, from = prefix, separators, limit: entriesMax, exact: isExact } = options;
   const survey = { prefix: typedKey(prefix), from: typedKey(from), separators, entriesMax, isExact };
   if (options.json || !isTerminal()) await printLevel(bucket, survey, options.json);
@@ -52,21 +53,18 @@ async function printLevel(bucket: Bucket<Uint8Array>, survey: Survey, isJson: bo
   if (next !== null) process.stdout.write(`There are more. The next page begins --from this key: ${next}\n`);
 }
 
-async function printValue(bucket: Bucket<Uint8Array>, key: Uint8Array, isJson: boolean): Promise<number> {
-  const found = await bucket.getVersioned(key);
-  if (found === undefined) {
+async function printValue(
+  bucket: Bucket<Uint8Array>,
+  key: Uint8Array,
+  { from, json }: ExploreOptions,
+): Promise<number> {
+  const shown = await readShownKey(bucket, { key, cursor: from ?? null, signal: new AbortController().signal });
+  if (shown === null) {
     process.stderr.write(`envelopedb: there is no key ${showKey(key)}\n`);
     return 1;
   }
-  const { value, version, expiresAt } = found;
-  if (isJson) {
-    const text = textIn(value);
-    const content = text === null ? { valueBase64: value.toBase64() } : { value: text };
-    const facts = { bucket: bucket.name, key: showKey(key), bytes: value.length, version: String(version), expiresAt };
-    printJson({ ...facts, ...content });
-  } else {
-    const { summary, text } = describeValue(found);
-    process.stdout.write(`${summary}\n${text}\n`);
-  }
+  const more = shown.next === null ? "" : `There are more. The next page begins --from ${shown.next}\n`;
+  if (json) printJson({ bucket: bucket.name, key: showKey(key), ...shown.facts() });
+  else process.stdout.write(`${shown.summary}\n${shown.text}\n${more}`);
   return 0;
 }

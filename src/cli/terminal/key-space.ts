@@ -4,8 +4,11 @@
  * hide the following ones.
  */
 import type { Bucket, Entry } from "../../client/database.ts";
+import type { CollectionType } from "../../core/key-types.ts";
 
 const GROUP_KEYS_MAX = 10_000;
+/** A scan does not tell the sizes of collections. So many are asked for at once. */
+const SIZES_AT_ONCE = 256;
 const GROUP_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Survey {
@@ -22,6 +25,8 @@ export interface Survey {
 export interface KeyGroup {
   readonly kind: "prefix" | "key";
   readonly name: Uint8Array;
+  /** Only for a key that is a collection. */
+  readonly type?: CollectionType;
   keys: number;
   /** The size of the keys and their values. */
   bytes: number;
@@ -38,6 +43,14 @@ export async function surveyKeys(
 ): Promise<Uint8Array | null> {
   const { prefix, entriesMax, isExact } = survey;
   const separators = Buffer.from(survey.separators);
+  const unsized: (readonly [KeyGroup, Uint8Array])[] = [];
+  const addSizes = (): Promise<unknown> =>
+    Promise.all(
+      unsized.splice(0).map(async ([group, key]) => {
+        const found = await bucket.metadata(key, { signal });
+        group.bytes += found?.valueBytes ?? 0;
+      }),
+    );
   for (let start: Uint8Array | null = survey.from; start !== null; ) {
     const scan: AsyncIterable<Entry<Uint8Array>> = bucket.scan({ prefix, start, signal });
     let group: KeyGroup | null = null;
@@ -47,9 +60,16 @@ export async function surveyKeys(
       const name = end === 0 ? keyBytes : keyBytes.subarray(0, end);
       if (group === null || Buffer.compare(group.name, name) !== 0) {
         if (group !== null) group.isComplete = true;
-        if (groups.length === entriesMax) return Uint8Array.from(name);
+        if (groups.length === entriesMax) return await addSizes().then(() => Uint8Array.from(name));
         const kind = end === 0 ? "key" : "prefix";
-        group = { kind, name: Uint8Array.from(name), keys: 0, bytes: 0, isComplete: false };
+        group = {
+          kind,
+          name: Uint8Array.from(name),
+          keys: 0,
+          bytes: 0,
+          isComplete: false,
+          ...(end === 0 && keyType && { type: keyType }),
+        };
         groups.push(group);
       } else if (!isExact && (group.keys >= GROUP_KEYS_MAX || group.bytes >= GROUP_BYTES_MAX)) {
         start = group.name.with(-1, group.name.at(-1)! + 1);
@@ -57,9 +77,11 @@ export async function surveyKeys(
       }
       group.keys += 1;
       group.bytes += keyBytes.length + (keyType === undefined ? value.length : 0);
+      if (keyType !== undefined && unsized.push([group, Uint8Array.from(keyBytes)]) === SIZES_AT_ONCE) await addSizes();
     }
     if (group !== null) group.isComplete = start === null;
   }
+  await addSizes();
   return null;
 }
 

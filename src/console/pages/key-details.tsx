@@ -1,7 +1,9 @@
 /** One key in the browser: value, expiry and history. An edit or deletion applies only to the version that is shown. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import type { CollectionType } from "../../core/key-types.ts";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
+import { showCollection } from "../../overview/member-pages.ts";
 import { link } from "../address.ts";
 import { ApiError, type Bucket, get, send } from "../api.ts";
 import { bytesOf, changeKey, type EditedKey, keyPath, readKey, type StoredValue } from "../key-api.ts";
@@ -9,6 +11,7 @@ import { Button, DialogButton, Field, millisecondsOf } from "../parts/forms.tsx"
 import { Badge, Card, Time, whenLoaded } from "../parts/layout.tsx";
 import { download, editedValue, ValueFields, ValueView } from "../parts/value.tsx";
 import { useLoaded } from "../use-loaded.ts";
+import { KeyMembers } from "./key-members.tsx";
 import { KeyProof } from "./key-proof.tsx";
 
 const EDITED_BYTES_MAX = 1024 * 1024;
@@ -34,10 +37,11 @@ export function KeyDetails(props: DetailsProps): VNode {
         title={<bdi class="key-name">{name.trim() === "" ? `“${name}”` : name}</bdi>}
         aside={shown && <Actions {...props} seen={shown} />}
       >
-        {whenLoaded(stored, ({ bytes, expiresAtMs }) => (
+        {whenLoaded(stored, ({ bytes, byteCount, collection, expiresAtMs }) => (
           <>
             <div class="row">
-              <Badge tone="plain">{showBytes(bytes.length)}</Badge>
+              {collection !== null && <Badge tone="plain">{showCollection(collection.type, collection.count)}</Badge>}
+              <Badge tone="plain">{showBytes(byteCount)}</Badge>
               {expiresAtMs === null ? (
                 <Badge tone="plain">no expiry</Badge>
               ) : (
@@ -46,7 +50,17 @@ export function KeyDetails(props: DetailsProps): VNode {
                 </Badge>
               )}
             </div>
-            <ValueView bytes={bytes} />
+            {collection === null ? (
+              <ValueView bytes={bytes} />
+            ) : (
+              <KeyMembers
+                key={collection.type}
+                bucket={props.bucket}
+                name={name}
+                type={collection.type}
+                revision={revision}
+              />
+            )}
           </>
         ))}
       </Card>
@@ -75,7 +89,7 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
   if (place.integrity === "ledger") return save;
   return (
     <>
-      {seen.bytes.length <= EDITED_BYTES_MAX && (
+      {seen.collection === null && seen.bytes.length <= EDITED_BYTES_MAX && (
         <DialogButton
           label="Edit"
           title={`Edit ${place.name}`}
@@ -93,7 +107,7 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
       >
         <Field label="Time to live" name="ttl" hint="For example 90s, 15m or 7d. Empty: the key never expires." />
       </DialogButton>
-      {save}
+      {seen.collection === null && save}
       <DialogButton
         label="Delete"
         title={`Delete ${place.name}?`}
@@ -108,6 +122,7 @@ interface PastVersion {
   readonly version: string;
   readonly timeMs: number;
   readonly deleted: boolean;
+  readonly keyType?: CollectionType;
   readonly value?: string;
   readonly valueBase64?: string;
 }
@@ -128,15 +143,20 @@ function History({ revision, ...place }: DetailsProps): VNode {
   ));
 }
 
-function Version({ timeMs, deleted, value, valueBase64 }: PastVersion): VNode {
+function Version({ timeMs, deleted, keyType, value, valueBase64 }: PastVersion): VNode {
   const [bytes] = useState(() => bytesOf(value, valueBase64));
   const [isOpen, setOpen] = useState(false);
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>
-        <Time ms={timeMs} /> <span class="muted">· {deleted ? "deleted" : showBytes(bytes.length)}</span>
+        <Time ms={timeMs} />{" "}
+        <span class="muted">
+          · {deleted ? "deleted" : keyType ? showCollection(keyType, null) : showBytes(bytes.length)}
+        </span>
       </summary>
-      {isOpen && !deleted && <ValueView bytes={bytes} />}
+      {isOpen &&
+        !deleted &&
+        (keyType ? <p class="muted">The console shows only the present members.</p> : <ValueView bytes={bytes} />)}
     </details>
   );
 }

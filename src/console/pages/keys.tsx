@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { showCount, showMs } from "../../core/text/quantities.ts";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
+import { showCollection } from "../../overview/member-pages.ts";
 import { go, link, type PageProps } from "../address.ts";
 import { type Bucket, listBuckets } from "../api.ts";
 import { changeKey, listKeys } from "../key-api.ts";
@@ -119,10 +120,13 @@ function KeyList({ bucket, prefix, chosen, revision, nowMs }: ListProps): VNode 
             <Empty>{prefix === "" ? "This bucket has no keys." : "No key begins with this prefix."}</Empty>
           ) : (
             <ul aria-label="Keys">
-              {keys.map(({ name, expiresAtMs }) => (
+              {keys.map(({ name, expiresAtMs, collection }) => (
                 <li key={name}>
                   <a href={link("keys", { bucket, prefix, key: name })} aria-current={name === chosen}>
                     <bdi>{name.trim() === "" ? <em>“{name}”</em> : name}</bdi>
+                    {collection !== null && (
+                      <small class="collection">{showCollection(collection.type, collection.count)}</small>
+                    )}
                     {expiresAtMs !== null && (
                       <small>{expiresAtMs > nowMs ? `TTL ${showMs(expiresAtMs - nowMs)}` : "expired"}</small>
                     )}
