@@ -15,6 +15,158 @@ declare const text: Codec<string>;
 /** Stores values as JSON text. Only a schema can check that a value is a T. */
 declare function json<T>(): Codec<T>;
 
+type TuplePart = string | number | bigint | boolean | Uint8Array;
+/** Parts of different types sort in the order bytes, string, bigint, number, boolean. So 1 and 1n are two keys. */
+type Tuple = readonly TuplePart[];
+
+/** The types of keys besides strings, by the names of Redis's TYPE. The order is persisted. Any thread. */
+declare const COLLECTION_TYPES: readonly ["hash", "list", "set", "zset", "stream"];
+type CollectionType = (typeof COLLECTION_TYPES)[number];
+
+/** The types that database.ts shares with the interface of queries (find/find-types.ts). */
+
+/** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
+type Key = string | Uint8Array | Tuple;
+interface CallOptions {
+    /** The longest time that the call may take, including retries. Then it rejects with DEADLINE_EXCEEDED. */
+    readonly timeoutMs?: number;
+    /** Cancels the call, which rejects with CANCELLED and has the signal's reason as `cause`. */
+    readonly signal?: AbortSignal;
+    /** A W3C `traceparent`: the node records its work for this call in that trace. */
+    readonly traceparent?: string | undefined;
+}
+interface Entry<T, K = string> {
+    readonly key: K;
+    /** The exact key, which matters if it is not UTF-8. */
+    readonly keyBytes: Uint8Array;
+    /** Undefined for a collection. */
+    readonly value: T;
+    /** Only for a collection. */
+    readonly keyType?: CollectionType;
+    /** Null if the key does not expire. */
+    readonly expiresAt: Date | null;
+}
+type KeyEntry<K = string> = Omit<Entry<never, K>, "value">;
+interface Page<Item> {
+    readonly entries: Item[];
+    /** Pass this as `after` for the next page; null on the last one. It is safe in a URL, and does not expire. */
+    readonly cursor: string | null;
+}
+
+/**
+ * The types of `bucket.asHash(key)` and its relatives. Values go through the bucket's codec and schema. Fields and the
+ * members of sets are text. Each call is atomic, and a write is executed once. A key of another type gives WRONGTYPE.
+ */
+
+interface BucketCollections<T> {
+    /** A handle makes no request. The collection exists from its first write until its last member is removed. */
+    asHash(key: Key, options?: CollectionOptions): Hash<T>;
+    asList(key: Key, options?: CollectionOptions): List<T>;
+    asSet(key: Key, options?: CollectionOptions): MemberSet;
+    asSortedSet(key: Key, options?: CollectionOptions): SortedSet;
+    /** A stream remains when it is empty. */
+    asStream(key: Key, options?: CollectionOptions): Stream<T>;
+}
+/** They apply to each call of the handle. */
+type CollectionOptions = CallOptions;
+/** An iteration reads page by page, so it shows no single moment. */
+interface Collection<Item> extends AsyncIterable<Item> {
+    size(): Promise<number>;
+}
+interface Hash<T> extends Collection<[field: string, value: T]> {
+    get(field: string): Promise<T | undefined>;
+    getMany(fields: readonly string[]): Promise<(T | undefined)[]>;
+    getAll(): Promise<Map<string, T>>;
+    has(field: string): Promise<boolean>;
+    /** True if the field is new. */
+    set(field: string, value: T): Promise<boolean>;
+    /** Returns the number of new fields. */
+    setMany(entries: Iterable<readonly [string, T]> | Readonly<Record<string, T>>): Promise<number>;
+    /** Returns the number of fields that existed. */
+    delete(...fields: string[]): Promise<number>;
+    increment(field: string, by?: number): Promise<number>;
+}
+/** The methods are named like those of an array, and a negative index counts from the end. */
+interface List<T> extends Collection<T> {
+    /** These two return the new length. */
+    push(...values: T[]): Promise<number>;
+    unshift(...values: T[]): Promise<number>;
+    pop(): Promise<T | undefined>;
+    shift(): Promise<T | undefined>;
+    at(index: number): Promise<T | undefined>;
+    /** Rejects if the index does not exist. */
+    set(index: number, value: T): Promise<void>;
+    /** `end` is not included. */
+    slice(start?: number, end?: number): Promise<T[]>;
+    /** Keeps only what `slice` would return. */
+    trim(start: number, end?: number): Promise<void>;
+}
+interface MemberSet extends Collection<string> {
+    /** These two return the number of members that were added or removed. */
+    add(...members: string[]): Promise<number>;
+    delete(...members: string[]): Promise<number>;
+    has(member: string): Promise<boolean>;
+    members(): Promise<Set<string>>;
+    /** Removes a random member. */
+    pop(): Promise<string | undefined>;
+}
+interface ScoredMember {
+    readonly member: string;
+    readonly score: number;
+}
+interface ScoreRange {
+    /** Both bounds are included. */
+    readonly min?: number;
+    readonly max?: number;
+    /** From the highest score to the lowest. */
+    readonly reverse?: boolean;
+    readonly offset?: number;
+    readonly limit?: number;
+}
+interface SortedSet extends Collection<ScoredMember> {
+    /** True if the member is new. */
+    set(member: string, score: number): Promise<boolean>;
+    increment(member: string, by?: number): Promise<number>;
+    delete(...members: string[]): Promise<number>;
+    score(member: string): Promise<number | undefined>;
+    /** From 0, at the lowest score, or with `reverse` at the highest. */
+    rank(member: string, options?: Pick<ScoreRange, "reverse">): Promise<number | undefined>;
+    range(range?: ScoreRange): Promise<ScoredMember[]>;
+    count(range?: Pick<ScoreRange, "min" | "max">): Promise<number>;
+    popMin(): Promise<ScoredMember | undefined>;
+    popMax(): Promise<ScoredMember | undefined>;
+}
+interface StreamEntry<T> {
+    /** Milliseconds and a sequence number, such as "1700000000000-0". */
+    readonly id: string;
+    readonly fields: Record<string, T>;
+}
+interface Stream<T> extends Collection<StreamEntry<T>> {
+    /** Returns the id. With `maxLength` the oldest entries beyond it are removed. */
+    add(fields: Readonly<Record<string, T>>, options?: {
+        readonly maxLength?: number;
+    }): Promise<string>;
+    /** The entries after an id, or from the first on. With `reverse`, those before it, or from the last on. */
+    range(range?: {
+        readonly after?: string;
+        readonly limit?: number;
+        readonly reverse?: boolean;
+    }): Promise<StreamEntry<T>[]>;
+    delete(...ids: string[]): Promise<number>;
+    /** Keeps the newest entries, and returns the number of the others. */
+    trim(maxLength: number): Promise<number>;
+    group(name: string): StreamGroup<T>;
+}
+/** Each entry goes to one consumer of a group, and is pending until it is acknowledged. No call waits for entries. */
+interface StreamGroup<T> {
+    /** False if the group exists. It gets the entries after this id: by default all, and with "$" only future ones. */
+    create(after?: string): Promise<boolean>;
+    read(consumer: string, limit?: number): Promise<StreamEntry<T>[]>;
+    acknowledge(...ids: string[]): Promise<number>;
+    /** Takes over entries that have been pending for at least `idleMs`, such as those of a consumer that has failed. */
+    claim(consumer: string, idleMs: number, limit?: number): Promise<StreamEntry<T>[]>;
+}
+
 /** The values of a setting. The catalog stores a `Value`, replies contain a `Shown`, and programs pass a `Given`. */
 interface SettingType<Value, Shown = Value, Given = Shown> {
     /** Decides the JSON schema, and the units in the console. */
@@ -198,37 +350,6 @@ type SettingOptions<IsChangeable extends boolean> = {
 /** The first one is the default. */
 declare const LEVELS: readonly ["quorum", "one", "local_quorum", "all"];
 type Level = (typeof LEVELS)[number];
-
-type TuplePart = string | number | bigint | boolean | Uint8Array;
-/** Parts of different types sort in the order bytes, string, bigint, number, boolean. So 1 and 1n are two keys. */
-type Tuple = readonly TuplePart[];
-
-/** The types that database.ts shares with the interface of queries (find/find-types.ts). */
-
-/** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
-type Key = string | Uint8Array | Tuple;
-interface CallOptions {
-    /** The longest time that the call may take, including retries. Then it rejects with DEADLINE_EXCEEDED. */
-    readonly timeoutMs?: number;
-    /** Cancels the call, which rejects with CANCELLED and has the signal's reason as `cause`. */
-    readonly signal?: AbortSignal;
-    /** A W3C `traceparent`: the node records its work for this call in that trace. */
-    readonly traceparent?: string | undefined;
-}
-interface Entry<T, K = string> {
-    readonly key: K;
-    /** The exact key, which matters if it is not UTF-8. */
-    readonly keyBytes: Uint8Array;
-    readonly value: T;
-    /** Null if the key does not expire. */
-    readonly expiresAt: Date | null;
-}
-type KeyEntry<K = string> = Omit<Entry<never, K>, "value">;
-interface Page<Item> {
-    readonly entries: Item[];
-    /** Pass this as `after` for the next page; null on the last one. It is safe in a URL, and does not expire. */
-    readonly cursor: string | null;
-}
 
 /** The interface of schemas and migrations. Types only. */
 
@@ -443,6 +564,8 @@ interface IndexInfo {
     readonly unique: boolean;
     /** Each field has entries of its own, as in an index of FT.CREATE. */
     readonly separate: boolean;
+    /** Present if FT.CREATE has made it for hashes. */
+    readonly on?: "hash";
     /** The index covers the keys that begin with one of these. */
     readonly prefixes: readonly Uint8Array[];
     readonly state: "building" | "ready" | "failed";
@@ -681,7 +804,7 @@ interface BucketOptions<T, K = string> {
     /** The default level of the reads and writes of this handle. */
     readonly level?: Level | undefined;
 }
-interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, K> {
+interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, K>, BucketCollections<T> {
     readonly name: string;
     get(key: Key, options?: GetOptions): Promise<T | undefined>;
     /** Returns the value with its version, for a later `ifVersion`. The read is always linearizable. */
@@ -861,7 +984,7 @@ interface Transaction {
 type PastTime = Date | number | Version;
 type CountOptions = KeyOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
 /** A bucket at one moment. Expiry is judged as of that moment. Every call may reject with HISTORY_GONE. */
-interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan" | "scanPage"> {
+interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan" | "scanPage" | "call"> {
     count(options?: CountOptions): Promise<number>;
 }
 /**
@@ -886,8 +1009,9 @@ interface KeyVersion<T> {
     /** The time at which this version was written. */
     readonly time: Date;
     readonly deleted: boolean;
-    /** Undefined for a deletion. */
+    /** Undefined for a deletion and for a collection. */
     readonly value: T | undefined;
+    readonly keyType?: CollectionType;
     readonly expiresAt: Date | null;
 }
 /** A key that differs between two moments. */
@@ -895,9 +1019,11 @@ interface Difference<T, K = string> {
     readonly type: "added" | "changed" | "deleted";
     readonly key: K;
     readonly keyBytes: Uint8Array;
-    /** The values at the two moments; undefined where the key did not exist. */
+    /** The values at the two moments; undefined where the key did not exist or was a collection. */
     readonly before: T | undefined;
     readonly after: T | undefined;
+    /** Only if the key is a collection at the later moment, or was one until its deletion. */
+    readonly keyType?: CollectionType;
 }
 type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions" | "level" | "partition">;
 /** A bucket with its settings. A setting that is not set is absent. */
@@ -1213,6 +1339,12 @@ declare const ERRORS: {
         readonly http: 409;
         readonly grpc: "Aborted";
     };
+    readonly WRONGTYPE: {
+        readonly retry: "never";
+        readonly word: "WRONGTYPE";
+        readonly http: 409;
+        readonly grpc: "FailedPrecondition";
+    };
     readonly APPEND_ONLY: {
         readonly retry: "never";
         readonly word: "APPENDONLY";
@@ -1518,6 +1650,10 @@ declare class ConflictError extends ConflictError_base {
     readonly step: number | null;
     constructor(message: string, retry?: Retry, cause?: unknown, key?: string | null, step?: number | null);
 }
+declare const WrongTypeError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"WRONGTYPE">;
+/** The key holds another type, such as a hash where a string was expected. Nothing was done. */
+declare class WrongTypeError extends WrongTypeError_base {
+}
 declare const AppendOnlyError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"APPEND_ONLY">;
 /** The write would change, delete or expire a record of a ledger. Nothing was done. */
 declare class AppendOnlyError extends AppendOnlyError_base {
@@ -1578,5 +1714,5 @@ declare function decodeTuple(key: Uint8Array): Tuple;
  */
 declare function structured<T>(): Codec<T>;
 
-export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketInfo, BucketIntegrity, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, LockOptions, MemberInfo, Metadata, MigrateOptions, Migration, MigrationProgress, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };
+export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
+export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, Level, List, LockOptions, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };

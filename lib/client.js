@@ -50,6 +50,13 @@ function utf8(text) {
 function text(bytes) {
   return DECODER.decode(bytes);
 }
+function writeLatin1(characters, target, offset) {
+  if (characters.length > LOOP_BYTES_MAX)
+    Buffer.prototype.latin1Write.call(target, characters, offset);
+  else
+    for (let i = 0;i < characters.length; i++)
+      target[offset + i] = characters.charCodeAt(i);
+}
 function plainBytes(bytes) {
   return bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
@@ -87,7 +94,7 @@ function concatBytes(pieces) {
 function readU32(bytes, offset) {
   return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
 }
-var ENCODER, DECODER, RECENT, TWO_32 = 4294967296, EMPTY_BYTES, copy;
+var ENCODER, DECODER, RECENT, TWO_32 = 4294967296, EMPTY_BYTES, LOOP_BYTES_MAX = 24, copy;
 var init_bytes = __esm(() => {
   ENCODER = new TextEncoder;
   DECODER = new TextDecoder;
@@ -124,6 +131,7 @@ var init_errors = __esm(() => {
     BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
     MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
     CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
+    WRONGTYPE: { retry: "never", word: "WRONGTYPE", http: 409, grpc: "FailedPrecondition" },
     APPEND_ONLY: { retry: "never", word: "APPENDONLY", http: 409, grpc: "FailedPrecondition" },
     DEADLOCK: { retry: "decide", word: "DEADLOCK", http: 409, grpc: "Aborted" },
     ABORTED: { retry: "decide", word: "ABORTED", http: 409, grpc: "Aborted" },
@@ -212,7 +220,7 @@ function withCode(code) {
 function errorOf(code, message, retry, cause) {
   return new CLASSES[code](message, retry, cause);
 }
-var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, CLASSES;
+var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, WrongTypeError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, CLASSES;
 var init_errors2 = __esm(() => {
   init_errors();
   init_exact_json();
@@ -291,6 +299,8 @@ var init_errors2 = __esm(() => {
       this.step = step;
     }
   };
+  WrongTypeError = class WrongTypeError extends withCode("WRONGTYPE") {
+  };
   AppendOnlyError = class AppendOnlyError extends withCode("APPEND_ONLY") {
   };
   DuplicateError = class DuplicateError extends withCode("DUPLICATE") {
@@ -362,6 +372,7 @@ var init_errors2 = __esm(() => {
     CONFLICT: ConflictError,
     DUPLICATE: DuplicateError,
     NO_INDEX: NoIndexError,
+    WRONGTYPE: WrongTypeError,
     APPEND_ONLY: AppendOnlyError,
     SCHEMA_VIOLATION: SchemaViolationError,
     DEADLOCK: DeadlockError,
@@ -439,6 +450,197 @@ var init_retry_policy = __esm(() => {
     ...["INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"]
   ]);
   TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
+});
+
+// src/wire/chunk-queue.ts
+class ChunkQueue {
+  byteCount = 0;
+  #chunks = [];
+  #first = 0;
+  #joinedBytes = 0;
+  push(chunk) {
+    if (chunk.length === 0)
+      return;
+    const isJoined = chunk.length <= SMALL_BYTES_MAX && this.byteCount > 0;
+    this.byteCount += chunk.length;
+    if (isJoined)
+      this.#join(chunk);
+    else {
+      this.#seal();
+      this.#chunks.push(chunk);
+    }
+  }
+  shift() {
+    if (this.byteCount === 0)
+      return null;
+    if (this.#first === this.#chunks.length - 1)
+      this.#seal();
+    const chunk = this.#chunks[this.#first];
+    this.#chunks[this.#first] = EMPTY_BYTES;
+    this.#first += 1;
+    this.byteCount -= chunk.length;
+    if (this.byteCount === 0) {
+      this.#chunks.length = 0;
+      this.#first = 0;
+    } else if (this.#first === LEFT_MAX) {
+      this.#chunks.splice(0, LEFT_MAX);
+      this.#first = 0;
+    }
+    return chunk;
+  }
+  #join(chunk) {
+    if (this.#joinedBytes === 0 || this.#joinedBytes + chunk.length > JOINED_BYTES) {
+      this.#seal();
+      this.#chunks.push(new Uint8Array(JOINED_BYTES));
+    }
+    this.#chunks[this.#chunks.length - 1].set(chunk, this.#joinedBytes);
+    this.#joinedBytes += chunk.length;
+  }
+  #seal() {
+    if (this.#joinedBytes === 0)
+      return;
+    const last = this.#chunks.length - 1;
+    this.#chunks[last] = this.#chunks[last].slice(0, this.#joinedBytes);
+    this.#joinedBytes = 0;
+  }
+}
+var SMALL_BYTES_MAX = 4096, JOINED_BYTES, LEFT_MAX = 1024;
+var init_chunk_queue = __esm(() => {
+  init_bytes();
+  JOINED_BYTES = 32 * 1024;
+});
+
+// src/wire/binary-format.ts
+function beginBinaryFrame(writer, type, requestId) {
+  const start = writer.length;
+  writer.u32(0);
+  writer.u32(0);
+  writer.u32(type);
+  writer.u32(requestId);
+  return start;
+}
+function endBinaryFrame(writer, start, checksum) {
+  writer.patchU32(start, writer.length - start);
+  writer.patchU32(start + 4, checksum(writer.bytes, start + LENGTH_AND_CRC_BYTES, writer.length));
+}
+function replaceBody(writer, start, compressed) {
+  const expandedBytes = writer.length - start - BINARY_HEADER_BYTES;
+  writer.length = start + BINARY_HEADER_BYTES;
+  writer.bytes[start + 9] = FLAG_COMPRESSED;
+  writer.u32(expandedBytes);
+  writer.raw(compressed);
+}
+function compressedParts(body, expandedBytesMax) {
+  if (body.length < 4)
+    throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
+  const expandedBytes = readU32(body, 0);
+  const compressed = body.subarray(4);
+  if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
+    const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
+    throw new EnvelopeError("TOO_LARGE", `${grows}; ${EXPANSION_MAX} times and ${expandedBytesMax} bytes are the limits`);
+  }
+  return { expandedBytes, compressed };
+}
+
+class BinaryFrameReader {
+  frameBytesMax = GREETING_FRAME_BYTES_MAX;
+  #checksum;
+  #bytes = EMPTY_BYTES;
+  #cursor = 0;
+  #limit = 0;
+  #isHeld = false;
+  #chunks = new ChunkQueue;
+  constructor(checksum) {
+    this.#checksum = checksum;
+  }
+  feed(chunk) {
+    this.#chunks.push(plainBytes(chunk));
+  }
+  get heldBytes() {
+    return this.#chunks.byteCount + this.#bytes.length;
+  }
+  get insideFrame() {
+    return this.#cursor < this.#limit;
+  }
+  next() {
+    for (;; ) {
+      const frameBytes = this.#frameBytes();
+      if (frameBytes > 0 && this.#limit - this.#cursor >= frameBytes)
+        return this.#take(frameBytes);
+      if (!this.#refill(frameBytes))
+        return null;
+    }
+  }
+  #frameBytes() {
+    if (this.#limit - this.#cursor < 4)
+      return 0;
+    const frameBytes = readU32(this.#bytes, this.#cursor);
+    if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
+      throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
+    }
+    return frameBytes;
+  }
+  #take(frameBytes) {
+    const bytes = this.#bytes;
+    const start = this.#cursor;
+    const end = start + frameBytes;
+    this.#cursor = end;
+    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== readU32(bytes, start + 4)) {
+      throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
+    }
+    const flags = bytes[start + 9];
+    if (flags > FLAG_COMPRESSED || bytes[start + 10] !== 0 || bytes[start + 11] !== 0) {
+      throw new EnvelopeError("PROTOCOL", "a frame with unknown flags");
+    }
+    return {
+      type: bytes[start + 8],
+      requestId: readU32(bytes, start + 12),
+      isCompressed: flags === FLAG_COMPRESSED,
+      body: bytes.subarray(start + BINARY_HEADER_BYTES, end)
+    };
+  }
+  #refill(frameBytes) {
+    const chunk = this.#chunks.shift();
+    const left = this.#limit - this.#cursor;
+    if (chunk === null) {
+      if (left === 0) {
+        this.#bytes = EMPTY_BYTES;
+        this.#cursor = 0;
+        this.#limit = 0;
+      }
+      return false;
+    }
+    if (left === 0) {
+      this.#bytes = chunk;
+      this.#cursor = 0;
+      this.#limit = chunk.length;
+      this.#isHeld = false;
+      return true;
+    }
+    this.#hold(left + chunk.length, frameBytes);
+    this.#bytes.set(chunk, this.#limit);
+    this.#limit += chunk.length;
+    return true;
+  }
+  #hold(byteCount, frameBytes) {
+    if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length)
+      return;
+    const room = Math.max(byteCount, Math.min(frameBytes, byteCount * 2));
+    const held = new Uint8Array(room);
+    held.set(this.#bytes.subarray(this.#cursor, this.#limit));
+    this.#limit -= this.#cursor;
+    this.#cursor = 0;
+    this.#bytes = held;
+    this.#isHeld = true;
+  }
+}
+var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1;
+var init_binary_format = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_chunk_queue();
+  BINARY_MAGIC = Uint8Array.of(237, 68, 66, 1);
+  GREETING_FRAME_BYTES_MAX = 64 * 1024;
 });
 
 // src/wire/ascii-text.ts
@@ -841,14 +1043,14 @@ function orNil(field) {
     read: (from) => from.nil() ? null : field.read(from)
   };
 }
-function optional(field) {
+function optional2(field) {
   return {
     isOptional: true,
     write: (into, value) => value === undefined ? packNil(into) : field.write(into, value),
     read: (from) => from.nil() ? undefined : field.read(from)
   };
 }
-function listOf(field, ownMax) {
+function listOf2(field, ownMax) {
   return {
     write(into, values) {
       packArray(into, values.length);
@@ -944,7 +1146,7 @@ var init_find_request_format = __esm(() => {
   deadlineMs = count;
   name = text3(1024);
   bucket = name;
-  OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
+  OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf2(bytes2, FIELDS_MAX) };
   FIND_REQUESTS = {
     createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS2 }],
     dropIndex: [58, { deadlineMs, bucket, name }],
@@ -956,195 +1158,13 @@ var init_find_request_format = __esm(() => {
   };
 });
 
-// src/wire/chunk-queue.ts
-class ChunkQueue {
-  byteCount = 0;
-  #chunks = [];
-  #first = 0;
-  #joinedBytes = 0;
-  push(chunk) {
-    if (chunk.length === 0)
-      return;
-    const isJoined = chunk.length <= SMALL_BYTES_MAX && this.byteCount > 0;
-    this.byteCount += chunk.length;
-    if (isJoined)
-      this.#join(chunk);
-    else {
-      this.#seal();
-      this.#chunks.push(chunk);
-    }
-  }
-  shift() {
-    if (this.byteCount === 0)
-      return null;
-    if (this.#first === this.#chunks.length - 1)
-      this.#seal();
-    const chunk = this.#chunks[this.#first];
-    this.#chunks[this.#first] = EMPTY_BYTES;
-    this.#first += 1;
-    this.byteCount -= chunk.length;
-    if (this.byteCount === 0) {
-      this.#chunks.length = 0;
-      this.#first = 0;
-    } else if (this.#first === LEFT_MAX) {
-      this.#chunks.splice(0, LEFT_MAX);
-      this.#first = 0;
-    }
-    return chunk;
-  }
-  #join(chunk) {
-    if (this.#joinedBytes === 0 || this.#joinedBytes + chunk.length > JOINED_BYTES) {
-      this.#seal();
-      this.#chunks.push(new Uint8Array(JOINED_BYTES));
-    }
-    this.#chunks[this.#chunks.length - 1].set(chunk, this.#joinedBytes);
-    this.#joinedBytes += chunk.length;
-  }
-  #seal() {
-    if (this.#joinedBytes === 0)
-      return;
-    const last = this.#chunks.length - 1;
-    this.#chunks[last] = this.#chunks[last].slice(0, this.#joinedBytes);
-    this.#joinedBytes = 0;
-  }
+// src/core/key-types.ts
+function withKeyType(entry, keyType) {
+  return keyType === undefined ? entry : { ...entry, keyType };
 }
-var SMALL_BYTES_MAX = 4096, JOINED_BYTES, LEFT_MAX = 1024;
-var init_chunk_queue = __esm(() => {
-  init_bytes();
-  JOINED_BYTES = 32 * 1024;
-});
-
-// src/wire/binary-format.ts
-function beginBinaryFrame(writer, type, requestId) {
-  const start = writer.length;
-  writer.u32(0);
-  writer.u32(0);
-  writer.u32(type);
-  writer.u32(requestId);
-  return start;
-}
-function endBinaryFrame(writer, start, checksum) {
-  writer.patchU32(start, writer.length - start);
-  writer.patchU32(start + 4, checksum(writer.bytes, start + LENGTH_AND_CRC_BYTES, writer.length));
-}
-function replaceBody(writer, start, compressed) {
-  const expandedBytes = writer.length - start - BINARY_HEADER_BYTES;
-  writer.length = start + BINARY_HEADER_BYTES;
-  writer.bytes[start + 9] = FLAG_COMPRESSED;
-  writer.u32(expandedBytes);
-  writer.raw(compressed);
-}
-function compressedParts(body, expandedBytesMax) {
-  if (body.length < 4)
-    throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
-  const expandedBytes = readU32(body, 0);
-  const compressed = body.subarray(4);
-  if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
-    const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
-    throw new EnvelopeError("TOO_LARGE", `${grows}; ${EXPANSION_MAX} times and ${expandedBytesMax} bytes are the limits`);
-  }
-  return { expandedBytes, compressed };
-}
-
-class BinaryFrameReader {
-  frameBytesMax = GREETING_FRAME_BYTES_MAX;
-  #checksum;
-  #bytes = EMPTY_BYTES;
-  #cursor = 0;
-  #limit = 0;
-  #isHeld = false;
-  #chunks = new ChunkQueue;
-  constructor(checksum) {
-    this.#checksum = checksum;
-  }
-  feed(chunk) {
-    this.#chunks.push(plainBytes(chunk));
-  }
-  get heldBytes() {
-    return this.#chunks.byteCount + this.#bytes.length;
-  }
-  get insideFrame() {
-    return this.#cursor < this.#limit;
-  }
-  next() {
-    for (;; ) {
-      const frameBytes = this.#frameBytes();
-      if (frameBytes > 0 && this.#limit - this.#cursor >= frameBytes)
-        return this.#take(frameBytes);
-      if (!this.#refill(frameBytes))
-        return null;
-    }
-  }
-  #frameBytes() {
-    if (this.#limit - this.#cursor < 4)
-      return 0;
-    const frameBytes = readU32(this.#bytes, this.#cursor);
-    if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
-      throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
-    }
-    return frameBytes;
-  }
-  #take(frameBytes) {
-    const bytes = this.#bytes;
-    const start = this.#cursor;
-    const end = start + frameBytes;
-    this.#cursor = end;
-    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== readU32(bytes, start + 4)) {
-      throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
-    }
-    const flags = bytes[start + 9];
-    if (flags > FLAG_COMPRESSED || bytes[start + 10] !== 0 || bytes[start + 11] !== 0) {
-      throw new EnvelopeError("PROTOCOL", "a frame with unknown flags");
-    }
-    return {
-      type: bytes[start + 8],
-      requestId: readU32(bytes, start + 12),
-      isCompressed: flags === FLAG_COMPRESSED,
-      body: bytes.subarray(start + BINARY_HEADER_BYTES, end)
-    };
-  }
-  #refill(frameBytes) {
-    const chunk = this.#chunks.shift();
-    const left = this.#limit - this.#cursor;
-    if (chunk === null) {
-      if (left === 0) {
-        this.#bytes = EMPTY_BYTES;
-        this.#cursor = 0;
-        this.#limit = 0;
-      }
-      return false;
-    }
-    if (left === 0) {
-      this.#bytes = chunk;
-      this.#cursor = 0;
-      this.#limit = chunk.length;
-      this.#isHeld = false;
-      return true;
-    }
-    this.#hold(left + chunk.length, frameBytes);
-    this.#bytes.set(chunk, this.#limit);
-    this.#limit += chunk.length;
-    return true;
-  }
-  #hold(byteCount, frameBytes) {
-    if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length)
-      return;
-    const room = Math.max(byteCount, Math.min(frameBytes, byteCount * 2));
-    const held = new Uint8Array(room);
-    held.set(this.#bytes.subarray(this.#cursor, this.#limit));
-    this.#limit -= this.#cursor;
-    this.#cursor = 0;
-    this.#bytes = held;
-    this.#isHeld = true;
-  }
-}
-var BINARY_MAGIC, BINARY_VERSION_MIN = 1, BINARY_VERSION_MAX = 1, BINARY_HEADER_BYTES = 16, GREETING_FRAME_BYTES_MAX, COMPRESSED_BODY_BYTES_MIN = 1024, EXPANSION_MAX = 100, NO_REQUEST = 0, SCANS_OF_CONNECTION_MAX = 16, TRANSACTIONS_OF_CONNECTION_MAX = 256, STEP_OPERATIONS_MAX = 1024, TRANSACTION_LOCKS_MAX = 1e4, TRANSACTION_MS_MAX = 600000, LENGTH_AND_CRC_BYTES = 8, FLAG_COMPRESSED = 1;
-var init_binary_format = __esm(() => {
-  init_bytes();
-  init_errors();
-  init_chunk_queue();
-  BINARY_MAGIC = Uint8Array.of(237, 68, 66, 1);
-  GREETING_FRAME_BYTES_MAX = 64 * 1024;
+var COLLECTION_TYPES;
+var init_key_types = __esm(() => {
+  COLLECTION_TYPES = ["hash", "list", "set", "zset", "stream"];
 });
 
 // src/core/bytes/byte-writer.ts
@@ -1203,6 +1223,11 @@ class ByteWriter {
     const offset = this.reserve(4 + bytes.length);
     this.view.setUint32(offset, bytes.length, true);
     this.bytes.set(bytes, offset + 4);
+  }
+  latin1(value) {
+    const offset = this.reserve(4 + value.length);
+    this.view.setUint32(offset, value.length, true);
+    writeLatin1(value, this.bytes, offset + 4);
   }
   blobs(items) {
     this.u32(items.length);
@@ -1483,7 +1508,7 @@ var init_binary_operation_format = __esm(() => {
     call: 12
   };
   PATH_BYTES_MAX = 64 * 1024;
-  ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
+  ARGUMENTS = listOf2(bytes2, ARGUMENTS_MAX);
   ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
   NO_EXPIRY2 = { kind: "none" };
   KEEP_EXPIRY = { kind: "keep" };
@@ -1563,11 +1588,11 @@ var init_binary_request_format = __esm(() => {
   bucket2 = name2;
   schemaText = text3(4 * 1024 * 1024);
   mode = oneOf(["linearizable", "lease", "follower", "stale"]);
-  level = optional(name2);
-  stamp = optional(unsigned64);
+  level = optional2(name2);
+  stamp = optional2(unsigned64);
   once = { write: encodeOnce, read: decodeOnce };
   operation = { write: encodeOperation, read: decodeOperation };
-  operations = listOf(operation);
+  operations = listOf2(operation);
   settingText = text3(SETTING_BYTES_MAX);
   bound = struct({ key: bytes2, isInclusive: bool });
   point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
@@ -1602,20 +1627,20 @@ var init_binary_request_format = __esm(() => {
       return value;
     }
   };
-  names = listOf(name2, FIELDS_MAX);
+  names = listOf2(name2, FIELDS_MAX);
   compressions = {
     write: names.write,
     read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate")
   };
   setting = {
-    write: listOf(settingText).write,
+    write: listOf2(settingText).write,
     read(from) {
       if (from.array(2) !== 2)
         throw from.invalid("a setting without a name and a value");
       return [settingText.read(from), settingText.read(from)];
     }
   };
-  settingTexts2 = listOf(setting, FIELDS_MAX);
+  settingTexts2 = listOf2(setting, FIELDS_MAX);
   OPERATION = {
     write(into, request) {
       packHead(into, 6, request);
@@ -1658,9 +1683,9 @@ var init_binary_request_format = __esm(() => {
   };
   TRANSACTION_REQUESTS = {
     begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count }],
-    step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+    step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf2(operation, STEP_OPERATIONS_MAX) }],
     range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
-    lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
+    lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf2(bytes2) }],
     commit: [21, { deadlineMs: deadlineMs2, transaction, once }],
     rollback: [22, { deadlineMs: deadlineMs2, transaction }],
     settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }]
@@ -1716,7 +1741,7 @@ var init_binary_request_format = __esm(() => {
     ping: [2, { deadlineMs: deadlineMs2 }],
     operation: [3, OPERATION],
     batch: [4, BATCH2],
-    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional(count) }],
+    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional2(count) }],
     count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE2, level }],
     credit: [6, { target, credits }],
     cancel: [7, { target }],
@@ -1756,7 +1781,7 @@ function closeVersioned(from, extra, reply) {
   return version === null ? reply : { ...reply, version };
 }
 function operationReplies(depth) {
-  const items = depth < LIST_DEPTH_MAX ? listOf(resultAt(depth + 1)) : TOO_DEEP;
+  const items = depth < LIST_DEPTH_MAX ? listOf2(resultAt(depth + 1)) : TOO_DEEP;
   return {
     done: [131, DONE],
     absent: [132, {}],
@@ -1806,17 +1831,19 @@ function decodeReply(type, from) {
 function isLastReply(reply) {
   return reply.type === "page" ? reply.isLast : reply.type !== "changes";
 }
-var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType;
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES2, CODEC2, ReplyType;
 var init_binary_reply_format = __esm(() => {
   init_errors();
   init_binary_request_format();
   init_message_pack();
   init_pack_fields();
+  init_key_types();
   TEXT_BYTES_MAX = 1024 * 1024;
   CHANGES = [null, "added", "changed", "deleted"];
   CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVALID_ARGUMENT" };
   words = text3(TEXT_BYTES_MAX);
   durability = oneOf(["sync", "interval", "os"]);
+  collectionType = oneOf(COLLECTION_TYPES);
   retries = oneOf(["safe", "unknown", "never"]);
   DONE = {
     write(into, reply) {
@@ -1871,24 +1898,27 @@ var init_binary_reply_format = __esm(() => {
       throw from.invalid(`lists that are nested more than ${LIST_DEPTH_MAX} deep`);
     }
   };
-  results = listOf(resultAt(0));
-  entries = listOf({
-    write(into, { key, expiryMs, value, version, change = null }) {
-      packArray(into, version === undefined ? 3 : 5);
+  results = listOf2(resultAt(0));
+  entries = listOf2({
+    write(into, { key, expiryMs, value, version, change = null, keyType }) {
+      packArray(into, keyType !== undefined ? 6 : version === undefined ? 3 : 5);
       packBytes(into, key);
       packInteger2(into, expiryMs);
       packBytes(into, value);
-      if (version === undefined)
+      if (version === undefined && keyType === undefined)
         return;
-      packWide(into, version);
+      packWide(into, version ?? 0n);
       packInteger2(into, CHANGES.indexOf(change));
+      if (keyType !== undefined)
+        collectionType.write(into, keyType);
     },
     read(from) {
       const extra = openFields(from, 3);
       const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
       const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
-      closeFields(from, past === null ? extra : extra - 2);
-      return past === null ? entry : { ...entry, ...past };
+      const keyType = extra >= 3 ? optional2(collectionType).read(from) : undefined;
+      closeFields(from, past === null ? extra : Math.max(0, extra - 3));
+      return past === null ? entry : withKeyType({ ...entry, ...past }, keyType);
     }
   });
   bucket3 = {
@@ -1951,9 +1981,9 @@ var init_binary_reply_format = __esm(() => {
     version: count,
     shardCount,
     pointsPerShard: count32,
-    members: listOf(member),
-    leaders: listOf(integer2),
-    ring: optional(struct({ epoch: count, buckets: listOf(words) }))
+    members: listOf2(member),
+    leaders: listOf2(integer2),
+    ring: optional2(struct({ epoch: count, buckets: listOf2(words) }))
   });
   TOPOLOGY = {
     write: (into, reply) => topology.write(into, reply.topology),
@@ -1973,7 +2003,8 @@ var init_binary_reply_format = __esm(() => {
     previous: orNil(bytes2),
     expiryMs: count,
     version: unsigned64,
-    token: words
+    token: words,
+    keyType: optional2(collectionType)
   });
   record = struct({ number: count, timeMs: count, key: bytes2, value: bytes2, valueHash: bytes2 });
   block = struct({ number: count, first: count, count, timeMs: count, previous: bytes2, root: bytes2, hash: bytes2 });
@@ -1981,16 +2012,16 @@ var init_binary_reply_format = __esm(() => {
     document: [161, { json: bytes2 }],
     ledger: [
       162,
-      { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf(words) }
+      { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf2(words) }
     ],
-    records: [163, { size: count, records: listOf(record), bucketId: count }],
-    blocks: [164, { size: count, batch: count, blocks: listOf(block), bucketId: count }]
+    records: [163, { size: count, records: listOf2(record), bucketId: count }],
+    blocks: [164, { size: count, batch: count, blocks: listOf2(block), bucketId: count }]
   };
   violation = struct({ key: bytes2, path: words, rule: words, schemaPath: words, message: words });
   index = struct({
     name: words,
     definition: words,
-    prefixes: listOf(bytes2),
+    prefixes: listOf2(bytes2),
     state: oneOf(["building", "ready", "failed"]),
     keysRead: count,
     shardsReady: count,
@@ -1998,7 +2029,7 @@ var init_binary_reply_format = __esm(() => {
     error: orNil(words)
   });
   FIND_REPLIES = {
-    indexes: [168, { indexes: listOf(index) }],
+    indexes: [168, { indexes: listOf2(index) }],
     indexReport: [
       169,
       {
@@ -2010,10 +2041,10 @@ var init_binary_reply_format = __esm(() => {
     counted: [171, { count, index: orNil(words) }],
     neighbours: [
       172,
-      { hits: listOf(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
+      { hits: listOf2(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
     ]
   };
-  REPLIES = {
+  REPLIES2 = {
     welcome: [
       129,
       { version: count, serverVersion: words, node: words, compression: orNil(compression), limits, topology }
@@ -2021,21 +2052,21 @@ var init_binary_reply_format = __esm(() => {
     pong: [130, {}],
     results: [137, { results }],
     page: [138, { isLast: bool, entries }],
-    buckets: [139, { buckets: listOf(bucket3) }],
+    buckets: [139, { buckets: listOf2(bucket3) }],
     session: [140, { session: count }],
     topology: [141, TOPOLOGY],
-    status: [142, { node: words, figures: listOf(figure) }],
+    status: [142, { node: words, figures: listOf2(figure) }],
     entries: [143, { isCut: bool, entries }],
     snapshot: [148, { version: unsigned64, id: count, node: words }],
     versions: [149, { isLast: bool, entries }],
-    changes: [153, { token: words, changes: listOf(change) }],
-    schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
-    violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
+    changes: [153, { token: words, changes: listOf2(change) }],
+    schemas: [165, { versions: listOf2(struct({ version: count, json: words, isEnforced: bool })) }],
+    violations: [166, { violations: listOf2(violation), checked: count, cursor: words }],
     ...INTEGRITY_REPLIES,
     ...FIND_REPLIES,
     ...operationReplies(0)
   };
-  CODEC2 = messages(REPLIES);
+  CODEC2 = messages(REPLIES2);
   ReplyType = CODEC2.numbers;
 });
 
@@ -5529,7 +5560,7 @@ class RetryingCaller {
 function asWhole(outcome) {
   if (outcome.kind !== "reply" || outcome.reply.type !== "results")
     return outcome;
-  const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE");
+  const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE");
   return reply === undefined ? outcome : { kind: "reply", reply };
 }
 
@@ -6506,155 +6537,13 @@ function byKey(operations) {
   return keys;
 }
 
-// src/client/bucket.ts
+// src/client/collections/collections.ts
 init_errors2();
 
-// src/client/find/bucket-indexes.ts
-init_errors2();
-
-// src/client/find/query-json.ts
-init_errors2();
-var DEPTH_MAX = 100;
-function checkedObject(options) {
-  if (typeof options === "object" && options !== null && !Array.isArray(options))
-    return options;
-  throw new InvalidArgumentError("options are an object");
-}
-function wireOptions(given) {
-  const { prefix } = given;
-  const options = { ...given, timeoutMs: undefined, signal: undefined, traceparent: undefined, prefix: undefined };
-  return { options: jsonOf(options, "", 0), prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
-}
-function jsonOf(value, place, depth) {
-  if (value === null || typeof value === "string" || typeof value === "boolean")
-    return JSON.stringify(value);
-  if (typeof value === "bigint" || Number.isFinite(value))
-    return String(value);
-  if (typeof value === "number" && !Number.isNaN(value))
-    return value < 0 ? "-1e9999" : "1e9999";
-  if (value instanceof Date && !Number.isNaN(value.getTime()))
-    return JSON.stringify(value);
-  if (depth > DEPTH_MAX)
-    throw new InvalidArgumentError(`${place.slice(1, 200)}… is nested too deeply`);
-  if (Array.isArray(value))
-    return `[${Array.from(value, (item, i) => jsonOf(item, `${place}[${i}]`, depth + 1))}]`;
-  if (Object.prototype.toString.call(value) !== "[object Object]") {
-    const hint = value === undefined ? "; write null to find values without it" : ", which JSON cannot hold";
-    throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
-  }
-  const hasConditions = /^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
-  const fields = Object.entries(value).filter(([, field]) => hasConditions || field !== undefined);
-  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
-}
-
-// src/client/find/bucket-indexes.ts
-var POLL_MS_MAX = 500;
-var VERIFY_MS = 3600000;
-
-class BucketIndexes {
-  #caller;
-  #bucket;
-  #codecName;
-  constructor(caller, bucket, codecName = "json") {
-    this.#codecName = codecName;
-    this.#caller = caller;
-    this.#bucket = bucket;
-  }
-  async create(name, given) {
-    if (this.#codecName === "structured")
-      throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
-    const { wait: _, onProgress: __, ...definition } = checkedObject(given);
-    return this.createFrom(checkedText(name), wireOptions(definition), given);
-  }
-  async createFrom(name, definition, options) {
-    const call = plainCall("read", { type: "createIndex", bucket: this.#bucket, name, ...definition });
-    let [index] = (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
-    for (let pauseMs = 2;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
-      if (index === undefined)
-        throw new NoIndexError(`the index ${JSON.stringify(name)} was dropped during its build`);
-      options.onProgress?.(index);
-      if (index.error !== null)
-        throw new ((/at most \d+ entries/.test(index.error)) ? TooLargeError : DuplicateError)(index.error);
-      if (index.state === "ready" || options.wait === false)
-        return index;
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
-      index = (await this.#list(options)).find((one) => one.name === name);
-    }
-  }
-  async list(options = {}) {
-    checkOptions("call", options);
-    return this.#list(options);
-  }
-  async drop(name, options = {}) {
-    checkOptions("call", options);
-    const call = plainCall("admin", { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) });
-    await this.#caller.perform(call, options, ["done"]);
-  }
-  async verify(name, options = {}) {
-    checkOptions("call", options);
-    const call = plainCall("read", { type: "verifyIndex", bucket: this.#bucket, name: checkedText(name) });
-    const { type: _, ...report } = await this.#caller.perform(call, { timeoutMs: VERIFY_MS, ...options }, [
-      "indexReport"
-    ]);
-    return { ok: report.missing + report.stale + report.duplicates === 0, ...report };
-  }
-  async#list(options) {
-    const call = plainCall("read", { type: "listIndexes", bucket: this.#bucket });
-    return (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
-  }
-}
-function infoOf({ name, definition, prefixes, ...progress }) {
-  return { name, ...JSON.parse(definition), prefixes: prefixes.map((prefix) => prefix.slice()), ...progress };
-}
-
-// src/client/find/queries.ts
-init_find_request_format();
-init_errors2();
-
-// src/client/ranges.ts
+// src/client/key-calls.ts
 init_bytes();
-init_errors2();
-
-// src/client/read-many.ts
-init_errors2();
 init_retry_policy();
-var KEYS_OF_REQUEST_MAX = 64;
-async function readMany(calls, keys, versioned, options, decode) {
-  const items = keys.map(() => {
-    return;
-  });
-  await inParallel(byLeader(calls, keys), async (group) => {
-    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
-    for (const [i, { key, place }] of group.entries()) {
-      let reply = replies[i];
-      if (reply?.type === "error" && (reply.code === "TOO_LARGE" || calls.isQuorum && reply.retry === "safe")) {
-        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
-      }
-      if (reply?.type === "error")
-        throw errorFrom(reply);
-      if (reply?.type === "value")
-        items[place] = await decode(reply, key);
-      else if (reply?.type !== "absent")
-        throw new ProtocolError("the node answers a read with something else");
-    }
-  });
-  return items;
-}
-function* byLeader(calls, keys) {
-  const groups = new Map;
-  for (const [place, key] of keys.entries()) {
-    const leader = calls.leaderOf(key);
-    const group = groups.get(leader) ?? [];
-    group.push({ key, place });
-    if (group.length < KEYS_OF_REQUEST_MAX)
-      groups.set(leader, group);
-    else {
-      groups.delete(leader);
-      yield group;
-    }
-  }
-  yield* groups.values();
-}
+init_errors2();
 
 // src/client/scan.ts
 init_bytes();
@@ -6673,8 +6562,8 @@ async function* scanPages(caller, request, options) {
   }
 }
 function withOwnKey(entry) {
-  const { key, expiryMs, value, version } = entry;
-  return version === undefined ? { key: key.slice(), expiryMs, value } : { ...entry, key: key.slice() };
+  const { key, expiryMs, value, version, keyType } = entry;
+  return (version ?? keyType) === undefined ? { key: key.slice(), expiryMs, value } : { ...entry, key: key.slice() };
 }
 
 class Walk {
@@ -6891,14 +6780,497 @@ function wireScan(bucket, options) {
   };
 }
 
+// src/client/key-calls.ts
+class KeyCalls {
+  bucket;
+  caller;
+  readMode;
+  level;
+  constructor(caller, bucket, { read, level } = {}) {
+    this.caller = caller;
+    this.bucket = checkedText(bucket);
+    this.readMode = read ?? caller.settings.read;
+    this.level = checked({ level }).level;
+  }
+  get isQuorum() {
+    return this.caller.routes.isQuorum(this.bucket);
+  }
+  read(operation, options, ...types) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
+    const isAnywhere = !isQuorum && (mode === "stale" || mode === "follower");
+    const call = {
+      kind: "read",
+      isQuorum,
+      byteCount: operation.key.length,
+      leader: () => isAnywhere ? null : this.leaderOf(operation.key),
+      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation, level })
+    };
+    return this.caller.perform(call, options, types);
+  }
+  write(operation, options, ...types) {
+    return this.send(operation, false, options, types);
+  }
+  send(operation, tellsVersion, options, types) {
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
+    const call = {
+      kind: "write",
+      isQuorum,
+      byteCount: bytesOf(operation),
+      leader: () => this.leaderOf(operation.key),
+      request: (deadlineMs, once) => ({
+        type: "operation",
+        deadlineMs,
+        bucket,
+        mode: "linearizable",
+        staleMs: 0,
+        once,
+        operation,
+        tellsVersion,
+        level
+      })
+    };
+    const reply = this.caller.perform(call, options, types);
+    if (!isConditional(operation))
+      return reply;
+    return reply.catch((cause) => {
+      throw locatedConflict(cause, operation.key, null);
+    });
+  }
+  async batch(operations, isAtomic, options, tellsVersion = isAtomic) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const [first] = operations;
+    if (first === undefined)
+      return [];
+    let byteCount = 0;
+    for (const operation of operations)
+      byteCount += bytesOf(operation);
+    const { bucket, isQuorum } = this;
+    const level = this.#levelOf(options);
+    const call = {
+      kind: isAtomic || first.type === "put" ? "write" : "read",
+      isQuorum,
+      byteCount,
+      leader: () => this.leaderOf(first.key),
+      request: (deadlineMs, once) => {
+        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations, level };
+        return tellsVersion ? { ...batch, tellsVersion } : batch;
+      }
+    };
+    return (await this.caller.perform(call, options, ["results"])).results;
+  }
+  mayGoTogether(_operations) {
+    return false;
+  }
+  scanRequest(options) {
+    const { level = this.level, partition, ...range } = checked(options);
+    if (partition !== undefined && this.caller.routes.isBeforeRings)
+      throw new InvalidArgumentError(NO_PARTITIONS);
+    return { ...wireScan(this.bucket, range), level, partition };
+  }
+  requirePresent() {}
+  readIntegrity(request, options, ...types) {
+    this.requirePresent();
+    const call = { ...plainCall("read", request), leader: () => this.leaderOf(EMPTY_BYTES) };
+    return this.caller.perform(call, options, types);
+  }
+  leaderOf(key) {
+    const { nodes, routes } = this.caller;
+    return this.isQuorum ? nodes.nearNode(murmur3(key, 0, key.length, 0) >>> 0) : routes.leaderOf(this.bucket, key);
+  }
+  #levelOf({ level }) {
+    return level === undefined ? this.level : checked({ level }).level;
+  }
+}
+function checked(options) {
+  const problem = termsProblem(options);
+  if (problem !== null)
+    throw new InvalidArgumentError(problem);
+  return options;
+}
+function argumentBytes(argument) {
+  if (typeof argument === "number" || typeof argument === "bigint")
+    return keyBytes(String(argument));
+  if (typeof argument === "string" || argument instanceof Uint8Array)
+    return keyBytes(argument);
+  throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
+}
+function callResult(reply) {
+  if (reply.type === "error")
+    throw errorFrom(reply);
+  if (reply.type === "list")
+    return reply.items.map(callResult);
+  if (reply.type === "value")
+    return new Uint8Array(reply.value);
+  return reply.type === "integer" ? reply.value : reply.type === "absent" ? null : true;
+}
+function isConditional(operation) {
+  return "condition" in operation && operation.condition.kind !== "always";
+}
+function bytesOf(operation) {
+  if (operation.type === "call")
+    return operation.arguments.reduce((total, one) => total + one.length, operation.key.length);
+  const isLong = operation.type === "put" || operation.type === "append";
+  return operation.key.length + (isLong ? operation.value.length : 0);
+}
+
+// src/client/collections/collections.ts
+var PAGE_MEMBERS = 256;
+var REPLIES = ["done", "absent", "integer", "value", "list"];
+
+class CollectionCalls {
+  #calls;
+  #values;
+  #key;
+  #options;
+  constructor(calls, values, key, options = {}) {
+    checkOptions("call", options);
+    this.#calls = calls;
+    this.#values = values;
+    this.#key = copiedKey(key);
+    this.#options = options;
+  }
+  async read(name, ...args) {
+    return callResult(await this.#calls.read(this.#operation(name, args), this.#options, ...REPLIES));
+  }
+  async write(name, args = []) {
+    return callResult(await this.#calls.write(this.#operation(name, args), this.#options, ...REPLIES));
+  }
+  async writeEach(name, members, ...before) {
+    return members.length === 0 ? 0 : Number(await this.write(name, [...before, ...members.map(checkedText)]));
+  }
+  async writeValues(name, before, values, names) {
+    const encoded = values.map((value) => this.#values.encode(value));
+    const all = this.#values.mayBeAsynchronous ? await Promise.all(encoded) : encoded;
+    return this.write(name, [
+      ...before,
+      ...all.flatMap((value, i) => names ? [checkedText(names[i]), value] : [value])
+    ]);
+  }
+  decode = async (stored) => stored === null ? undefined : this.#values.decode(stored, this.#key, true);
+  decodeAll = (stored) => Promise.all(stored.map(this.decode));
+  decodePairs = async (flat) => {
+    const pairs = pairsIn(flat);
+    const values = await this.decodeAll(pairs.map(([, value]) => value));
+    return pairs.map(([name], i) => [textOf(name), values[i]]);
+  };
+  async* scan(name, convert) {
+    let cursor = "0";
+    do {
+      const [next, items] = await this.read(name, cursor, "COUNT", PAGE_MEMBERS);
+      yield* await convert(items);
+      cursor = textOf(next);
+    } while (cursor !== "0");
+  }
+  #operation(name, args) {
+    return { type: "call", key: this.#key, name, arguments: args.map(argumentBytes) };
+  }
+}
+function hashOf(calls) {
+  const setMany = async (given) => {
+    const entries = Symbol.iterator in given ? [...given] : Object.entries(given);
+    const [names, values] = [entries.map(([name]) => name), entries.map(([, value]) => value)];
+    return entries.length === 0 ? 0 : Number(await calls.writeValues("hset", [], values, names));
+  };
+  return {
+    size: () => calls.read("hlen").then(Number),
+    get: (field) => calls.read("hget", field).then(calls.decode),
+    getMany: async (fields) => checkedList(fields, "fields").length === 0 ? [] : calls.read("hmget", ...fields).then(calls.decodeAll),
+    getAll: async () => new Map(await calls.read("hgetall").then(calls.decodePairs)),
+    has: (field) => calls.read("hexists", field).then(Boolean),
+    set: (field, value) => setMany([[field, value]]).then(Boolean),
+    setMany,
+    delete: (...fields) => calls.writeEach("hdel", fields),
+    increment: (field, by = 1) => calls.write("hincrbyfloat", [field, by]).then(numberOf),
+    [Symbol.asyncIterator]: () => calls.scan("hscan", calls.decodePairs)
+  };
+}
+function listOf(calls) {
+  const size = () => calls.read("llen").then(Number);
+  const add = (name, values) => values.length === 0 ? size() : calls.writeValues(name, [], values).then(Number);
+  const bounds = (start, end) => end === 0 ? [1, 0] : [start, (end ?? 0) - 1];
+  const slice = (start = 0, end) => calls.read("lrange", ...bounds(start, end)).then(calls.decodeAll);
+  return {
+    size,
+    push: (...values) => add("rpush", values),
+    unshift: (...values) => add("lpush", values.reverse()),
+    pop: () => calls.write("rpop").then(calls.decode),
+    shift: () => calls.write("lpop").then(calls.decode),
+    at: (index) => calls.read("lindex", index).then(calls.decode),
+    set: async (index, value) => void await calls.writeValues("lset", [index], [value]),
+    slice,
+    trim: async (start, end) => void await calls.write("ltrim", bounds(start, end)),
+    [Symbol.asyncIterator]: () => paged((count) => slice(count, count + PAGE_MEMBERS))
+  };
+}
+function setOf(calls) {
+  return {
+    size: () => calls.read("scard").then(Number),
+    add: (...members) => calls.writeEach("sadd", members),
+    delete: (...members) => calls.writeEach("srem", members),
+    has: (member) => calls.read("sismember", member).then(Boolean),
+    members: async () => new Set((await calls.read("smembers")).map(textOf)),
+    pop: () => calls.write("spop").then(optional(textOf)),
+    [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf))
+  };
+}
+function sortedSetOf(calls) {
+  const scored = (flat) => pairsIn(flat).map(([member, score]) => ({ member: textOf(member), score: numberOf(score) }));
+  return {
+    size: () => calls.read("zcard").then(Number),
+    set: (member, score) => calls.write("zadd", [score, member]).then(Boolean),
+    increment: (member, by = 1) => calls.write("zincrby", [by, member]).then(numberOf),
+    delete: (...members) => calls.writeEach("zrem", members),
+    score: (member) => calls.read("zscore", member).then(optional(numberOf)),
+    rank: (member, { reverse } = {}) => calls.read(reverse ? "zrevrank" : "zrank", member).then(optional(Number)),
+    range({ min = "-inf", max = "inf", reverse, offset = 0, limit = -1 } = {}) {
+      const order = reverse ? [max, min, "REV"] : [min, max];
+      return calls.read("zrange", ...order, "BYSCORE", "LIMIT", offset, limit, "WITHSCORES").then(scored);
+    },
+    count: ({ min = "-inf", max = "inf" } = {}) => calls.read("zcount", min, max).then(Number),
+    popMin: async () => scored(await calls.write("zpopmin"))[0],
+    popMax: async () => scored(await calls.write("zpopmax"))[0],
+    [Symbol.asyncIterator]: () => paged((count) => calls.read("zrange", count, count + PAGE_MEMBERS - 1, "WITHSCORES").then(scored))
+  };
+}
+function streamOf(calls) {
+  const range = ({ after, limit, reverse } = {}) => {
+    const [first, last] = reverse ? ["+", "-"] : ["-", "+"];
+    const args = [after === undefined ? first : `(${after}`, last, ...limit === undefined ? [] : ["COUNT", limit]];
+    return calls.read(reverse ? "xrevrange" : "xrange", ...args).then((items) => streamEntries(calls, items));
+  };
+  return {
+    size: () => calls.read("xlen").then(Number),
+    async add(fields, { maxLength } = {}) {
+      const before = maxLength === undefined ? ["*"] : ["MAXLEN", maxLength, "*"];
+      return textOf(await calls.writeValues("xadd", before, Object.values(fields), Object.keys(fields)));
+    },
+    range,
+    delete: (...ids) => calls.writeEach("xdel", ids),
+    trim: (maxLength) => calls.write("xtrim", ["MAXLEN", maxLength]).then(Number),
+    group: (name) => groupOf(calls, name),
+    [Symbol.asyncIterator]: () => paged((_, last) => range({ limit: PAGE_MEMBERS, ...last && { after: last.id } }))
+  };
+}
+function groupOf(calls, name) {
+  return {
+    create: (after = "0") => calls.write("xgroup create", [name, after, "MKSTREAM"]).then(Boolean, (cause) => {
+      if (cause instanceof InvalidArgumentError && cause.message.includes("BUSYGROUP"))
+        return false;
+      throw cause;
+    }),
+    async read(consumer, limit = 1) {
+      const streams = await calls.write("xreadgroup", ["GROUP", name, consumer, "COUNT", limit, "STREAMS", ">"]);
+      return streamEntries(calls, streams?.[1] ?? null);
+    },
+    acknowledge: (...ids) => calls.writeEach("xack", ids, name),
+    async claim(consumer, idleMs, limit = 1) {
+      for (let cursor = "0-0";; ) {
+        const [next, claimed] = await calls.write("xautoclaim", [
+          name,
+          consumer,
+          idleMs,
+          cursor,
+          "COUNT",
+          limit
+        ]);
+        cursor = textOf(next);
+        if (claimed.length > 0 || cursor === "0-0")
+          return streamEntries(calls, claimed);
+      }
+    }
+  };
+}
+function streamEntries(calls, items) {
+  const entryOf = async ([id, fields]) => ({
+    id: textOf(id),
+    fields: Object.fromEntries(await calls.decodePairs(fields))
+  });
+  return Promise.all((items ?? []).map(entryOf));
+}
+async function* paged(next) {
+  for (let count = 0, page = [];count === 0 || page.length === PAGE_MEMBERS; count += PAGE_MEMBERS) {
+    page = await next(count, page.at(-1));
+    yield* page;
+  }
+}
+function pairsIn(flat) {
+  const items = flat;
+  return Array.from({ length: items.length / 2 }, (_, i) => [items[2 * i], items[2 * i + 1]]);
+}
+function textOf(result) {
+  return keyText(result);
+}
+function numberOf(result) {
+  return Number(textOf(result).replace("inf", "Infinity"));
+}
+function optional(convert) {
+  return (result) => result === null ? undefined : convert(result);
+}
+
+// src/client/find/bucket-indexes.ts
+init_errors2();
+
+// src/client/find/query-json.ts
+init_errors2();
+var DEPTH_MAX = 100;
+function checkedObject(options) {
+  if (typeof options === "object" && options !== null && !Array.isArray(options))
+    return options;
+  throw new InvalidArgumentError("options are an object");
+}
+function wireOptions(given) {
+  const { prefix } = given;
+  const options = { ...given, timeoutMs: undefined, signal: undefined, traceparent: undefined, prefix: undefined };
+  return { options: jsonOf(options, "", 0), prefixes: prefix === undefined ? [] : [rangeKey(prefix)] };
+}
+function jsonOf(value, place, depth) {
+  if (value === null || typeof value === "string" || typeof value === "boolean")
+    return JSON.stringify(value);
+  if (typeof value === "bigint" || Number.isFinite(value))
+    return String(value);
+  if (typeof value === "number" && !Number.isNaN(value))
+    return value < 0 ? "-1e9999" : "1e9999";
+  if (value instanceof Date && !Number.isNaN(value.getTime()))
+    return JSON.stringify(value);
+  if (depth > DEPTH_MAX)
+    throw new InvalidArgumentError(`${place.slice(1, 200)}… is nested too deeply`);
+  if (Array.isArray(value))
+    return `[${Array.from(value, (item, i) => jsonOf(item, `${place}[${i}]`, depth + 1))}]`;
+  if (Object.prototype.toString.call(value) !== "[object Object]") {
+    const hint = value === undefined ? "; write null to find values without it" : ", which JSON cannot hold";
+    throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
+  }
+  const hasConditions = /^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
+  const fields = Object.entries(value).filter(([, field]) => hasConditions || field !== undefined);
+  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
+}
+
+// src/client/find/bucket-indexes.ts
+var POLL_MS_MAX = 500;
+var VERIFY_MS = 3600000;
+
+class BucketIndexes {
+  #caller;
+  #bucket;
+  #codecName;
+  constructor(caller, bucket, codecName = "json") {
+    this.#codecName = codecName;
+    this.#caller = caller;
+    this.#bucket = bucket;
+  }
+  async create(name, given) {
+    if (this.#codecName === "structured")
+      throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
+    const { wait: _, onProgress: __, ...definition } = checkedObject(given);
+    return this.createFrom(checkedText(name), wireOptions(definition), given);
+  }
+  async createFrom(name, definition, options) {
+    const call = plainCall("read", { type: "createIndex", bucket: this.#bucket, name, ...definition });
+    let [index] = (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
+    for (let pauseMs = 2;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      if (index === undefined)
+        throw new NoIndexError(`the index ${JSON.stringify(name)} was dropped during its build`);
+      options.onProgress?.(index);
+      if (index.error !== null)
+        throw new ((/at most \d+ entries/.test(index.error)) ? TooLargeError : DuplicateError)(index.error);
+      if (index.state === "ready" || options.wait === false)
+        return index;
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      index = (await this.#list(options)).find((one) => one.name === name);
+    }
+  }
+  async list(options = {}) {
+    checkOptions("call", options);
+    return this.#list(options);
+  }
+  async drop(name, options = {}) {
+    checkOptions("call", options);
+    const call = plainCall("admin", { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) });
+    await this.#caller.perform(call, options, ["done"]);
+  }
+  async verify(name, options = {}) {
+    checkOptions("call", options);
+    const call = plainCall("read", { type: "verifyIndex", bucket: this.#bucket, name: checkedText(name) });
+    const { type: _, ...report } = await this.#caller.perform(call, { timeoutMs: VERIFY_MS, ...options }, [
+      "indexReport"
+    ]);
+    return { ok: report.missing + report.stale + report.duplicates === 0, ...report };
+  }
+  async#list(options) {
+    const call = plainCall("read", { type: "listIndexes", bucket: this.#bucket });
+    return (await this.#caller.perform(call, options, ["indexes"])).indexes.map(infoOf);
+  }
+}
+function infoOf({ name, definition, prefixes, ...progress }) {
+  return { name, ...JSON.parse(definition), prefixes: prefixes.map((prefix) => prefix.slice()), ...progress };
+}
+
+// src/client/find/queries.ts
+init_find_request_format();
+init_errors2();
+
 // src/client/ranges.ts
+init_bytes();
+init_errors2();
+
+// src/client/read-many.ts
+init_errors2();
+init_retry_policy();
+var KEYS_OF_REQUEST_MAX = 64;
+async function readMany(calls, keys, versioned, options, decode, skipsCollections = false) {
+  const items = keys.map(() => {
+    return;
+  });
+  await inParallel(byLeader(calls, keys), async (group) => {
+    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
+    for (const [i, { key, place }] of group.entries()) {
+      let reply = replies[i];
+      if (reply?.type === "error" && (reply.code === "TOO_LARGE" || calls.isQuorum && reply.retry === "safe")) {
+        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
+      }
+      if (skipsCollections && reply?.type === "error" && reply.code === "WRONGTYPE")
+        continue;
+      if (reply?.type === "error")
+        throw errorFrom(reply);
+      if (reply?.type === "value")
+        items[place] = await decode(reply, key);
+      else if (reply?.type !== "absent")
+        throw new ProtocolError("the node answers a read with something else");
+    }
+  });
+  return items;
+}
+function* byLeader(calls, keys) {
+  const groups = new Map;
+  for (const [place, key] of keys.entries()) {
+    const leader = calls.leaderOf(key);
+    const group = groups.get(leader) ?? [];
+    group.push({ key, place });
+    if (group.length < KEYS_OF_REQUEST_MAX)
+      groups.set(leader, group);
+    else {
+      groups.delete(leader);
+      yield group;
+    }
+  }
+  yield* groups.values();
+}
+
+// src/client/ranges.ts
+init_key_types();
 var PAGE_ENTRIES = 100;
 var CHECKSUM_BYTES = 4;
-function keyEntry(values, { key, expiryMs }) {
-  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
+function keyEntry(values, { key, expiryMs, keyType }) {
+  return withKeyType({ key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) }, keyType);
 }
-function valueEntry(values, { key, expiryMs }, value) {
-  return { key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+function valueEntry(values, { key, expiryMs, keyType }, value) {
+  return withKeyType({ key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs), value }, keyType);
+}
+function decodedValue(values, { key, value, keyType, isOwned }) {
+  return keyType === undefined ? values.decode(value, key, isOwned) : undefined;
 }
 function scanEntries(pages, values, options) {
   let page = [];
@@ -6914,7 +7286,7 @@ function scanEntries(pages, values, options) {
     const stored = page[place++];
     if (keysOnly)
       return keyEntry(values, stored);
-    const value = values.decode(stored.value, stored.key, stored.isOwned);
+    const value = decodedValue(values, stored);
     if (!(value instanceof Promise))
       return entryOf(stored, value);
     queuedCount = Number.POSITIVE_INFINITY;
@@ -6963,9 +7335,10 @@ async function* versionedPages(calls, pages, options) {
   const reading = { ...options, read: "linearizable" };
   for await (const page of pages({ ...options, keysOnly: true })) {
     for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
-      const keys = page.slice(start, start + KEYS_OF_REQUEST_MAX).map(({ key }) => key);
-      const found = await readMany(calls, keys, true, reading, (reply, key) => ({ ...reply, key }));
-      yield found.filter((entry) => entry !== undefined);
+      const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
+      const keys = entries.map(({ key }) => key);
+      const found = await readMany(calls, keys, true, reading, (reply, key) => ({ ...reply, key }), true);
+      yield entries.flatMap((entry, at) => found[at] ?? (entry.keyType === undefined ? [] : entry));
     }
   }
 }
@@ -6989,7 +7362,7 @@ async function scanPage(pages, values, given) {
       if (options.keysOnly === true)
         entries.push(keyEntry(values, entry));
       else
-        entries.push(valueEntry(values, entry, await values.decode(entry.value, entry.key, entry.isOwned)));
+        entries.push(valueEntry(values, entry, await decodedValue(values, entry)));
     }
   }
   return { entries, cursor: null };
@@ -7291,7 +7664,7 @@ var LEAF = Uint8Array.of(0);
 var NODE = Uint8Array.of(1);
 var EMPTY = new Uint8Array(32);
 var PATH_LENGTH_MAX = 256;
-async function hashOf(...parts) {
+async function hashOf2(...parts) {
   const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const part of parts) {
@@ -7300,7 +7673,7 @@ async function hashOf(...parts) {
   }
   return new Uint8Array(await crypto.subtle.digest("SHA-256", all));
 }
-function listOf2(value, what, lengthMax) {
+function listOf3(value, what, lengthMax) {
   check(Array.isArray(value), `${what} is missing`);
   check(value.length <= lengthMax, `${what} is too large`);
   return Array.from(value);
@@ -7316,7 +7689,7 @@ function u64(value, what) {
 }
 function hashes(path, what, hasGaps = false) {
   const hashAt = (hash) => hasGaps && hash === null ? EMPTY : fromBase64(hash, `a hash of ${what}`, 32);
-  return listOf2(path, what, PATH_LENGTH_MAX).map(hashAt);
+  return listOf3(path, what, PATH_LENGTH_MAX).map(hashAt);
 }
 function sidesOf(index, last) {
   const sides = [];
@@ -7329,13 +7702,13 @@ function sidesOf(index, last) {
 async function leadsTo(root, leaf, path, sides) {
   let hash = leaf;
   for (const [at, sibling] of path.entries()) {
-    hash = await (sides[at] ? hashOf(NODE, sibling, hash) : hashOf(NODE, hash, sibling));
+    hash = await (sides[at] ? hashOf2(NODE, sibling, hash) : hashOf2(NODE, hash, sibling));
   }
   return path.length === sides.length && toBase64(hash) === root;
 }
 async function checkRecord(proof, key, value, head) {
   check(whole2(proof.number, "the number") < head.size, "the record lies beyond the signed ledger");
-  const leaf = await hashOf(LEAF, u64(proof.timeMs, "the time"), await hashOf(value), key);
+  const leaf = await hashOf2(LEAF, u64(proof.timeMs, "the time"), await hashOf2(value), key);
   const holds = await leadsTo(head.root, leaf, hashes(proof.path, "the path"), sidesOf(proof.number, head.size - 1));
   check(holds, "the record and its path do not lead to the signed root");
 }
@@ -7352,15 +7725,15 @@ async function isPrefix(earlier, head, consistency) {
 }
 async function checkEntry(proof, key, value, head) {
   const { neighbour, expiryMs } = proof;
-  const keyHash = await hashOf(key);
+  const keyHash = await hashOf2(key);
   let leaf = EMPTY;
   if (value !== null) {
-    leaf = await hashOf(LEAF, keyHash, await hashOf(u64(expiryMs, "the expiry"), value));
+    leaf = await hashOf2(LEAF, keyHash, await hashOf2(u64(expiryMs, "the expiry"), value));
     check(expiryMs === 0 || expiryMs > head.timeMs, "the key had expired at the time of the head");
   } else if (neighbour) {
     const otherHash = fromBase64(neighbour.keyHash, "the neighbour's key hash", 32);
     check(neighbour.keyHash !== toBase64(keyHash), "the neighbour of the absent key is the key itself");
-    leaf = await hashOf(LEAF, otherHash, fromBase64(neighbour.valueHash, "the neighbour's value hash", 32));
+    leaf = await hashOf2(LEAF, otherHash, fromBase64(neighbour.valueHash, "the neighbour's value hash", 32));
   }
   const path = hashes(proof.path, "the path", true);
   const sides = path.map((_, depth) => (keyHash[depth >> 3] << (depth & 7) & 128) !== 0).reverse();
@@ -7390,8 +7763,8 @@ async function verifyHead(head, trust, expected = {}) {
   const isSameBucket = !after || after.origin === origin && after.integrity === integrity;
   check(isSameBucket, "the head has another origin than the earlier one: the bucket was replaced");
   if (document.integrity === "state") {
-    const nonces = listOf2(document.nonces, "the list of nonces", NONCES_MAX);
-    const hash = await hashOf(...nonces.map((one) => fromBase64(one, "a nonce", NONCE_BYTES)));
+    const nonces = listOf3(document.nonces, "the list of nonces", NONCES_MAX);
+    const hash = await hashOf2(...nonces.map((one) => fromBase64(one, "a nonce", NONCE_BYTES)));
     check(toBase64(hash) === noncesHash, "the nonces are not the signed ones");
     check(nonce === undefined || nonces.includes(nonce), "the head lacks the nonce of the request, so it may be old");
     const ageMs = nowMs - claimed.timeMs;
@@ -7440,21 +7813,21 @@ function parsed2(given, what) {
 async function presentKeys(first, keyLists) {
   let present = first;
   whole2(first.number, "the number of the trust file");
-  for (const signed of listOf2(keyLists, "the chain of key lists", KEY_LISTS_MAX)) {
+  for (const signed of listOf3(keyLists, "the chain of key lists", KEY_LISTS_MAX)) {
     const note = parseNote(signed);
     const next = parseKeyList(note.text);
     check(next.cluster === first.cluster, "a list of keys is of another cluster");
     if (next.number <= first.number)
       continue;
     check(next.number === present.number + 1, `no signed list of keys follows list ${present.number}`);
-    const majority = Math.floor(listOf2(present.keys, "the list of keys", KEYS_MAX).length / 2) + 1;
+    const majority = Math.floor(listOf3(present.keys, "the list of keys", KEYS_MAX).length / 2) + 1;
     await checkSigners(note, present, majority, `list ${next.number} of keys`);
     present = next;
   }
   return present;
 }
 async function checkSigners({ text, signatures }, trust, needed, what) {
-  const keys = listOf2(trust.keys, "the list of keys", KEYS_MAX).map(parseKey);
+  const keys = listOf3(trust.keys, "the list of keys", KEYS_MAX).map(parseKey);
   check(new Set(keys.map(({ publicKey }) => toBase64(publicKey))).size === keys.length, "a trusted key is repeated");
   check(whole2(needed, "the threshold") > 0, "the threshold is 0");
   let signers = 0;
@@ -7594,138 +7967,6 @@ function parsed3(json) {
   throw new ProofError("the node's answer is cut, or is no JSON document");
 }
 
-// src/client/key-calls.ts
-init_bytes();
-init_retry_policy();
-init_errors2();
-class KeyCalls {
-  bucket;
-  caller;
-  readMode;
-  level;
-  constructor(caller, bucket, { read, level } = {}) {
-    this.caller = caller;
-    this.bucket = checkedText(bucket);
-    this.readMode = read ?? caller.settings.read;
-    this.level = checked({ level }).level;
-  }
-  get isQuorum() {
-    return this.caller.routes.isQuorum(this.bucket);
-  }
-  read(operation, options, ...types) {
-    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
-    const { bucket, isQuorum } = this;
-    const level = this.#levelOf(options);
-    const isAnywhere = !isQuorum && (mode === "stale" || mode === "follower");
-    const call = {
-      kind: "read",
-      isQuorum,
-      byteCount: operation.key.length,
-      leader: () => isAnywhere ? null : this.leaderOf(operation.key),
-      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation, level })
-    };
-    return this.caller.perform(call, options, types);
-  }
-  write(operation, options, ...types) {
-    return this.send(operation, false, options, types);
-  }
-  send(operation, tellsVersion, options, types) {
-    const { bucket, isQuorum } = this;
-    const level = this.#levelOf(options);
-    const call = {
-      kind: "write",
-      isQuorum,
-      byteCount: bytesOf(operation),
-      leader: () => this.leaderOf(operation.key),
-      request: (deadlineMs, once) => ({
-        type: "operation",
-        deadlineMs,
-        bucket,
-        mode: "linearizable",
-        staleMs: 0,
-        once,
-        operation,
-        tellsVersion,
-        level
-      })
-    };
-    const reply = this.caller.perform(call, options, types);
-    if (!isConditional(operation))
-      return reply;
-    return reply.catch((cause) => {
-      throw locatedConflict(cause, operation.key, null);
-    });
-  }
-  async batch(operations, isAtomic, options, tellsVersion = isAtomic) {
-    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
-    const [first] = operations;
-    if (first === undefined)
-      return [];
-    let byteCount = 0;
-    for (const operation of operations)
-      byteCount += bytesOf(operation);
-    const { bucket, isQuorum } = this;
-    const level = this.#levelOf(options);
-    const call = {
-      kind: isAtomic || first.type === "put" ? "write" : "read",
-      isQuorum,
-      byteCount,
-      leader: () => this.leaderOf(first.key),
-      request: (deadlineMs, once) => {
-        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations, level };
-        return tellsVersion ? { ...batch, tellsVersion } : batch;
-      }
-    };
-    return (await this.caller.perform(call, options, ["results"])).results;
-  }
-  mayGoTogether(_operations) {
-    return false;
-  }
-  scanRequest(options) {
-    const { level = this.level, partition, ...range } = checked(options);
-    if (partition !== undefined && this.caller.routes.isBeforeRings)
-      throw new InvalidArgumentError(NO_PARTITIONS);
-    return { ...wireScan(this.bucket, range), level, partition };
-  }
-  requirePresent() {}
-  readIntegrity(request, options, ...types) {
-    this.requirePresent();
-    const call = { ...plainCall("read", request), leader: () => this.leaderOf(EMPTY_BYTES) };
-    return this.caller.perform(call, options, types);
-  }
-  leaderOf(key) {
-    const { nodes, routes } = this.caller;
-    return this.isQuorum ? nodes.nearNode(murmur3(key, 0, key.length, 0) >>> 0) : routes.leaderOf(this.bucket, key);
-  }
-  #levelOf({ level }) {
-    return level === undefined ? this.level : checked({ level }).level;
-  }
-}
-function checked(options) {
-  const problem = termsProblem(options);
-  if (problem !== null)
-    throw new InvalidArgumentError(problem);
-  return options;
-}
-function callResult(reply) {
-  if (reply.type === "error")
-    throw errorFrom(reply);
-  if (reply.type === "list")
-    return reply.items.map(callResult);
-  if (reply.type === "value")
-    return new Uint8Array(reply.value);
-  return reply.type === "integer" ? reply.value : reply.type === "absent" ? null : true;
-}
-function isConditional(operation) {
-  return "condition" in operation && operation.condition.kind !== "always";
-}
-function bytesOf(operation) {
-  if (operation.type === "call")
-    return operation.arguments.reduce((total, one) => total + one.length, operation.key.length);
-  const isLong = operation.type === "put" || operation.type === "append";
-  return operation.key.length + (isLong ? operation.value.length : 0);
-}
-
 // src/client/past/history.ts
 init_errors2();
 
@@ -7748,6 +7989,9 @@ class PastCalls extends KeyCalls {
     if (reply.type === "error")
       throw errorFrom(reply);
     return expected(reply, types);
+  }
+  write(operation, options, ...types) {
+    return this.read(operation, options, ...types);
   }
   async batch(operations, _isAtomic, options) {
     const at = this.#point();
@@ -7789,6 +8033,7 @@ function timeOfVersion(version) {
 }
 
 // src/client/past/history.ts
+init_key_types();
 async function* keyVersions(calls, values, given, options) {
   checkOptions("versions", options);
   const key = copiedKey(given);
@@ -7804,10 +8049,10 @@ async function* keyVersions(calls, values, given, options) {
   };
   while (limit > 0) {
     const { entries, isLast } = await calls.caller.perform(call, options, ["versions"]);
-    for (const { version = 0n, change, value: stored, expiryMs } of entries) {
+    for (const { version = 0n, change, value: stored, expiryMs, keyType } of entries) {
       const deleted = change === "deleted";
-      const value = deleted ? undefined : await values.decode(stored, key);
-      yield { version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) };
+      const value = deleted || keyType !== undefined ? undefined : await values.decode(stored, key);
+      yield withKeyType({ version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) }, keyType);
       before = version;
     }
     limit = isLast || entries.length === 0 ? 0 : limit - entries.length;
@@ -7821,11 +8066,11 @@ async function* differences({ caller, bucket }, values, from, to, options) {
     for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
       const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
       const keys = entries.filter(({ change }) => change !== "added").map(({ key }) => key);
-      const oldValues = await readMany(earlier, keys, false, options, ({ value }, key) => values.decode(value, key));
-      for (const { key, change, value } of entries) {
+      const oldValues = await readMany(earlier, keys, false, options, ({ value }, key) => values.decode(value, key), true);
+      for (const { key, change, value, keyType } of entries) {
         const before = change === "added" ? undefined : oldValues.shift();
-        const after = change === "deleted" ? undefined : await values.decode(value, key);
-        yield { type: change ?? "changed", key: values.keyOf(key), keyBytes: key, before, after };
+        const after = change === "deleted" || keyType !== undefined ? undefined : await values.decode(value, key);
+        yield withKeyType({ type: change ?? "changed", key: values.keyOf(key), keyBytes: key, before, after }, keyType);
       }
     }
   }
@@ -7843,6 +8088,7 @@ function pastBucket(reader, calls, values) {
     has: (key, options) => reader.has(key, options),
     metadata: (key, options) => reader.metadata(key, options),
     path: (key, path, options) => reader.path(key, path, options),
+    call: (name, key, args, options) => reader.call(name, key, args, options),
     scan: (options = {}) => scanEntries(pages, values, options),
     scanPage: (options = {}) => scanPage(pages, values, options),
     count: (options) => calls.count(options)
@@ -7862,7 +8108,7 @@ class BucketSchemas {
   async add(schema, options = {}) {
     checkOptions("call", options);
     const { bucket, caller } = this.#calls;
-    const call = plainCall("admin", { type: "addSchema", bucket, json: textOf(schema) });
+    const call = plainCall("admin", { type: "addSchema", bucket, json: textOf2(schema) });
     return Number((await caller.perform(call, options, ["integer"])).value);
   }
   list(options = {}) {
@@ -7880,7 +8126,7 @@ class BucketSchemas {
     checkOptions("schemas.check", options);
     const { bucket, caller } = this.#calls;
     const { version, schema } = options;
-    const wanted = { version: wireVersion(version), json: schema === undefined ? null : textOf(schema) };
+    const wanted = { version: wireVersion(version), json: schema === undefined ? null : textOf2(schema) };
     let cursor = "";
     do {
       const call = plainCall("read", { type: "checkSchema", bucket, ...wanted, cursor });
@@ -7903,7 +8149,7 @@ class BucketSchemas {
     }));
   }
 }
-function textOf(schema) {
+function textOf2(schema) {
   if (typeof Reflect.get(Object(schema), "safeParse") === "function")
     throw new InvalidArgumentError("the server needs a JSON Schema: convert this one, as with zod's toJSONSchema");
   return text(json().encode(schema));
@@ -7952,7 +8198,8 @@ async function migrate(stored, values, change, options) {
   do {
     const { entries, cursor } = await stored.scanPage({ ...range, after: progress.cursor });
     let { changed } = progress;
-    for (const outcome of await Promise.allSettled(entries.map(({ keyBytes }) => rewrite(keyBytes)))) {
+    const strings = entries.filter(({ keyType }) => keyType === undefined);
+    for (const outcome of await Promise.allSettled(strings.map(({ keyBytes }) => rewrite(keyBytes)))) {
       if (outcome.status === "rejected")
         throw outcome.reason;
       if (outcome.value)
@@ -8313,6 +8560,7 @@ class WatchPages {
 }
 
 // src/client/watcher.ts
+init_key_types();
 class BucketWatcher {
   ready;
   token;
@@ -8387,10 +8635,10 @@ class BucketWatcher {
       throw new CancelledError("the watch was aborted", "safe", this.#signal.reason);
   }
   async#eventOf(change) {
-    const { type, key, value, expiryMs, version, token } = change;
+    const { type, key, value, expiryMs, version, token, keyType } = change;
     const previous = change.previous === null ? undefined : await this.#values.decode(change.previous, key);
     const common = {
-      key: this.#values.keyOf(key),
+      ...withKeyType({ key: this.#values.keyOf(key) }, keyType),
       keyBytes: key.slice(),
       expiresAt: dateOf(expiryMs),
       previous,
@@ -8398,7 +8646,7 @@ class BucketWatcher {
       token
     };
     if (value !== null)
-      return { type: "put", ...common, value: await this.#values.decode(value, key) };
+      return { type: "put", ...common, value: await decodedValue(this.#values, { key, value, expiryMs, keyType }) };
     return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
   }
 }
@@ -8588,6 +8836,21 @@ class TypedBucket extends QueriedBucket {
   watch(target, options = {}) {
     return new BucketWatcher(this.calls, this.values, target, options);
   }
+  asHash(key, options) {
+    return hashOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+  asList(key, options) {
+    return listOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+  asSet(key, options) {
+    return setOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+  asSortedSet(key, options) {
+    return sortedSetOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
+  asStream(key, options) {
+    return streamOf(new CollectionCalls(this.calls, this.values, key, options));
+  }
   batch() {
     return new WriteBatch(this.calls, this.values);
   }
@@ -8611,13 +8874,6 @@ class TypedBucket extends QueriedBucket {
   async#versioned({ value, version, expiryMs }, key) {
     return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
   }
-}
-function argumentBytes(argument) {
-  if (typeof argument === "number" || typeof argument === "bigint")
-    return keyBytes(String(argument));
-  if (typeof argument === "string" || argument instanceof Uint8Array)
-    return keyBytes(argument);
-  throw new InvalidArgumentError(`an argument is a string, a number, a bigint or bytes, not ${typeof argument}`);
 }
 
 // src/client/channel-database.ts
@@ -8839,7 +9095,7 @@ class AttemptBucket extends TypedBucket {
     for (let scan = wireScan(this.name, options);scan !== null; ) {
       const { entries, isCut } = await attempt.ask({ ...scan, ...attempt.head, type: "range" }, "entries");
       scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
-      yield entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+      yield entries.map(({ key, expiryMs, value, keyType }) => ({ key: key.slice(), expiryMs, value, keyType }));
     }
   }
 }
@@ -9357,6 +9613,7 @@ export {
   UnauthenticatedError,
   UnavailableError,
   UnknownOutcomeError,
+  WrongTypeError,
   bytes,
   connect,
   decodeTuple,

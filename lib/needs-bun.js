@@ -48,6 +48,7 @@ export const {
   UnauthenticatedError,
   UnavailableError,
   UnknownOutcomeError,
+  WrongTypeError,
   bytes,
   connect,
   decodeTuple,
