@@ -17,14 +17,15 @@ export const EXPIRING_FIELDS = "fields of this hash have an expiry, which only k
 /** A text among the parts is the reason why the collection cannot be read on. */
 export type Parts = Iterable<Part | string> | AsyncIterable<Part | string>;
 
-/** Numbers the parts, and cuts those that are too large. */
+/** Numbers the parts, cuts those that are too large, and joins small ones. */
 export async function* piecesOf(parts: Parts): AsyncGenerator<Piece> {
   let [held, index] = [null as Part | null, 0];
   for await (const whole of parts) {
     if (typeof whole === "string") return yield { part: whole, index, isLast: true };
     for (const part of bounded(whole)) {
-      if (held !== null) yield { part: held, index: index++, isLast: false };
-      held = part;
+      const both: Part | null = held === null ? part : joined(held, part);
+      if (both === null) yield { part: held!, index: index++, isLast: false };
+      held = both ?? part;
     }
   }
   if (held !== null) yield { part: held, index, isLast: true };
@@ -32,6 +33,15 @@ export async function* piecesOf(parts: Parts): AsyncGenerator<Piece> {
 
 export function entryOfPiece(key: Uint8Array, expiryMs: number, piece: Piece): KeyEntry {
   return { key, value: typeof piece.part === "string" ? EMPTY_BYTES : encodePayload(piece.part), expiryMs, piece };
+}
+
+/** Null if the two parts of one collection must stay apart. */
+function joined(first: Part, second: Part): Part | null {
+  if (bytesOfPart(first) + bytesOfPart(second) > PART_BYTES) return null;
+  if ("words" in first && "words" in second) return { type: first.type, words: [...first.words, ...second.words] };
+  if ("members" in first && "members" in second) return { ...first, members: [...first.members, ...second.members] };
+  if (first.type !== "stream" || second.type !== "stream" || first.groups.length > 0) return null;
+  return { ...second, entries: [...first.entries, ...second.entries] };
 }
 
 function bounded(part: Part): Part[] {

@@ -1,5 +1,5 @@
 /** Collections through exports and RDB files: round trips, small limits, damage, and resuming. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -39,7 +39,7 @@ const LONG = Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(500));
 beforeAll(async () => {
   served = await serve({ shards: 2 });
   using client = await respClient(served.address);
-  await fill(client, 100);
+  await fill(client, 200);
   expected = await everything(client);
 });
 
@@ -162,29 +162,31 @@ test("a bad RDB file is refused with its offset before anything is written", asy
   expect(await served.ask("BUCKET", "LIST")).not.toContain("bad");
 });
 
+/** Stops the import when the last piece of a collection has been written, but not acknowledged. */
+async function interrupted(target: Served, ...args: string[]) {
+  const { write } = SessionWriter.prototype;
+  using _write = spyOn(SessionWriter.prototype, "write").mockImplementation(async function (writes) {
+    const answers = await write.call(this, writes);
+    return writes.some(({ piece }) => piece?.isLast) && process.emit("SIGHUP") ? new Promise(() => {}) : answers;
+  });
+  return await target.cli("import", ...args, "--pipeline", "2");
+}
+
 test("an import that stops inside a list resumes before the list", async () => {
   await using target = await serve();
-  const keys = Array.from({ length: 3 }, (_, i) => string(`k${i}`, "v"));
-  const file = written("resume.rdb", rdb(string("a", "1"), "\xfe\x01", ...keys, list("l", LONG)));
+  const keys = ["a", "b", "c"].map((key) => string(key, "v"));
+  const file = written("resume.rdb", rdb(string("a", "1"), "\xfe\x01", ...keys, list("l", [...LONG, ...LONG])));
   const checkpoints = () => readdirSync(directory).filter((name) => name.includes("checkpoint"));
-  const { write } = SessionWriter.prototype;
-  SessionWriter.prototype.write = async function (writes) {
-    if (!writes.some(({ piece }) => piece?.index === 2)) return write.call(this, writes);
-    await write.call(this, writes);
-    process.emit("SIGHUP");
-    return new Promise(() => {});
-  };
-  const stopped = await target
-    .cli("import", file, "--pipeline", "2")
-    .finally(() => Object.assign(SessionWriter.prototype, { write }));
-  expect([stopped.code > 0, checkpoints().length]).toEqual([true, 2]);
+  expect([(await interrupted(target, file)).code > 0, checkpoints().length]).toEqual([true, 2]);
   const { code, out, err } = await target.cli("import", file, "--resume", "--verify");
-  expect([code, err.match(/resuming after \d+/g), checkpoints()]).toEqual([
-    0,
-    ["resuming after 1", "resuming after 3"],
-    [],
-  ]);
+  expect([code, err.match(/(?<=resuming after )\d+/g), checkpoints()]).toEqual([0, ["1", "3"], []]);
   expect(out).toContain("4 keys imported");
+
+  const lines = [join(directory, "resume.jsonl"), "--bucket"];
+  await target.cli("export", ...lines, "1");
+  await interrupted(target, ...lines, "copy");
+  const resumed = await target.cli("import", ...lines, "copy", "--resume", "--verify");
+  expect(resumed).toMatchObject({ code: 0, err: expect.stringContaining("resuming after 3 keys") });
 });
 
 const SHARED = join(import.meta.dir, "../../../../shared/inputs/two-databases.rdb");

@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { gzipSync } from "node:zlib";
 import { recordsOf } from "../../../src/cli/import/input-records.ts";
 import { keyTemplate } from "../../../src/cli/import/record-key.ts";
 import { ReplacedRecords } from "../../../src/cli/import/replaced-records.ts";

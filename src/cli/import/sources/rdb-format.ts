@@ -74,7 +74,7 @@ export class RdbReader {
       else if (code === Code.expirySeconds) expiryMs = 1000 * input.bytes(4).readInt32LE();
       else if (code === Code.select) [database, offset] = [input.length(), input.offset];
       else if (!this.#skipOperands(code)) {
-        const key = Uint8Array.from(input.stringBytes());
+        const key = new Uint8Array(input.stringBytes());
         yield { database, offset, key, expiryMs, value: this.#value(code) };
         [offset, expiryMs] = [input.offset, null];
       }

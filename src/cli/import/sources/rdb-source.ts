@@ -11,6 +11,7 @@ import { EnvelopeError, messageOf } from "../../../core/errors.ts";
 import { hasPrefix } from "../../../core/prefix-index.ts";
 import { entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
 import { type KeyEntry, shownKey } from "../../export/key-entry.ts";
+import { bytesOf } from "../../load/rounds.ts";
 import { runImport, unlessInterrupted } from "../import.ts";
 import { isPipe } from "../input-file.ts";
 import type { ImportOptions } from "../options.ts";
@@ -91,7 +92,11 @@ async function copy(chunks: AsyncGenerator<Uint8Array>, path: string): Promise<v
 }
 
 async function check(file: SourceFile, name: string, interrupted: AbortSignal): Promise<CheckedFile> {
-  const [reader, sections, nowMs] = [new RdbReader(file, name), new Map<number, Section>(), Date.now()];
+  const [reader, sections, nowMs] = [
+    new RdbReader(file, name === "-" ? "standard input" : name),
+    new Map<number, Section>(),
+    Date.now(),
+  ];
   let [expiredCount, nextPause] = [0, 0];
   const pause = async (): Promise<void> => {
     nextPause = reader.input.offset + CHECK_STEP_BYTES;
@@ -137,11 +142,15 @@ function sourceOf(
   const { first, last } = sections.get(database) ?? { first: 1, last: 0 };
   async function* batches(from: string | null): AsyncGenerator<KeyBatch> {
     let reached = from === null ? first : Number(from.split(":")[1]);
-    let [entries, problems, batchStart] = [[] as KeyEntry[], [] as string[], reached];
-    const isFull = (): boolean =>
-      entries.length + problems.length >= BATCH_KEYS || reader.input.offset - batchStart >= BATCH_BYTES;
+    const [entries, problems] = [[] as KeyEntry[], [] as string[]];
+    // Skipped keys count too, so that signals are noticed. A value may be far longer than its bytes in the file.
+    let [keyCount, byteCount] = [0, 0];
+    const add = (entry: KeyEntry): void => {
+      entries.push(entry);
+      byteCount += bytesOf(entry);
+    };
     const take = (): KeyBatch => {
-      batchStart = reader.input.offset;
+      [keyCount, byteCount] = [0, 0];
       return { entries: entries.splice(0), problems: problems.splice(0), position: `${checksum}:${reached}` };
     };
     reader.input.offset = reached;
@@ -150,20 +159,22 @@ function sourceOf(
       const isWanted =
         found.database === database && hasPrefix(key, prefix) && (found.expiryMs === null || expiryMs > nowMs);
       if (isWanted && typeof value === "string") problems.push(`${shownKey(key)}: ${value}`);
-      else if (isWanted && value instanceof Uint8Array) entries.push({ key, value, expiryMs });
+      else if (isWanted && value instanceof Uint8Array) add({ key, value, expiryMs });
       else if (isParts(value)) {
         // Without `return`, the generator stays open when a problem ends the pieces.
         for await (const piece of piecesOf(
           isWanted ? { [Symbol.iterator]: () => ({ next: () => value.next() }) } : [],
         )) {
-          entries.push(entryOfPiece(key, expiryMs, piece));
+          add(entryOfPiece(key, expiryMs, piece));
           if (!piece.isLast) yield take();
         }
         for (const _ of value);
       }
       reached = reader.input.offset;
       if (found.offset >= last) break;
-      if (isFull()) yield take();
+      if (++keyCount < BATCH_KEYS && byteCount < BATCH_BYTES) continue;
+      yield take();
+      await new Promise(setImmediate);
     }
     yield take();
   }
