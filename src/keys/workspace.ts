@@ -79,8 +79,11 @@ export class Workspace {
 
   /** Whether the key is loaded or written. Every operation but a plain put needs that of all its keys. */
   has(bucket: string, key: Uint8Array): boolean {
+    return this.hasNamed(bucket, byteString(key));
+  }
+
+  hasNamed(bucket: string, name: string): boolean {
     const { loaded, evaluation } = this.#of(bucket);
-    const name = byteString(key);
     return loaded.versions.has(name) || evaluation.changes.versions.has(name);
   }
 

@@ -189,6 +189,10 @@ export function interpret(frame: LuaFrame, machine: Control): void {
 
 function listed(frame: LuaFrame, { list, isOpen }: Instruction): Value[] {
   const { registers, open } = frame;
+  // An array literal is allocated inline.
+  if (!isOpen && list.length === 1) return [registers[list[0]!]];
+  if (!isOpen && list.length === 2) return [registers[list[0]!], registers[list[1]!]];
+  if (!isOpen && list.length === 3) return [registers[list[0]!], registers[list[1]!], registers[list[2]!]];
   const values = new Array<Value>(list.length);
   for (let i = 0; i < list.length; i++) values[i] = registers[list[i]!];
   if (isOpen) {

@@ -1,4 +1,5 @@
 /** Lua's values. Nil is `undefined`, and a string has one character for each byte. */
+import { byteString, writeLatin1 } from "../core/bytes/bytes.ts";
 import { allocate, STRING_BYTES } from "./meter.ts";
 
 export type Value = undefined | boolean | number | string | LuaObject;
@@ -24,12 +25,15 @@ export function isTrue(value: Value): boolean {
 
 /** A slice of a longer string is copied, because it would keep the whole string alive. */
 const SHARED_BYTES_MAX = 128;
+const SCRATCH = new Uint8Array(64);
 
 export function substring(text: string, start: number, end: number): string {
   const piece = text.slice(start, end);
   allocate(STRING_BYTES + piece.length);
   if (text.length <= SHARED_BYTES_MAX || piece.length <= 1 || piece.length === text.length) return piece;
-  return Buffer.from(piece, "latin1").toString("latin1");
+  if (piece.length > SCRATCH.length) return Buffer.from(piece, "latin1").toString("latin1");
+  writeLatin1(piece, SCRATCH, 0);
+  return byteString(SCRATCH, 0, piece.length);
 }
 
 const PIECES_MAX = 1024;

@@ -111,9 +111,20 @@ class Unpacker {
     if (count === null) return this.#scalar(tag);
     if (depth === UNPACKED_DEPTH_MAX) throw new LuaError("stack overflow (too many nested tables)");
     const table = new LuaTable();
-    for (let i = 1; i <= count; i++)
-      table.set(itemCount === null ? yield* this.#value(depth + 1) : i, yield* this.#value(depth + 1));
+    for (let i = 1; i <= count; i++) {
+      const key = itemCount === null ? (this.#plain() ?? (yield* this.#value(depth + 1))) : i;
+      table.set(key, this.#plain() ?? (yield* this.#value(depth + 1)));
+    }
     return table;
+  }
+
+  /** Takes a string or a number without a generator. Undefined: it has taken nothing, or a pause is due. */
+  #plain(): Value {
+    const tag = this.#bytes.charCodeAt(this.#at);
+    const isPlain = tag < MAP.short || (tag >= STRING.short && tag < ARRAY.long && tag !== NIL);
+    if (!isPlain || spend(20)) return undefined;
+    this.#at += 1;
+    return this.#scalar(tag);
   }
 
   #scalar(tag: number): Value {

@@ -1,5 +1,5 @@
 /** Converts replies to Lua values and back, by the rules of Redis's "Lua API reference", and bytes to Lua's strings. */
-import { byteString } from "../../core/bytes/bytes.ts";
+import { byteString, writeLatin1 } from "../../core/bytes/bytes.ts";
 import type { Task } from "../../lua/functions.ts";
 import { shapeOf } from "../../lua/library/table.ts";
 import { allocate, STRING_BYTES, spend } from "../../lua/meter.ts";
@@ -43,6 +43,7 @@ export function luaValue(reply: Reply, version: RespVersion): Value {
   if (typeof reply !== "object") return Number(reply);
   const form = isFormed(reply) ? reply.form : "array";
   const items = (isFormed(reply) ? reply.items : reply).map((item) => luaValue(item, version));
+  if (form === "array" && !items.includes(undefined)) return new LuaTable(items);
   if (form === "status") return statusTable(items[0] as string);
   if (form === "double") return version === 2 ? items[0] : LuaTable.with("double", doubleOf(items[0] as string));
   const table = new LuaTable();
@@ -183,7 +184,7 @@ export class ReplyEncoder {
 const SHORT_BYTES = 64;
 
 export function writeString(text: string, into: Uint8Array, offset: number): void {
-  if (text.length > SHORT_BYTES) Buffer.from(into.buffer, into.byteOffset + offset, text.length).write(text, "latin1");
+  if (text.length > SHORT_BYTES) writeLatin1(text, into, offset);
   else for (let i = 0; i < text.length; i++) into[offset + i] = text.charCodeAt(i);
 }
 

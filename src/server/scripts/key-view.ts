@@ -99,8 +99,13 @@ export class KeyView {
 
   /** The first use fixes the time, at an instant at which no fetched version has expired. */
   get workspace(): Overlay {
+    this.#workspace ??= this.#newWorkspace();
+    return this.#workspace;
+  }
+
+  #newWorkspace(): Overlay {
     const { coordinator, settings } = this.#host;
-    this.#workspace ??= new Overlay(
+    return new Overlay(
       Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs, this.#peeks?.timeMs ?? 0), this.#firstExpiryMs - 1),
       settings.valueBytesMax,
       (name) => isLedger(coordinator.buckets.ref(name)),
@@ -112,7 +117,11 @@ export class KeyView {
           null,
       },
     );
-    return this.#workspace;
+  }
+
+  /** Like `has`, for a key with one character for each byte. */
+  hasNamed(bucket: string, name: string): boolean {
+    return this.workspace.hasNamed(bucket, name) || this.has(bucket, bytesOf(name));
   }
 
   /** Whether the workspace has the key. If not, it is added to `missing`. */

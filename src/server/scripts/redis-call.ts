@@ -21,6 +21,7 @@ import { errorTable, EXACT_DIGITS, writeString } from "./conversions.ts";
 import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
 import { sortByPatterns } from "./pattern-sort.ts";
 import type { ScriptProgram } from "./script-client.ts";
+import { nameOf } from "../../keys/collections/commands.ts";
 import { hasArity } from "../../keys/command.ts";
 
 const ARGUMENT_STEPS = 40;
@@ -28,7 +29,8 @@ const NOT_IN_SCRIPTS = "ERR This Redis command is not allowed from script";
 const KEY_HANDLERS = new Map(COMMANDS_ON_KEYS.map(({ name, handler }) => [name, handler]));
 /** One for the thread. */
 const REQUEST = new RequestArguments();
-const TEXTS: string[] = [];
+/** The same words as strings. */
+let texts: string[] = [];
 const REQUEST_BYTES = new Uint8Array(16 * 1024);
 /** A script may try without end, so only its first refusal is recorded. */
 const newRefusals = () => ({ count: 0 });
@@ -42,7 +44,8 @@ export function callCommand(program: ScriptProgram, args: Args, raises: boolean)
 export function mayCall(program: ScriptProgram, args: Args): boolean {
   const entry = commandIn(program, args) ?? "ERR Invalid command passed to redis.acl_check_cmd()";
   if (typeof entry === "string") throw new LuaError(errorTable(entry));
-  return judge(program.caller.login.principal, program.client.bucketName, entry, REQUEST) === "allowed";
+  const { principal } = program.caller.login;
+  return principal === ANYBODY || judge(principal, program.client.bucketName, entry, REQUEST) === "allowed";
 }
 
 /** A command that must wait. */
@@ -68,13 +71,14 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
   if (handler === undefined) return withoutKeys(program, args, entry);
   const { view } = client;
   const { collection } = formOf(entry)!;
+  if (collection !== undefined) texts[0] = collection === entry.collection ? entry.name : nameOf(collection);
   if (entry.needsScript?.(REQUEST) === true) {
-    const call = { row: collection!, args: TEXTS.with(0, entry.name) };
+    const call = { row: collection!, args: texts };
     return () => sortByPatterns(program, call);
   }
   // DEL must not remove its first key before it misses the second. Commands with values between their keys need no such
   // care.
-  if (collection !== undefined) client.call(collection, REQUEST, TEXTS);
+  if (collection !== undefined) client.call({ row: collection, args: texts });
   else if (takesManyKeys(entry) && entry.keys[2] === 1) {
     for (let i = entry.keys[0]; i < REQUEST.count; i++) view.has(client.bucketName, REQUEST.view(i));
   }
@@ -116,13 +120,15 @@ function withoutKeys(program: ScriptProgram, args: Args, { name }: CommandEntry)
   };
 }
 
-/** Fills the request. Returns its command, null for an unknown one, or an error reply. */
-function commandIn({ client }: ScriptProgram, args: Args): CommandEntry | string | null {
+/**
+ * Fills the request. Returns its command, null for an unknown one, or an error reply. The request has the bytes of the
+ * arguments only if something is going to read them.
+ */
+function commandIn({ client, caller }: ScriptProgram, args: Args): CommandEntry | string | null {
   if (args.length === 0) return "ERR Please specify at least one argument for this redis lib call";
   if (args.length > 2 * RESULTS_MAX) return `ERR a command of a script has at most ${2 * RESULTS_MAX} arguments`;
   spend(ARGUMENT_STEPS * args.length);
-  const texts = TEXTS;
-  texts.length = args.length;
+  texts = args.slice() as string[];
   let byteCount = 0;
   REQUEST.count = 0;
   for (let i = 0; i < args.length; i++) {
@@ -136,11 +142,18 @@ function commandIn({ client }: ScriptProgram, args: Args): CommandEntry | string
   }
   allocate(byteCount);
   REQUEST.bytes = byteCount > REQUEST_BYTES.length ? new Uint8Array(byteCount) : REQUEST_BYTES;
-  for (let i = 0; i < texts.length; i++) writeString(texts[i]!, REQUEST.bytes, REQUEST.starts[i]!);
+  writeString(texts[0]!, REQUEST.bytes, 0);
   const entry = client.host.commands.at(REQUEST);
+  if (caller.login.principal !== ANYBODY || entry === null || readsBytes(entry))
+    for (let i = 1; i < texts.length; i++) writeString(texts[i]!, REQUEST.bytes, REQUEST.starts[i]!);
   const form = entry === null ? null : formOf(entry);
   if (form === null) return null;
   return hasArity(REQUEST, form.arity) ? entry : "ERR Wrong number of args calling Redis command from script";
+}
+
+/** Commands on collections take strings. Only a few look at the request first. */
+function readsBytes({ collection, findKeys, needsScript }: CommandEntry): boolean {
+  return collection === undefined || findKeys !== undefined || needsScript !== undefined;
 }
 
 /** The command itself, or the subcommand on keys that the request names. Null if that is unknown. */
@@ -168,6 +181,7 @@ function problemWith(program: ScriptProgram, entry: CommandEntry): string | null
   if (REQUEST.count > ARGUMENTS_AT_ONCE && !takesManyKeys(entry) && entry.takesList !== true)
     return manyArguments(entry.name, REQUEST.count, ARGUMENTS_AT_ONCE);
   const { keyBytesMax } = host.settings;
-  const byteCount = entry.keys[0] === 0 ? 0 : longKey(entry, REQUEST, keyBytesMax);
+  const isShort = REQUEST.ends[REQUEST.count - 1]! <= keyBytesMax;
+  const byteCount = isShort || entry.keys[0] === 0 ? 0 : longKey(entry, REQUEST, keyBytesMax);
   return byteCount === 0 ? null : keyTooLarge(byteCount, keyBytesMax);
 }

@@ -11,8 +11,8 @@ import { finishQuery, type Query } from "../../keys/query.ts";
 import { allocate, spendOnBytes } from "../../lua/meter.ts";
 import type { Value } from "../../lua/values.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
-import { type CollectionCommand, keyPositions } from "../../keys/collections/command.ts";
-import { nameOf } from "../../keys/collections/commands.ts";
+import { keyPositions } from "../../keys/collections/command.ts";
+import type { Call } from "../../keys/collections/commands.ts";
 import { NOT_UPGRADED_FOR_COMMAND } from "../../keys/command-table.ts";
 import { COLLECTIONS_FEATURE, onlyCall } from "../../record/collections/call-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -111,12 +111,14 @@ export class ScriptClient implements CommandClient {
     if (read !== null) this.#reply(ReplyShape.plain, finishQuery(query, read));
   }
 
-  /** Runs a command on collections without encoding it. `texts` are the words of the request. */
-  call(row: CollectionCommand, request: RequestArguments, texts: readonly string[]): void {
+  /** Runs a command on collections without encoding it. */
+  call(call: Call): void {
     if (!this.isAgreed(COLLECTIONS_FEATURE)) return this.#reply(ReplyShape.plain, NOT_UPGRADED_FOR_COMMAND);
-    const args = texts.with(0, nameOf(row));
-    for (const at of keyPositions(row, args)) this.view.has(this.bucketName, keyAt(request, at));
-    this.#reply(ReplyShape.plain, this.view.attempt(this.bucketName, { row, args }));
+    const { view, bucketName } = this;
+    const { row, args } = call;
+    if (row.keys === undefined) view.hasNamed(bucketName, args[1]!);
+    else for (const at of keyPositions(row, args)) view.hasNamed(bucketName, args[at]!);
+    this.#reply(ReplyShape.plain, view.attempt(bucketName, call));
   }
 
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {
