@@ -24,7 +24,7 @@ const BUCKETS = [SPREAD, SINGLE];
 const TEAMS = [0, 1];
 const PRODUCER_COUNT = 3;
 const SURVEY_MS = 300;
-const COLLECTION_MS = 30_000;
+const COLLECTION_MS = 15_000;
 const LITTER_PADDING = "~".repeat(900);
 
 export class CollectionClients {
@@ -43,7 +43,7 @@ export class CollectionClients {
       giveUpMs: 700,
       delayMs: (node, previous) => {
         if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process);
-        return tasks.random.fraction() * (previous.kind === "error" ? 60 : tasks.isClosing ? 2 : 20);
+        return tasks.random.fraction() * (previous.kind === "error" ? 60 : this.#queues.isOver ? 2 : 20);
       },
       deliver: (result, resume) => {
         const owned = ownedResult(result);
@@ -80,6 +80,7 @@ export class CollectionClients {
       yield* sender.send(SPREAD, [["rpush", key, "~", "~", "~", "~", "~"]], LITTER_PADDING);
       if (random.chance(0.2)) yield* sender.send(SPREAD, [["rename", key, someKey()]]);
       else if (random.chance(0.1)) yield write(SPREAD, writing(CommandType.put, utf8(key), utf8(`litter ${count}`)));
+      if (count % 12 === 3) yield* leaveTrash(sender, `trash${count}`);
       yield expire(lifeMs);
       if (random.chance(0.5)) yield expire(random.pick([lifeMs, 1000, 1500, 86_400_000_000]));
     }
@@ -117,6 +118,19 @@ export class CollectionClients {
       if (!advance(isClean ? 0 : SURVEY_MS) || isClean) return;
     }
   }
+}
+
+/** The long name of a group is in the key of each pending entry, so a few of them make a tall tree. */
+function* leaveTrash(sender: CommandSender, key: string): Task {
+  const add = ["xadd", key, "*", "f", "v"];
+  const read = ["xreadgroup", "group", "~", "c", "streams", key, ">"];
+  for (const commands of [
+    [["xgroup|create", "create", key, "~", "0", "mkstream"]],
+    [add, add, add, read],
+    [add, add, read],
+    [["xgroup|destroy", "destroy", key, "~"]],
+  ])
+    yield* sender.send(SPREAD, commands, LITTER_PADDING);
 }
 
 /** The task that ends last continues with `last`. */

@@ -9,14 +9,16 @@
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { TIMED_OUT, type WaitingCall } from "../../cluster/waits/waits.ts";
-import { OK, type Result } from "../../record/result.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { Request } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { CommandSender, isUnknown, SKIPPED, wordsOf } from "./calls.ts";
 import type { Command } from "./model.ts";
 
 /** The time that a waiter has to take an element after the faults. */
-const PATIENCE_MS = 10_000;
+const PATIENCE_MS = 5000;
+/** A task pauses after an error. */
+const PAUSE = errorResult("UNAVAILABLE", "the waiters need time");
 /** Each producer uses so many queues after the faults, where no election wakes their waiters. */
 const CALM_QUEUE_COUNT = 8;
 
@@ -60,12 +62,13 @@ interface Queue {
 }
 
 export class Queues {
+  /** The producers have ended. */
+  isOver = false;
   readonly #tasks: Tasks;
   readonly #buckets: readonly string[];
   readonly #isRunning: (node: Coordinator) => boolean;
   readonly #queues: Queue[] = [];
   #count = 0;
-  #isOver = false;
 
   constructor(tasks: Tasks, buckets: readonly string[], isRunning: (node: Coordinator) => boolean) {
     this.#tasks = tasks;
@@ -97,7 +100,7 @@ export class Queues {
   /** Run it after the producers. */
   *judge(): Task {
     const sender = new CommandSender(this.#tasks);
-    this.#isOver = true;
+    this.isOver = true;
     for (const queue of this.#queues) {
       const fault = (yield* this.#dismiss(sender, queue)) ?? (yield* this.#account(sender, queue));
       if (fault === null) continue;
@@ -127,7 +130,7 @@ export class Queues {
     const { random } = this.#tasks;
     const args = this.#command(random.pick(queue.type.pops), queue, random.chance(0.7) ? 0 : random.between(1, 200));
     return (node, answer, tag, ordering) => {
-      const call = this.#isOver ? null : node.waits.prepare({ ordering, bucket: node.buckets.ref(queue.bucket), args });
+      const call = this.isOver ? null : node.waits.prepare({ ordering, bucket: node.buckets.ref(queue.bucket), args });
       const waiter: Waiter = { args, started: call && { node, call }, result: null };
       const ended = (result: Result): void => {
         if (waiter.result !== null) this.#tasks.violations.push(`${args.join(" ")} has ended twice`);
@@ -151,6 +154,7 @@ export class Queues {
       sinceMs ??= this.#tasks.nowMs;
       if (element === undefined) break;
       if (this.#tasks.nowMs > sinceMs + PATIENCE_MS) return `a waiter sleeps beside ${element}`;
+      yield (_, answer, tag) => answer.resolve(tag, PAUSE);
     }
     for (const waiter of queue.waiters) while (isAsleep(waiter)) yield stopping(waiter);
     return null;
