@@ -2,6 +2,7 @@
 import { assert } from "../../core/assert.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { callNumber, decodeArgs } from "../../record/collections/call-format.ts";
+import { replyBytes } from "../../record/collections/reply-format.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -91,6 +92,7 @@ export function runCall(versions: KeyVersions, call: Call | null): Result {
   try {
     const keys = new Keyspace(versions);
     const reply = call.row.run(keys, call.args);
+    keys.willReply(replyBytes(reply));
     keys.commit();
     return { kind: "reply", reply };
   } catch (cause) {

@@ -42,8 +42,7 @@ export const HASH_COMMANDS: readonly CollectionCommand[] = [
   { number: 7, syntax: "hget <key> <field>", arity: 3, summary: "The value of a field",
     flags: READ, docs: "hash 2.0.0 O(1)", run: fieldValue },
   { number: 8, syntax: "hmget <key> <field> [<field> ...]", arity: -3, summary: "The values of several fields",
-    flags: READ, docs: "hash 2.0.0 O(N)",
-    run: (keys, args) => args.slice(2).map((field) => hashOf(keys, args)?.get(field) ?? null) },
+    flags: READ, docs: "hash 2.0.0 O(N)", run: fieldValues },
   { number: 9, syntax: "hexists <key> <field>", arity: 3, summary: "Whether a field exists",
     flags: READ, docs: "hash 2.0.0 O(1)", keySpecs: "RO", run: (keys, args) => Number(fieldValue(keys, args) !== null) },
   { number: 10, syntax: "hstrlen <key> <field>", arity: 3, summary: "The length of a field's value",
@@ -73,6 +72,18 @@ function hashOf(keys: Keyspace, args: Args): BTree | undefined {
 
 function fieldValue(keys: Keyspace, args: Args): string | null {
   return hashOf(keys, args)?.get(args[2]!) ?? null;
+}
+
+/** Each value is a new string, also if its field is named many times. */
+function fieldValues(keys: Keyspace, args: Args): Reply {
+  const hash = hashOf(keys, args);
+  let byteCount = 0;
+  return args.slice(2).map((field) => {
+    const value = hash?.get(field) ?? null;
+    byteCount += value?.length ?? 0;
+    keys.willReply(byteCount);
+    return value;
+  });
 }
 
 function allFields(keys: Keyspace, args: Args): Reply {

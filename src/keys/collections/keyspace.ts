@@ -134,6 +134,11 @@ export class Keyspace implements CollectionHost {
     if (byteCount > this.#readBytesLeft) throw new Refusal(READS_TOO_MUCH);
   }
 
+  /** A reply may repeat a member whose page is counted only once, so its size has the same limit again. */
+  willReply(byteCount: number): void {
+    if (byteCount > RESULT_VALUES_MAX * this.valueBytesMax) throw new Refusal(READS_TOO_MUCH);
+  }
+
   willWrite(byteCount: number): void {
     if (byteCount > this.#writeBytesLeft) throw new Refusal(WRITES_TOO_MUCH);
   }

@@ -101,7 +101,12 @@ export function randomEntries(keys: Keyspace, tree: BTree, count: number): Entry
   const isWhole = wanted * DESCENT_BYTES > tree.byteCount || 3 * wanted > tree.count;
   keys.spend(wanted * (isWhole ? PICK_BYTES : DESCENT_BYTES));
   const all = isWhole ? tree.entries() : null;
-  if (count < 0) return Array.from({ length: wanted }, () => (all === null ? tree.sample(random) : random.pick(all)));
+  const sample = (): Entry => {
+    const entry = tree.sample(random);
+    keys.spend(entry.key.length + entry.value.length);
+    return entry;
+  };
+  if (count < 0) return Array.from({ length: wanted }, all === null ? sample : () => random.pick(all));
   if (all !== null) {
     for (let i = 0; i < wanted; i++) {
       const other = random.between(i, all.length - 1);
@@ -111,7 +116,7 @@ export function randomEntries(keys: Keyspace, tree: BTree, count: number): Entry
   }
   const chosen = new Map<string, Entry>();
   while (chosen.size < wanted) {
-    const entry = tree.sample(random);
+    const entry = sample();
     if (chosen.has(entry.key)) keys.spend(DESCENT_BYTES);
     chosen.set(entry.key, entry);
   }

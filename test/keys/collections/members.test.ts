@@ -81,6 +81,19 @@ test("commands on a part of a large collection read a few pages", () => {
     expect([line, store.run(line), store.pageReads < 16]).toEqual([line, reply, true]);
 });
 
+test("a reply that repeats one long member is refused at the limit", () => {
+  const store = newStore();
+  const long = "x".repeat(2 ** 20);
+  for (const line of [`hset h f ${long}`, `sadd s ${long}`, `rpush l ${long}`]) store.run(line);
+  const linesFor = (count) => [
+    ...[`hmget h ${words(count, () => "f")}`, `hrandfield h -${count} withvalues`, `srandmember s -${count}`],
+    `sort l alpha ${words(count, () => "get #")}`,
+  ];
+  for (const line of linesFor(15)) expect(Array.isArray(store.run(line)), line).toBe(true);
+  for (const line of linesFor(40)) expect(typeof store.run(line), line).toBe("string");
+  expect(store.run("hrandfield h -40")).toHaveLength(40);
+});
+
 test("a reply beyond the limit is refused before it is built", () => {
   const store = newStore();
   for (const line of ["sadd s a", `hset h ${"f".repeat(9_000)} v`, `rpush l ${words(2_000, String)}`]) store.run(line);
