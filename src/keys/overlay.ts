@@ -4,10 +4,12 @@
  * still current. The callers decide how versions are fetched, and how much may be held. Any thread.
  */
 import { byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { withKeyType } from "../core/key-types.ts";
 import { isPatch, measurePatch } from "../record/collections/patch-format.ts";
 import { CommandType, MODIFIER_XX, rangeOf } from "../record/command-format.ts";
 import type { ScanEntry, StampedResult } from "../record/result.ts";
 import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
+import { keyTypeOf } from "../record/version.ts";
 import { transactionKeys } from "./command-keys.ts";
 import { writeRow } from "./command-table.ts";
 import { Workspace } from "./workspace.ts";
@@ -38,8 +40,10 @@ export class Overlay extends Workspace {
   /** The entry of a key that is loaded or written, with a copy of its value; null if the key is absent. */
   entryOf(bucket: string, key: Uint8Array, metadataOnly: boolean): ScanEntry | null {
     const found = this.execute(bucket, { kind: "read", key, metadataOnly });
+    // A collection has no value, so only its metadata can be read.
     if (found.kind === "error") return this.entryOf(bucket, key, true);
-    return found.kind === "version" ? { key, expiryMs: found.expiryMs, value: found.value.slice() } : null;
+    if (found.kind !== "version") return null;
+    return withKeyType({ key, expiryMs: found.expiryMs, value: found.value.slice() }, keyTypeOf(found.type ?? 0));
   }
 
   /** The version that the commit gives a key, without its stamp. Null: it removes the key, or does not write it. */

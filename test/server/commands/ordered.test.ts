@@ -47,3 +47,8 @@ test("subcommands run in MULTI and in scripts, and wrong ones are refused before
   expect(await root("XGROUP DESTROY s")).toBe("-ERR wrong number of arguments for 'xgroup|destroy' command");
   expect(await root("EVAL return(redis.call('xgroup','destroy','s','g')) 0")).toBe(1);
 });
+
+test("a range shows a collection that its own transaction has written as one", async () => {
+  const lines = ["BEGIN", "ZADD own:z 1 a", "SET own:s v", "RANGE own:", "ROLLBACK"];
+  expect((await Promise.all(lines.map(root)))[3]).toEqual([null, ["own:s", "v", "own:z", null]]);
+});
