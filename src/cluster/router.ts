@@ -8,7 +8,7 @@
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { transactionKeys } from "../keys/command-keys.ts";
-import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
+import { isCommandAgreed, isOperationAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
 import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
 import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import { onlyCall } from "../record/collections/call-format.ts";
@@ -173,7 +173,7 @@ export class Router implements Keys {
       return this.keyUse.countTransaction(bucket.name, transaction);
     const keys = checkedKeys(transaction);
     if ("kind" in keys) return waiter.resolve(tag, keys);
-    if (transaction.operations.some((one) => one.kind === "write" && !isCommandAgreed(one.type, this.#node.features)))
+    if (!transaction.operations.every((one) => isOperationAgreed(one, this.#node.features)))
       return waiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
     const { keyOrder } = ordering;
     const followsAll =

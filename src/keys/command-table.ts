@@ -7,7 +7,9 @@ import type { Result } from "../record/result.ts";
 import { COLLECTION_WRITES } from "./collections/writes.ts";
 import { type KeyContext, refused } from "./key-context.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../core/ids.ts";
+import { COLLECTIONS_FEATURE } from "../record/collections/call-format.ts";
 import { CommandType, isRowNumber, SessionCommand, SystemCommand } from "../record/command-format.ts";
+import type { TransactionOperation } from "../record/transaction-format.ts";
 import { type Call, invalid, type ReadRow, type WriteRow } from "./command.ts";
 import { JSON_READS, JSON_WRITES } from "./json/documents.ts";
 import { TRANSFER_WRITES } from "./strings/transfers.ts";
@@ -82,10 +84,18 @@ export function isReadRow(row: WriteRow | ReadRow): row is ReadRow {
   return row.place === "shard" || row.place === "asker";
 }
 
+type AgreedFeatures = { isAgreed(feature: number): boolean };
+
 /** Whether all members of the cluster can apply a command of this type. */
-export function isCommandAgreed(type: number, features: { isAgreed(feature: number): boolean }): boolean {
+export function isCommandAgreed(type: number, features: AgreedFeatures): boolean {
   const feature = writeRow(type)?.feature ?? null;
   return feature === null || features.isAgreed(feature);
+}
+
+/** A read of a collection enters the log with its transaction, so all members must be able to decode it too. */
+export function isOperationAgreed(operation: TransactionOperation, features: AgreedFeatures): boolean {
+  if (operation.kind === "write") return isCommandAgreed(operation.type, features);
+  return operation.query === undefined || features.isAgreed(COLLECTIONS_FEATURE);
 }
 
 export function answersValue(type: number, modifiers: number): boolean {

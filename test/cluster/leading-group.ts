@@ -252,7 +252,11 @@ export class LeadingGroup {
 const REQUEST_TIMEOUT_MS = 5000;
 
 /** The router of a node that leads all of its shards and knows no peer, by the clock of the first. */
-export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock">[], catalog = new Catalog(0)) {
+export function routerOver(
+  shards: readonly Pick<LeadingGroup, "group" | "clock">[],
+  catalog = new Catalog(0),
+  features = ALL_FEATURES,
+) {
   const transport = { connected: () => false, frame: () => false };
   const clock = shards[0]?.clock ?? new StillClock();
   const host = {
@@ -270,7 +274,7 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
       time: new ClusterTime(clock, QUIET),
       settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS, valueBytesMax: 1 << 20 },
       commonValueBytesMax: 1 << 20,
-      features: ALL_FEATURES,
+      features,
       random: new Random(1),
     },
     new KeyUse(new StillClock(), { serve: () => undefined }, () => 1),
