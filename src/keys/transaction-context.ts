@@ -10,12 +10,12 @@ import type { Patch } from "../record/collections/patch-format.ts";
 import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import type { VersionResult } from "../record/result.ts";
-import { copiedValue, isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
+import { isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import { writeRow } from "./command-table.ts";
 import { Collection, countedBytes } from "./collections/collection.ts";
 import { Keyspace } from "./collections/keyspace.ts";
-import type { KeyVersion, StoredCollection } from "./collections/versions.ts";
+import { type KeyVersion, type StoredCollection, storedCollection } from "./collections/versions.ts";
 import { type FoundValue, type KeyContext, Refusal, type SeveralKeysContext, WRONG_TYPE } from "./key-context.ts";
 import { notIn, type OnlyStrings } from "./collections/only-strings.ts";
 
@@ -255,9 +255,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   #foundCollection(): StoredCollection | null {
     if (this.#found !== null) return this.#found.collection;
     const { store } = this.#outer;
-    if (!isCollection(store.kind)) return null;
-    const head = copiedValue(store);
-    return { kind: store.kind, head, pages: null, pageBytes: 0 };
+    return isCollection(store.kind) ? storedCollection(store) : null;
   }
 
   remove(): boolean {

@@ -1,7 +1,7 @@
 /** Reads and writes the heads and pages of collections in a shard's store. Shard thread. */
 import { assert } from "../core/assert.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
-import { COMPANIONS, companionId } from "../core/companions.ts";
+import { pageSpaceOf } from "../core/companions.ts";
 import { NewVersion } from "../bridge/memtable/new-version.ts";
 import type { PageReader } from "../keys/collections/reading.ts";
 import { idOf } from "../record/collections/head-format.ts";
@@ -17,7 +17,7 @@ const PAGE: ShardVersion = new NewVersion();
 
 /** A page with its revision, or null. Throws CORRUPTION. */
 export function storedPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
-  const space = companionId(COMPANIONS.pages, bucket);
+  const space = pageSpaceOf(bucket);
   writePageKey(id, number, KEY);
   const isFound = store.find(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space));
   if (!isFound || store.kind === VersionKind.tombstone) return null;
@@ -37,7 +37,7 @@ export function writePatch(store: VersionStore, head: ShardVersion, patch: Patch
   if (pages === null) return writeHead(store, head, patch, expiryMs);
   store.pages.note(true);
   store.insertTogether(() => {
-    const [space, id] = [companionId(COMPANIONS.pages, head.bucket), idOf(value)];
+    const [space, id] = [pageSpaceOf(head.bucket), idOf(value)];
     PAGE.setStamp(head.stampHigh, head.stampLow, head.origin);
     for (const [number, page] of pages) {
       writePageKey(id, number, KEY);

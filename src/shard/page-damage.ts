@@ -25,9 +25,7 @@ export function noteRefusedPages({ command, store }: CommandContext, damage: Dam
   return damage.onUndecided(bucket, [command.key()]) && damage.onUndecided(pageSpaceOf(bucket), ALL_KEYS);
 }
 
-/**
- * Some keys of a bucket, or of a space, differ from the majority's. Its heads may have pages that this replica lacks.
- */
+/** Some keys of a bucket, or some of its pages, differ from the majority's, whose heads may have other pages. */
 export function noteDifferentPages(store: VersionStore, id: number, damage: DamageRecords, reason: string): void {
   const bucket = owningBucket(id);
   const space = pageSpaceOf(bucket);

@@ -1,7 +1,7 @@
 /** Compares the entries of indexes with the values, in the tables of a shard that is not in use. */
 import { bytesOfString, byteString } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
-import { COMPANIONS, companionId } from "../core/companions.ts";
+import { companionId, COMPANIONS, pageSpaceOf } from "../core/companions.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { MAX_STAMP, stampMs, stampOf } from "../core/stamp.ts";
 import { showKey } from "../core/text/shown-bytes.ts";
@@ -57,7 +57,7 @@ class TreeRows implements Rows {
     this.#ids = {
       values: bucket,
       entries: companionId(COMPANIONS.index, bucket),
-      pages: companionId(COMPANIONS.pages, bucket),
+      pages: pageSpaceOf(bucket),
     };
     this.#nowMs = stampMs(stampOf(tree.flushed));
   }

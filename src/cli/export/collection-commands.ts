@@ -3,12 +3,14 @@
  * as Redis writes it into its append-only file.
  */
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
+import { pairsIn } from "../../core/pairs.ts";
+import { scoreOfText } from "../../core/text/scores.ts";
 import { idText, type StreamId } from "../../record/collections/stream-format.ts";
 import type { StreamEntry, StreamGroup, StreamPart } from "../../record/rdb/stream-value-format.ts";
 import type { Part } from "../../record/rdb/value-format.ts";
 import type { Request } from "../resp/connection.ts";
 import { entriesPart, entryOfPiece, PART_BYTES } from "./collection-parts.ts";
-import { idOfText, pairsIn, requestOf, scoreOf, scoreText } from "./collection-reader.ts";
+import { idOfText, requestOf, scoreText } from "./collection-reader.ts";
 import type { KeyEntry, Piece } from "./key-entry.ts";
 
 const ADDING = { hash: "HSET", list: "RPUSH", set: "SADD", string: "SET" } as const;
@@ -125,7 +127,7 @@ export class CollectionAssembler {
     else if (name === "ZADD")
       this.#part = {
         type: "zset",
-        members: pairsIn(words).map(([score, member]) => ({ member, score: scoreOf(score) })),
+        members: pairsIn(words).map(([score, member]) => ({ member, score: scoreOfText(score) })),
       };
     return this.#part !== null;
   }

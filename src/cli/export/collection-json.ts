@@ -11,10 +11,12 @@
  */
 import { z } from "zod";
 import { bytesOfString, byteString, utf8 } from "../../core/bytes/bytes.ts";
+import { pairsIn } from "../../core/pairs.ts";
+import { scoreOfText } from "../../core/text/scores.ts";
 import { textIn } from "../../core/text/shown-bytes.ts";
 import { ID_MIN, idText } from "../../record/collections/stream-format.ts";
 import type { Part } from "../../record/rdb/value-format.ts";
-import { idOfText, pairsIn, scoreOf, scoreText } from "./collection-reader.ts";
+import { idOfText, scoreText } from "./collection-reader.ts";
 import type { Piece } from "./key-entry.ts";
 
 /** Escapes can make a text six times as long. Longer values are base64, so that their line can be imported. */
@@ -70,7 +72,7 @@ const id = z
   .refine((one) => idOfText(one) !== null, "not an id like 1-0")
   .transform((one) => idOfText(one)!);
 const count = z.union([z.int().min(-1), z.string().regex(/^\d{1,19}$/)]).transform((one) => BigInt(one));
-const score = z.union([z.number(), z.enum(["inf", "-inf"]).transform(scoreOf)]);
+const score = z.union([z.number(), z.enum(["inf", "-inf"]).transform(scoreOfText)]);
 const group = z
   .strictObject({
     name: word,

@@ -1,6 +1,8 @@
 /** Reads a collection of any size from a server, in parts, with reading commands that Redis 5 has too. */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { pairsIn } from "../../core/pairs.ts";
+import { scoreOfText } from "../../core/text/scores.ts";
 import {
   ID_MAX,
   ID_MIN,
@@ -23,7 +25,6 @@ const PAGE_BYTES = 256 * 1024;
 export const COLLECTIONS_AHEAD = 32;
 export const REPLACED = "it was replaced or deleted while it was read";
 const READS_TOO_MUCH = /^the command reads more than/;
-const TYPES = ["hash", "list", "set", "zset", "stream"];
 
 /** A reply in the shape of RESP2. A string has one character for each byte, and a number is its text. */
 export type Answer = string | null | readonly Answer[];
@@ -33,10 +34,6 @@ export interface CollectionServer {
   ask(name: string, ...args: string[]): Promise<Answer>;
   /** The time from which the server counts ages. */
   nowMs(): number;
-}
-
-export function isCollectionType(type: string): boolean {
-  return TYPES.includes(type);
 }
 
 /** Throws the refusal of a command as `CollectionServer.ask` does. */
@@ -119,7 +116,7 @@ async function* memberParts({ ask }: CollectionServer, type: "hash" | "list" | "
   for await (const page of pages) {
     const words = page.map(wordIn);
     if (type !== "zset") yield { type, words };
-    else yield { type, members: pairsIn(words).map(([member, score]) => ({ member, score: scoreOf(score) })) };
+    else yield { type, members: pairsIn(words).map(([member, score]) => ({ member, score: scoreOfText(score) })) };
   }
 }
 
@@ -187,11 +184,6 @@ async function* groupParts({ ask, nowMs }: CollectionServer, fields: Fields): As
   if (unsent !== null) yield groupWith([]);
 }
 
-/** NaN for a text that is no score. */
-export function scoreOf(text: string): number {
-  return text.trim() === "" ? Number.NaN : Number(text.replace(/^([+-]?)inf$/, "$1Infinity"));
-}
-
 export function scoreText(score: number): string {
   return `${score}`.replace("Infinity", "inf");
 }
@@ -200,10 +192,6 @@ export function scoreText(score: number): string {
 export function idOfText(text: string): StreamId | null {
   const parts = /^(\d{1,20})-(\d{1,20})$/.exec(text)?.slice(1).map(BigInt);
   return parts?.every((part) => part <= U64_MAX) === true ? streamId(parts[0]!, parts[1]!) : null;
-}
-
-export function pairsIn<Item>(items: readonly Item[]): [Item, Item][] {
-  return Array.from({ length: items.length >> 1 }, (_, i) => [items[2 * i]!, items[2 * i + 1]!]);
 }
 
 type Fields = ReadonlyMap<Answer, Answer>;

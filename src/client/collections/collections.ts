@@ -1,4 +1,6 @@
 /** Implements collection-types.ts with the generic operation `call`. */
+import { pairsIn } from "../../core/pairs.ts";
+import { scoreOfText } from "../../core/text/scores.ts";
 import { checkedText } from "../codec.ts";
 import type { CallArgument, CallResult, Key } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
@@ -67,7 +69,7 @@ export class CollectionCalls<T> {
   readonly decodeAll = (stored: CallResult) => Promise.all((stored as Items).map(this.decode)) as Promise<T[]>;
 
   readonly decodePairs = async (flat: CallResult): Promise<[string, T][]> => {
-    const pairs = pairsIn(flat);
+    const pairs = pairsIn(flat as Items);
     const values = await this.decodeAll(pairs.map(([, value]) => value));
     return pairs.map(([name], i) => [textOf(name), values[i]!]);
   };
@@ -143,7 +145,7 @@ export function setOf<T>(calls: CollectionCalls<T>): MemberSet {
 
 export function sortedSetOf<T>(calls: CollectionCalls<T>): SortedSet {
   const scored = (flat: CallResult): ScoredMember[] =>
-    pairsIn(flat).map(([member, score]) => ({ member: textOf(member), score: numberOf(score) }));
+    pairsIn(flat as Items).map(([member, score]) => ({ member: textOf(member), score: numberOf(score) }));
   return {
     size: () => calls.read("zcard").then(Number),
     set: (member, score) => calls.write("zadd", [score, member]).then(Boolean),
@@ -230,17 +232,12 @@ async function* paged<Item>(next: (count: number, last: Item | undefined) => Pro
   }
 }
 
-function pairsIn(flat: CallResult): (readonly [CallResult, CallResult])[] {
-  const items = flat as Items;
-  return Array.from({ length: items.length / 2 }, (_, i) => [items[2 * i]!, items[2 * i + 1]!]);
-}
-
 function textOf(result: CallResult): string {
   return keyText(result as Uint8Array);
 }
 
 function numberOf(result: CallResult): number {
-  return Number(textOf(result).replace("inf", "Infinity"));
+  return scoreOfText(textOf(result));
 }
 
 function optional<Value>(convert: (result: CallResult) => Value): (result: CallResult) => Value | undefined {

@@ -1,6 +1,6 @@
 /** Gives a workspace the pages of collections that its operations miss. Main thread only. */
 import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { COMPANIONS, companionId } from "../../core/companions.ts";
+import { pageSpaceOf } from "../../core/companions.ts";
 import { MissingPage, type Surroundings } from "../../keys/loaded-keys.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { NIL, type Result } from "../../record/result.ts";
@@ -27,7 +27,7 @@ export function surroundingsOf({ catalog, tokens, random }: Node): Surroundings 
 export function pagesWork({ catalog, tokens }: Node, missing: MissingPage): ShardWork {
   const { id, number, aheadCount, call = EMPTY_BYTES } = missing;
   const [bucket, key] = [catalog.ref(missing.bucket), bytesOfString(missing.key)];
-  const space = companionId(COMPANIONS.pages, bucket.id);
+  const space = pageSpaceOf(bucket.id);
   const read = { type: "pages", bucket: space, key, id: bytesOfString(id), number, aheadCount, call } as const;
   return { shard: tokens.shardOf(bucket, key, 0, key.length), work: { kind: "read", read } };
 }

@@ -4,7 +4,7 @@
  */
 import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
-import { COMPANIONS, companionId } from "../../core/companions.ts";
+import { pageSpaceOf } from "../../core/companions.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { type PageReader, readCollection } from "../../keys/collections/reading.ts";
 import { PAGE_KEY_BYTES, writePageKey } from "../../record/collections/page-format.ts";
@@ -17,7 +17,7 @@ const KEY = new Uint8Array(PAGE_KEY_BYTES);
 
 /** The newest page in a memtable, with its revision; null if only a table can have it. */
 export function peekPage({ memtables }: Pick<ShardPort, "memtables">, bucket: number, id: string, number: number) {
-  const space = companionId(COMPANIONS.pages, bucket);
+  const space = pageSpaceOf(bucket);
   writePageKey(id, number, KEY);
   const found = memtables.find(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space));
   if (found === null || found.kind === VersionKind.tombstone) return null;

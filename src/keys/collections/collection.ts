@@ -33,7 +33,7 @@ const ORDERS: Record<CollectionKind, readonly [Order, Order]> = {
 /** Most commands read a few pages once, and a Map would cost more than that. */
 const UNKEPT_READS = 8;
 
-/** In a shard it means that a restore has not finished. Elsewhere the head has changed since it was read. */
+/** In a shard this error means an unfinished restore. Elsewhere the head has changed since it was read. */
 export const INCOMPLETE = errorResult(
   "UNAVAILABLE",
   "the pages of the collection do not match its head, as during a restore; nothing was done",

@@ -1,6 +1,6 @@
 /**
  * The row of a command on collections. RESP, MULTI, scripts and the generic operation of the other ports all follow
- * from it. commands.ts lists the families, and puts them into the log. Any thread.
+ * from it. commands.ts lists the families, and writes.ts puts them into the log. Any thread.
  */
 import { bytesOfString, text } from "../../core/bytes/bytes.ts";
 import type { ErrorCode } from "../../core/errors.ts";
@@ -48,6 +48,16 @@ export interface CollectionCommand {
 /** The message may quote arguments, and may begin with one of Redis's own words, such as NOGROUP (`errorReply`). */
 export function refusal(message: string, code: ErrorCode = "INVALID_ARGUMENT"): Refusal {
   return new Refusal(errorResult(code, text(bytesOfString(message))));
+}
+
+/** Null instead of a refusal, for a caller that only looks at the arguments. */
+export function unlessRefused<Value>(parse: (args: Args) => Value, args: Args): Value | null {
+  try {
+    return parse(args);
+  } catch (cause) {
+    if (cause instanceof Refusal) return null;
+    throw cause;
+  }
 }
 
 export function keyPositions({ keys = [1, 1, 1] }: CollectionCommand, args: Args): readonly number[] {

@@ -49,7 +49,7 @@ export interface Call {
 
 const NO_CALL = invalid("the bytes are no command on collections");
 
-/** Members that differ in a row's outcome would drift apart, so a new row needs a new feature. */
+/** Every replica must run a row with the same outcome, so a new or changed row needs a new feature. */
 const BY_NUMBER = new Map(COLLECTION_COMMANDS.map((row) => [row.number, { row, name: nameOf(row) }]));
 assert(BY_NUMBER.size === COLLECTION_COMMANDS.length, "a number has one row");
 

@@ -6,10 +6,10 @@ import { isCall } from "../../record/collections/call-format.ts";
 import { collectionBytes, FIXED_BYTES } from "../../record/collections/head-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { copiedValue, type CollectionKind, type FoundVersion } from "../../record/version.ts";
+import type { CollectionKind, FoundVersion } from "../../record/version.ts";
 import { WRONG_TYPE } from "../key-context.ts";
 import { type Call, decodeCall, runCall } from "./commands.ts";
-import type { KeyVersion, KeyVersions } from "./versions.ts";
+import { type KeyVersion, type KeyVersions, storedCollection } from "./versions.ts";
 
 /** Where the pages of the key's bucket are read. */
 export type PageReader = Pick<KeyVersions, "clockMs" | "valueBytesMax" | "page">;
@@ -20,7 +20,7 @@ interface KeyRead {
   readonly query?: Uint8Array | undefined;
 }
 
-type Found = Omit<FoundVersion, "origin" | "value">;
+export type Found = Omit<FoundVersion, "origin" | "value">;
 
 /** Makes the random members of two reads differ. */
 let readCount = 0;
@@ -29,9 +29,8 @@ let readCount = 0;
 export function readCollection(found: Found, { metadataOnly, isStamped, query }: KeyRead, pages: PageReader): Result {
   if (!isCall(query)) return metadataOnly || isStamped ? describe(found, metadataOnly, isStamped === true) : WRONG_TYPE;
   return withScratch(() => {
-    const head = copiedValue(found);
-    const collection = { kind: found.kind as CollectionKind, head, pages: null, pageBytes: 0 };
-    return readOneKey({ expiryMs: found.expiryMs, collection }, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
+    const version = { expiryMs: found.expiryMs, collection: storedCollection(found) };
+    return readOneKey(version, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
   });
 }
 

@@ -5,9 +5,8 @@
  */
 import type { Reply } from "../../record/collections/reply-format.ts";
 import { VersionKind } from "../../record/version.ts";
-import { Refusal } from "../key-context.ts";
 import { integerOf, SYNTAX, wordAt } from "./arguments.ts";
-import { type Args, type CollectionCommand, refusal } from "./command.ts";
+import { type Args, type CollectionCommand, refusal, unlessRefused } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { inSetOrder, isIntset } from "./sets.ts";
 import { doubleOf } from "./sorted-sets/scores.ts";
@@ -76,12 +75,7 @@ function planOf(args: Args): SortPlan {
 
 /** Null if the arguments are invalid. */
 export function sortPlanIn(args: Args): SortPlan | null {
-  try {
-    return planOf(args);
-  } catch (cause) {
-    if (cause instanceof Refusal) return null;
-    throw cause;
-  }
+  return unlessRefused(planOf, args);
 }
 
 export function hasPatterns(plan: SortPlan | null): boolean {
@@ -101,7 +95,7 @@ function sort(keys: Keyspace, args: Args): Reply {
   return sortReply(keys, args, plan, elements, new Map());
 }
 
-/** The elements of the result; with `by` all elements, for `inOrder`. */
+/** The elements of the result. With `by` they are all elements, which the caller passes to `inOrder`. */
 export function sortElements(keys: Keyspace, plan: SortPlan): string[] {
   const { key, isSorted, isDescending, offset } = plan;
   const kind = keys.kindOf(key);

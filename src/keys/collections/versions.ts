@@ -1,6 +1,6 @@
-/** The state below a command on collections. Types only. */
+/** The state below a command on collections. Any thread. */
 import type { Pages } from "../../record/collections/page-format.ts";
-import type { CollectionKind } from "../../record/version.ts";
+import { type CollectionKind, copiedValue, type FoundVersion } from "../../record/version.ts";
 import type { OnlyStrings } from "./only-strings.ts";
 
 /** A collection between commands. */
@@ -11,6 +11,13 @@ export interface StoredCollection {
   readonly pages: Pages | null;
   /** The bytes that these pages count towards the limit of the transaction. */
   readonly pageBytes: number;
+}
+
+/** The collection of a version that is a head. The head is copied, because reading a page invalidates the version. */
+export function storedCollection(
+  found: Pick<FoundVersion, "kind" | "valueBytes" | "valueStart" | "valueEnd">,
+): StoredCollection {
+  return { kind: found.kind as CollectionKind, head: copiedValue(found), pages: null, pageBytes: 0 };
 }
 
 /** A present key. A string has no collection. */

@@ -8,6 +8,8 @@
  */
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { pairsIn } from "../../core/pairs.ts";
+import { scoreOfText } from "../../core/text/scores.ts";
 import type { Scored } from "../collections/sorted-set-format.ts";
 import { decodeIntset, decodeListpack, decodeZiplist, littleEndian } from "./packed-format.ts";
 import { Crc64, RdbInput } from "./rdb-input.ts";
@@ -114,10 +116,7 @@ function partOf(input: RdbInput, type: Words[0], width: number, words: string[])
     return { type: "hash", words: words.filter((_, i) => i % 3 !== 2), expiries };
   }
   if (type !== "zset") return { type, words };
-  const members = Array.from({ length: words.length / 2 }, (_, i) => ({
-    member: words[2 * i]!,
-    score: Number(words[2 * i + 1]!.replace(/^(-?)inf$/, "$1Infinity")),
-  }));
+  const members = pairsIn(words).map(([member, score]) => ({ member, score: scoreOfText(score) }));
   if (members.some(({ score }) => Number.isNaN(score))) throw input.damaged("a score is not a number");
   return { type, members };
 }

@@ -9,6 +9,7 @@ import type { StringBuilder, Value } from "../../lua/values.ts";
 import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 import { slabBytes } from "../../core/bytes/slab-bytes.ts";
+import { scoreOfText } from "../../core/text/scores.ts";
 
 const DEPTH_MAX = 1000;
 const SHORT_ITEMS_MAX = 16;
@@ -45,7 +46,7 @@ export function luaValue(reply: Reply, version: RespVersion): Value {
   const items = (isFormed(reply) ? reply.items : reply).map((item) => luaValue(item, version));
   if (form === "array" && !items.includes(undefined)) return new LuaTable(items);
   if (form === "status") return statusTable(items[0] as string);
-  if (form === "double") return version === 2 ? items[0] : LuaTable.with("double", doubleOf(items[0] as string));
+  if (form === "double") return version === 2 ? items[0] : LuaTable.with("double", scoreOfText(items[0] as string));
   const table = new LuaTable();
   if (form === (version === 2 ? "streams" : "pairs"))
     for (let i = 0; i < items.length; i += 2) table.set(i / 2 + 1, new LuaTable(items.slice(i, i + 2)));
@@ -54,10 +55,6 @@ export function luaValue(reply: Reply, version: RespVersion): Value {
   else for (let i = 0; i < items.length; i += 2) table.set(items[i], items[i + 1]);
   const isWrapped = version === 3 && form !== "array" && form !== "pairs";
   return isWrapped ? LuaTable.with(form === "set" ? "set" : "map", table) : table;
-}
-
-function doubleOf(text: string): number {
-  return Number(text.replace("inf", "Infinity"));
 }
 
 /** Decodes a reply of a command on keys. */
@@ -180,17 +177,9 @@ export class ReplyEncoder {
 
 // Lua's strings have one character for each byte.
 
-/** Up to this length a loop is faster than a call of Buffer. */
-const SHORT_BYTES = 64;
-
-export function writeString(text: string, into: Uint8Array, offset: number): void {
-  if (text.length > SHORT_BYTES) writeLatin1(text, into, offset);
-  else for (let i = 0; i < text.length; i++) into[offset + i] = text.charCodeAt(i);
-}
-
 export function bytesOf(text: string): Uint8Array {
   const bytes = slabBytes(text.length);
-  writeString(text, bytes, 0);
+  writeLatin1(text, bytes, 0);
   return bytes;
 }
 

@@ -2,6 +2,7 @@
  * `redis.call` and `redis.pcall`: checks a command as a connection would, and runs it. A command that misses keys is
  * run again.
  */
+import { writeLatin1 } from "../../core/bytes/bytes.ts";
 import { Halt, LuaError } from "../../lua/errors.ts";
 import type { Task } from "../../lua/functions.ts";
 import { type Args, RESULTS_MAX } from "../../lua/library/arguments.ts";
@@ -17,7 +18,7 @@ import { chosenSubcommand, type CommandEntry } from "../command/command-table.ts
 import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../command/texts.ts";
-import { errorTable, EXACT_DIGITS, writeString } from "./conversions.ts";
+import { errorTable, EXACT_DIGITS } from "./conversions.ts";
 import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
 import { sortByPatterns } from "./pattern-sort.ts";
 import type { ScriptProgram } from "./script-client.ts";
@@ -142,10 +143,10 @@ function commandIn({ client, caller }: ScriptProgram, args: Args): CommandEntry 
   }
   allocate(byteCount);
   REQUEST.bytes = byteCount > REQUEST_BYTES.length ? new Uint8Array(byteCount) : REQUEST_BYTES;
-  writeString(texts[0]!, REQUEST.bytes, 0);
+  writeLatin1(texts[0]!, REQUEST.bytes, 0);
   const entry = client.host.commands.at(REQUEST);
   if (caller.login.principal !== ANYBODY || entry === null || readsBytes(entry))
-    for (let i = 1; i < texts.length; i++) writeString(texts[i]!, REQUEST.bytes, REQUEST.starts[i]!);
+    for (let i = 1; i < texts.length; i++) writeLatin1(texts[i]!, REQUEST.bytes, REQUEST.starts[i]!);
   const form = entry === null ? null : formOf(entry);
   if (form === null) return null;
   return hasArity(REQUEST, form.arity) ? entry : "ERR Wrong number of args calling Redis command from script";

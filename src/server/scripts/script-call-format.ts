@@ -19,15 +19,10 @@ import {
   type ValueOf,
   words,
 } from "../../core/bytes/message-fields.ts";
-import { writeString } from "./conversions.ts";
 
 /** A string with one character for each byte, as a blob. */
 const characters: Field<string> = {
-  write(value, into) {
-    into.u32(value.length);
-    const offset = into.reserve(value.length);
-    writeString(value, into.bytes, offset);
-  },
+  write: (value, into) => into.latin1(value),
   read: (from) => byteString(from.bytes, from.skip(from.u32()), from.offset),
 };
 

@@ -11,7 +11,6 @@ import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { errorResult, NIL, OK, type Result, stampedResult } from "../../record/result.ts";
 import {
   copiedValue,
-  type FoundVersion,
   isCollection,
   isVisible,
   keyTypeOf,
@@ -26,7 +25,7 @@ import type { VersionStore } from "../store/version-store.ts";
 import { VersionWalk } from "./version-walk.ts";
 import { withKeyType } from "../../core/key-types.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
-import { describe, readCollection } from "../../keys/collections/reading.ts";
+import { describe, type Found, readCollection } from "../../keys/collections/reading.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
 
 /** Moves of the cursor after which a step takes no further key: about a millisecond. */
@@ -45,7 +44,6 @@ const NOT_REACHED = errorResult("UNAVAILABLE", "the shard's log has not reached 
 
 type Query<Kind> = Extract<PastQuery, { readonly kind: Kind }>;
 type Point = Pick<Query<"get">, "stamp" | "isPinned">;
-type Found = Omit<FoundVersion, "origin" | "value">;
 
 export interface ReadState {
   readonly store: VersionStore;

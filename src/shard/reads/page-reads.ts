@@ -7,12 +7,12 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { owningBucket } from "../../core/companions.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { callKeys, decodeCall, runCall } from "../../keys/collections/commands.ts";
-import type { KeyVersion, KeyVersions } from "../../keys/collections/versions.ts";
+import { type KeyVersion, type KeyVersions, storedCollection } from "../../keys/collections/versions.ts";
 import { Refusal, TOO_LARGE } from "../../keys/key-context.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { copiedValue, isCollection } from "../../record/version.ts";
+import { isCollection } from "../../record/version.ts";
 import { storedPage } from "../collection-versions.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
@@ -64,6 +64,5 @@ function abandon(): never {
 function collectionAt(store: VersionStore, bucket: number, key: Uint8Array): KeyVersion | null {
   const isFound = store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
   if (!isFound || !isCollection(store.kind)) return null;
-  const head = copiedValue(store);
-  return { expiryMs: store.expiryMs, collection: { kind: store.kind, head, pages: null, pageBytes: 0 } };
+  return { expiryMs: store.expiryMs, collection: storedCollection(store) };
 }

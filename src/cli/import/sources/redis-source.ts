@@ -8,13 +8,13 @@ import type { Argument } from "../../resp/request.ts";
 import { RespClient } from "../../resp/resp-client.ts";
 import { parseTarget } from "../../../client/target.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
+import { COLLECTION_TYPES } from "../../../core/key-types.ts";
 import type { Part } from "../../../record/rdb/value-format.ts";
 import { EXPIRING_FIELDS, entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
 import {
   answerOf,
   COLLECTIONS_AHEAD,
   type CollectionServer,
-  isCollectionType,
   REPLACED,
   readCollection,
   requestOf,
@@ -189,7 +189,7 @@ export class RedisSource implements KeySource {
   }
 
   async *#parts(key: Uint8Array, type: string): AsyncGenerator<Part | string> {
-    if (!isCollectionType(type))
+    if (!COLLECTION_TYPES.some((name) => name === type))
       return yield type === "string" ? REPLACED : `a value of the module type ${type}, which is not imported`;
     const ask: CollectionServer["ask"] = async (name, ...args) =>
       answerOf(await this.#send(...requestOf(name, key, args)));

@@ -1,9 +1,8 @@
 /** XREAD and XREADGROUP. They check BLOCK but never wait; the RESP layer adds the waiting. */
 import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
 import { ID_MAX, idInKey, type StreamId } from "../../../record/collections/stream-format.ts";
-import { Refusal } from "../../key-context.ts";
 import { integerOf, SYNTAX, wordAt } from "../arguments.ts";
-import { type Args, type CollectionCommand, refusal } from "../command.ts";
+import { type Args, type CollectionCommand, refusal, unlessRefused } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { groupOf, seeConsumer } from "./group-commands.ts";
 import { type ConsumerGroup, entryReply, findStream, firstOf, type Stream } from "./stream.ts";
@@ -39,12 +38,7 @@ export interface StreamRead {
 
 /** Null if the options are invalid. The ids are only checked when the command runs. */
 export function streamReadIn(args: Args): StreamRead | null {
-  try {
-    return parseStreamRead(args);
-  } catch (cause) {
-    if (cause instanceof Refusal) return null;
-    throw cause;
-  }
+  return unlessRefused(parseStreamRead, args);
 }
 
 function parseStreamRead(args: Args): StreamRead {

@@ -31,7 +31,7 @@ import type { Collection } from "../collection.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { BTree } from "../tree.ts";
 
-/** Redis keeps entries in nodes of this many, and an approximate trim removes only whole nodes. It is format. */
+/** An approximate trim removes whole nodes of so many entries, as in Redis. All replicas need the same number. */
 export const NODE_ENTRIES = 100;
 
 export class Stream {

@@ -67,7 +67,7 @@ function* swap(client: ConnectedClient, buckets: readonly string[], done: Done):
   }
 }
 
-/** A failed call makes all later ones fail, but a move that is refused does not. */
+/** A failed call makes all later ones fail. A refused move does not, so the results are checked. */
 function* attempt(transaction: InteractiveTransaction, buckets: readonly string[], bytesMax: number): Waiting<Result> {
   const found: Found[] = [];
   yield (resume) => transaction.start(() => resume());
@@ -95,7 +95,7 @@ function* attempt(transaction: InteractiveTransaction, buckets: readonly string[
   return firstError(result) ?? (yield* awaited<Result>((done) => transaction.commit(undefined, done)));
 }
 
-/** Strings are written again, and collections are moved. A key that is one in both buckets needs a third name. */
+/** Strings are written again, and collections are moved. Two collections with one key need a third name. */
 function operationsOf(found: readonly Found[], buckets: readonly string[]): TransactionOperation[] {
   const other = (bucket: string): string => buckets[1 - buckets.indexOf(bucket)]!;
   const strings = found.filter(({ keyType }) => keyType === undefined);
