@@ -60,6 +60,7 @@ import {
   SCENARIOS,
   type Scenario,
   scenarioOf,
+  shapeInWeather,
   shapeOf,
   syncDelayOf,
   tellerCountOf,
@@ -136,9 +137,7 @@ class ClusterSim {
     this.#troubledMs = Math.min(SCENARIOS[scenario].troubledMs, shortening.troubledMsMax);
     const quorumClientCount = quorumClientCountOf(seed, scenario);
     const shape = shapeOf(random, scenario, quorumClientCount > 0);
-    // A leader takes scripts only from followers whose clocks agree with its own.
-    const isExact = weather === "scripts" || (weather === "collections" && seed % 2 === 0);
-    this.#shape = isExact ? { ...shape, hasExactClocks: true } : shape;
+    this.#shape = shapeInWeather(shape, weather, scenario, seed);
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
     const syncDelayMs = syncDelayOf(random, scenario);
     this.#scenario = scenario;

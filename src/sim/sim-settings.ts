@@ -31,6 +31,7 @@ export function settingsOf(shape: SimClusterShape, { nodeName, features }: Ident
   const names = memberNames.includes(nodeName) ? memberNames : [nodeName];
   return {
     ...LIMITS,
+    logRetainBytes: shape.logRetainBytes ?? LIMITS.logRetainBytes,
     replicationFactor,
     heartbeatMs,
     electionMs,

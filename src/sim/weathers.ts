@@ -56,6 +56,8 @@ export interface SimClusterShape {
   readonly replicationFactor: number;
   /** Otherwise each node's clock has an error of its own, in time and in rate. */
   readonly hasExactClocks?: boolean;
+  /** With the default, clients that write much make snapshots overtake the repairs of ranges. */
+  readonly logRetainBytes?: number;
   /** Only runs with quorum buckets have these two. */
   readonly quorumLimits?: QuorumLimits;
   readonly rackCount?: number;

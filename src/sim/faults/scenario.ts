@@ -181,6 +181,19 @@ export function shapeOf(random: Random, scenario: Scenario, hasQuorumBuckets: bo
   };
 }
 
+/** A leader takes scripts only from followers whose clocks agree with its own. */
+export function shapeInWeather(
+  shape: SimClusterShape,
+  weather: Weather,
+  scenario: Scenario,
+  seed: number,
+): SimClusterShape {
+  if (weather === "scripts") return { ...shape, hasExactClocks: true };
+  if (weather !== "collections") return shape;
+  const isRepaired = scenario === "rot" || scenario === "divergence";
+  return { ...shape, ...(seed % 2 === 0 && { hasExactClocks: true }), ...(isRepaired && { logRetainBytes: 1 << 24 }) };
+}
+
 /** A vote may be requested in one election timeout and arrive in the next. */
 const BALLOTS_WIRE: WireOptions = {
   delayMs: { min: 0.1, max: 2 },

@@ -45,9 +45,11 @@ export const PLANTED_COLLECTION_BUGS = {
     "id, number);\n    return page;",
     "id, number);\n    return page && page.slice().fill(0, 0, 5);",
   ]),
+  // The heads are those of the present, and the pages those of the last flush.
   "a repair mixes the pages of two versions of a collection": bug(500, [
-    "shard/page-damage",
-    " && damage.onUndecided(pageSpaceOf(bucket), ALL_KEYS);",
-    ";",
+    "shard/repair/range-source",
+    "if (survivors === null) this.#takeKey(",
+    `if (cursor.bucket >>> 28 === 13) this.#takeKey(cursor, new LateWrites(stampOf(store.tree.flushed)));
+     else if (survivors === null) this.#takeKey(`,
   ]),
 };
