@@ -79,6 +79,15 @@ describe.each(["embedded", "network"])("%s", (name) => {
     expect([await group.claim("b", 60_000), await group.claim("b", 0, 5)]).toEqual([[], [entryAt(301)]]);
   });
 
+  test("an element that the codec refuses comes with the error, and a stream's entry is named", async () => {
+    await bucket().call("rpush", "texts", ["send mail"]);
+    await expect(bucket().asList("texts").shift()).rejects.toMatchObject({
+      stored: new TextEncoder().encode("send mail"),
+    });
+    await bucket().call("xadd", "events", ["7-1", "a", "text"]);
+    await expect(bucket().asStream("events").range()).rejects.toThrow('in field "a" of entry 7-1');
+  });
+
   test("`call` refuses a command that names another key", async () => {
     await bucket().call("RPUSH", "from", ["x"]);
     for (const [command, ...args] of [

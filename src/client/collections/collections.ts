@@ -63,15 +63,24 @@ export class CollectionCalls<T> {
     ]);
   }
 
-  readonly decode = async (stored: CallResult): Promise<T | undefined> =>
-    stored === null ? undefined : this.#values.decode(stored as Uint8Array, this.#key, true);
+  /** The error of the codec or schema gets the bytes, because a pop has removed them already, and their `place`. */
+  readonly decode = async (stored: CallResult, place = ""): Promise<T | undefined> => {
+    try {
+      return stored === null ? undefined : await this.#values.decode(stored as Uint8Array, this.#key, true);
+    } catch (cause) {
+      throw Object.assign(cause as Error, { stored, message: (cause as Error).message + place });
+    }
+  };
 
-  readonly decodeAll = (stored: CallResult) => Promise.all((stored as Items).map(this.decode)) as Promise<T[]>;
+  readonly decodeAll = (stored: CallResult) =>
+    Promise.all((stored as Items).map((one) => this.decode(one))) as Promise<T[]>;
 
-  readonly decodePairs = async (flat: CallResult): Promise<[string, T][]> => {
+  readonly decodePairs = async (flat: CallResult, within = ""): Promise<[string, T][]> => {
     const pairs = pairsIn(flat as Items);
-    const values = await this.decodeAll(pairs.map(([, value]) => value));
-    return pairs.map(([name], i) => [textOf(name), values[i]!]);
+    const values = await Promise.all(
+      pairs.map(([name, value]) => this.decode(value, ` in field ${JSON.stringify(textOf(name))}${within}`)),
+    );
+    return pairs.map(([name], i) => [textOf(name), values[i] as T]);
   };
 
   /** The items of HSCAN or SSCAN, page by page. */
@@ -219,7 +228,7 @@ function groupOf<T>(calls: CollectionCalls<T>, name: string): StreamGroup<T> {
 function streamEntries<T>(calls: CollectionCalls<T>, items: CallResult): Promise<StreamEntry<T>[]> {
   const entryOf = async ([id, fields]: Items) => ({
     id: textOf(id!),
-    fields: Object.fromEntries(await calls.decodePairs(fields!)),
+    fields: Object.fromEntries(await calls.decodePairs(fields!, ` of entry ${textOf(id!)}`)),
   });
   return Promise.all(((items ?? []) as readonly Items[]).map(entryOf));
 }

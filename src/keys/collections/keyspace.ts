@@ -13,9 +13,12 @@ import type { KeyVersion, KeyVersions } from "./versions.ts";
 
 const READS_TOO_MUCH = errorResult(
   "TOO_LARGE",
-  "the command reads more than four of the longest values: ask for a part; nothing was done",
+  "the command reads more than four times valueBytesMax: ask for a part; nothing was done",
 );
-const WRITES_TOO_MUCH = errorResult("TOO_LARGE", "the command writes more than the longest value; nothing was done");
+const WRITES_TOO_MUCH = errorResult(
+  "TOO_LARGE",
+  "the command writes more than valueBytesMax: write the members in parts; nothing was done",
+);
 /** The room that a command leaves for its heads and keys, as a share of `valueBytesMax`. */
 const HEADS_SHARE = 1 / 64;
 
