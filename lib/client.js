@@ -6537,6 +6537,16 @@ function byKey(operations) {
   return keys;
 }
 
+// src/core/pairs.ts
+function pairsIn(items) {
+  return Array.from({ length: items.length >> 1 }, (_, i) => [items[2 * i], items[2 * i + 1]]);
+}
+
+// src/core/text/scores.ts
+function scoreOfText(text) {
+  return text.trim() === "" ? Number.NaN : Number(text.replace(/^([+-]?)inf$/, "$1Infinity"));
+}
+
 // src/client/collections/collections.ts
 init_errors2();
 
@@ -6949,11 +6959,17 @@ class CollectionCalls {
       ...all.flatMap((value, i) => names ? [checkedText(names[i]), value] : [value])
     ]);
   }
-  decode = async (stored) => stored === null ? undefined : this.#values.decode(stored, this.#key, true);
-  decodeAll = (stored) => Promise.all(stored.map(this.decode));
-  decodePairs = async (flat) => {
+  decode = async (stored, place = "") => {
+    try {
+      return stored === null ? undefined : await this.#values.decode(stored, this.#key, true);
+    } catch (cause) {
+      throw Object.assign(cause, { stored, message: cause.message + place });
+    }
+  };
+  decodeAll = (stored) => Promise.all(stored.map((one) => this.decode(one)));
+  decodePairs = async (flat, within = "") => {
     const pairs = pairsIn(flat);
-    const values = await this.decodeAll(pairs.map(([, value]) => value));
+    const values = await Promise.all(pairs.map(([name, value]) => this.decode(value, ` in field ${JSON.stringify(textOf(name))}${within}`)));
     return pairs.map(([name], i) => [textOf(name), values[i]]);
   };
   async* scan(name, convert) {
@@ -7086,7 +7102,7 @@ function groupOf(calls, name) {
 function streamEntries(calls, items) {
   const entryOf = async ([id, fields]) => ({
     id: textOf(id),
-    fields: Object.fromEntries(await calls.decodePairs(fields))
+    fields: Object.fromEntries(await calls.decodePairs(fields, ` of entry ${textOf(id)}`))
   });
   return Promise.all((items ?? []).map(entryOf));
 }
@@ -7096,15 +7112,11 @@ async function* paged(next) {
     yield* page;
   }
 }
-function pairsIn(flat) {
-  const items = flat;
-  return Array.from({ length: items.length / 2 }, (_, i) => [items[2 * i], items[2 * i + 1]]);
-}
 function textOf(result) {
   return keyText(result);
 }
 function numberOf(result) {
-  return Number(textOf(result).replace("inf", "Infinity"));
+  return scoreOfText(textOf(result));
 }
 function optional(convert) {
   return (result) => result === null ? undefined : convert(result);
