@@ -19,7 +19,8 @@ import { Queues } from "./queues.ts";
 import { type Survey, surveyPages } from "./replica-pages.ts";
 import { SharedCollections } from "./rounds.ts";
 
-const [SPREAD, SINGLE] = ["heaps", "heap"];
+/** divergence.ts changes a value in the spread bucket, and its repair replaces all pages while they are in use. */
+const [SPREAD, SINGLE] = ["9", "heap"];
 const BUCKETS = [SPREAD, SINGLE];
 const TEAMS = [0, 1];
 const PRODUCER_COUNT = 3;
@@ -54,12 +55,9 @@ export class CollectionClients {
   }
 
   *#setUp(): Task {
-    for (const bucket of BUCKETS) {
-      for (let isOpen = false; !isOpen; ) {
-        const settings = bucket === SINGLE ? ({ placement: "single" } as const) : {};
-        const result = yield (node, waiter) => node.buckets.create(bucket, settings, waiter, 0);
-        isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
-      }
+    for (let isOpen = false; !isOpen; ) {
+      const result = yield (node, waiter) => node.buckets.create(SINGLE, { placement: "single" }, waiter, 0);
+      isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
     }
     const players = TEAMS.flatMap((team) => [false, false, true].map((isReader) => this.rounds.client(team, isReader)));
     const producers = Array.from({ length: PRODUCER_COUNT }, () => this.#queues.producer());
@@ -97,7 +95,8 @@ export class CollectionClients {
   #surveys(node: SimNode): (Survey | null)[] {
     const { coordinator } = node;
     if (coordinator === null) return [];
-    const ids = coordinator.buckets.list().flatMap(({ name, id }) => (BUCKETS.includes(name) ? [id] : []));
+    const single = coordinator.buckets.list().filter(({ name }) => name === SINGLE);
+    const ids = [coordinator.buckets.ref(SPREAD), ...single].map(({ id }) => id);
     return coordinator.status.shards().map(({ shard, appliedIndex }) => {
       const survey = appliedIndex === 0 ? null : node.read(shard, (reader) => surveyPages(reader, ids));
       if (survey?.fault) this.#tasks.violations.push(`in shard ${shard} of ${node.name}, ${survey.fault}`);

@@ -18,7 +18,7 @@ import type { SimNode } from "../sim-node.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import type { Trace } from "../world/trace.ts";
 
-/** No other client of the simulation uses it. */
+/** Only the clients of collections use it too. */
 const PLAIN_BUCKET = "9";
 const STATE_BUCKET = "diverging";
 /** The time for the roots to become equal after the faults. */
