@@ -390,8 +390,9 @@ export class SimNode {
       try {
         return read(reader);
       } catch (thrown) {
-        const isInsideEntry = thrown instanceof EnvelopeError && thrown.code === "HISTORY_GONE";
-        if (isInsideEntry || (this.#isDamaged && this.excuses(thrown))) return null;
+        const code = thrown instanceof EnvelopeError ? thrown.code : null;
+        if (code === "HISTORY_GONE" || (code === "CORRUPTION" && this.hasDiverged)) return null;
+        if (this.#isDamaged && this.excuses(thrown)) return null;
         throw thrown;
       }
     });
