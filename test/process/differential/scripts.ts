@@ -25,7 +25,9 @@ export function scriptOf(steps: readonly Step[], random: Random): Step {
     );
     return `redis.${random.chance(0.3) ? "call" : "pcall"}(${words.join(", ")})`;
   });
-  const source = `${random.chance(0.2) ? "redis.setresp(3) " : ""}return {${calls.join(",\n")}}`;
+  // With RESP3 these reply with a table of named fields, whose order Lua does not define.
+  const readsStreams = steps.some(({ args: [name] }) => /^xread/i.test(Buffer.from(name).toString()));
+  const source = `${random.chance(0.2) && !readsStreams ? "redis.setresp(3) " : ""}return {${calls.join(",\n")}}`;
   const head = [random.chance(0.1) ? "EVAL_RO" : "EVAL", source, String(keys.length)];
   return { protocol: steps[0].protocol, form: "multibulk", args: [...head.map(utf8), ...keys, ...args] };
 }
