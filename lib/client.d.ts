@@ -292,7 +292,7 @@ declare const TABLE: readonly [{
     readonly word: "consistency";
     readonly label: "Consistency";
     readonly description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.";
-    readonly type: SettingType<"raft" | "quorum", "raft" | "quorum", "raft" | "quorum">;
+    readonly type: SettingType<"quorum" | "raft", "quorum" | "raft", "quorum" | "raft">;
     readonly right: "admin";
     readonly feature: 26;
     readonly isChangeable: false;
