@@ -132,7 +132,7 @@ interface SortedSet extends Collection<ScoredMember> {
     /** From 0, at the lowest score, or with `reverse` at the highest. */
     rank(member: string, options?: Pick<ScoreRange, "reverse">): Promise<number | undefined>;
     range(range?: ScoreRange): Promise<ScoredMember[]>;
-    count(range?: Pick<ScoreRange, "min" | "max">): Promise<number>;
+    count(range?: Pick<ScoreRange, "max" | "min">): Promise<number>;
     popMin(): Promise<ScoredMember | undefined>;
     popMax(): Promise<ScoredMember | undefined>;
 }
@@ -170,7 +170,7 @@ interface StreamGroup<T> {
 /** The values of a setting. The catalog stores a `Value`, replies contain a `Shown`, and programs pass a `Given`. */
 interface SettingType<Value, Shown = Value, Given = Shown> {
     /** Decides the JSON schema, and the units in the console. */
-    readonly form: "size" | "count" | "duration" | "text";
+    readonly form: "count" | "duration" | "size" | "text";
     /** The largest number that REST accepts. */
     readonly max?: number;
     /** The value of a setting that was never set, and the console's word for that. */
@@ -259,7 +259,7 @@ declare const TABLE: readonly [{
     readonly word: "placement";
     readonly label: "Placement";
     readonly description: "Whether the keys are spread over all shards, or lie in a single one.";
-    readonly type: SettingType<"spread" | "single", "spread" | "single", "spread" | "single">;
+    readonly type: SettingType<"single" | "spread", "single" | "spread", "single" | "spread">;
     readonly right: "admin";
     readonly feature: 22;
     readonly isChangeable: false;
@@ -270,7 +270,7 @@ declare const TABLE: readonly [{
     readonly word: "integrity";
     readonly label: "Integrity";
     readonly description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.";
-    readonly type: SettingType<"none" | "ledger" | "state", "none" | "ledger" | "state", "none" | "ledger" | "state">;
+    readonly type: SettingType<"ledger" | "none" | "state", "ledger" | "none" | "state", "ledger" | "none" | "state">;
     readonly right: "admin";
     readonly feature: 24;
     readonly isChangeable: false;
@@ -314,7 +314,7 @@ declare const TABLE: readonly [{
     readonly word: "read";
     readonly label: "Read level";
     readonly description: "How many replicas of a quorum bucket answer a read that names no level.";
-    readonly type: SettingType<"quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all">;
+    readonly type: SettingType<"all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum">;
     readonly right: "admin";
     readonly feature: 26;
     readonly isChangeable: true;
@@ -325,7 +325,7 @@ declare const TABLE: readonly [{
     readonly word: "write";
     readonly label: "Write level";
     readonly description: "How many replicas of a quorum bucket confirm a write that names no level.";
-    readonly type: SettingType<"quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all", "quorum" | "one" | "local_quorum" | "all">;
+    readonly type: SettingType<"all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum", "all" | "local_quorum" | "one" | "quorum">;
     readonly right: "admin";
     readonly feature: 26;
     readonly isChangeable: true;
@@ -523,9 +523,9 @@ interface VectorField {
     readonly type: "vector";
     readonly dimensions: number;
     /** Default: "cosine". "ip" is the inner product. */
-    readonly metric?: "cosine" | "l2" | "ip";
+    readonly metric?: "cosine" | "ip" | "l2";
     /** Default: "hnsw". "flat" compares with every vector. */
-    readonly algorithm?: "hnsw" | "flat";
+    readonly algorithm?: "flat" | "hnsw";
     readonly m?: number;
     readonly efConstruction?: number;
     readonly efSearch?: number;
@@ -568,7 +568,7 @@ interface IndexInfo {
     readonly on?: "hash";
     /** The index covers the keys that begin with one of these. */
     readonly prefixes: readonly Uint8Array[];
-    readonly state: "building" | "ready" | "failed";
+    readonly state: "building" | "failed" | "ready";
     /** The keys that the build has read so far. */
     readonly keysRead: number;
     readonly shardsReady: number;
@@ -946,7 +946,7 @@ interface Watcher<T, K = string> extends AsyncIterableIterator<WatchEvent<T, K>>
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist" | "count" | "scanPage">, Pick<Bucket<T, K>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "setPath" | "call"> {
+interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "count" | "expire" | "get" | "getMany" | "has" | "name" | "path" | "persist" | "scanPage" | "ttl">, Pick<Bucket<T, K>, "append" | "call" | "delete" | "deleteMany" | "increment" | "putMany" | "setPath" | "swap" | "take"> {
     /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
     add(key: Key, value: T): Promise<unknown>;
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
@@ -958,7 +958,7 @@ interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "name" | "
         readonly keysOnly?: false;
     }): AsyncIterableIterator<Entry<T, K>>;
 }
-type TransactionScanOptions = Pick<ScanOptions, "prefix" | "start" | "end" | "reverse" | "limit">;
+type TransactionScanOptions = Pick<ScanOptions, "end" | "limit" | "prefix" | "reverse" | "start">;
 interface LockOptions {
     /** The bucket of the keys. It may be left out if the function has opened exactly one bucket. */
     readonly bucket?: string | {
@@ -971,7 +971,7 @@ interface Transaction {
     /** 1 in the first run of the function, 2 in its first repetition, and so on. */
     readonly attempt: number;
     /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
-    bucket<T = unknown, K = string>(bucket: string | Bucket<T, K>, options?: Omit<BucketOptions<T, K>, "read" | "level">): TransactionBucket<T, K>;
+    bucket<T = unknown, K = string>(bucket: string | Bucket<T, K>, options?: Omit<BucketOptions<T, K>, "level" | "read">): TransactionBucket<T, K>;
     /**
      * Waits for locks on the keys, and holds them until the transaction ends. Lock contended keys before you read them,
      * so that the function need not run again.
@@ -982,9 +982,9 @@ interface Transaction {
  * A moment of a history: a date, milliseconds since 1970, or a version. A time includes all writes of its millisecond.
  */
 type PastTime = Date | number | Version;
-type CountOptions = KeyOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
+type CountOptions = KeyOptions & Pick<ScanOptions, "end" | "prefix" | "start">;
 /** A bucket at one moment. Expiry is judged as of that moment. Every call may reject with HISTORY_GONE. */
-interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan" | "scanPage" | "call"> {
+interface PastBucket<T, K = string> extends Pick<Bucket<T, K>, "call" | "get" | "getMany" | "getManyVersioned" | "getVersioned" | "has" | "metadata" | "name" | "path" | "scan" | "scanPage"> {
     count(options?: CountOptions): Promise<number>;
 }
 /**
@@ -1025,7 +1025,7 @@ interface Difference<T, K = string> {
     /** Only if the key is a collection at the later moment, or was one until its deletion. */
     readonly keyType?: CollectionType;
 }
-type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions" | "level" | "partition">;
+type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "level" | "partition" | "versions">;
 /** A bucket with its settings. A setting that is not set is absent. */
 interface BucketInfo extends Partial<ShownSettings<"field">> {
     readonly name: string;
@@ -1247,7 +1247,7 @@ declare function connect(url: string | URL, options?: Partial<ConnectOptions>): 
  *   unknown  it may have been executed; only an idempotent request may be sent again
  *   never    sending the same request again gives the same error
  */
-type Retry = "safe" | "decide" | "unknown" | "never";
+type Retry = "decide" | "never" | "safe" | "unknown";
 declare const ERRORS: {
     readonly INVALID_ARGUMENT: {
         readonly retry: "never";

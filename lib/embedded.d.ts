@@ -26,7 +26,7 @@ interface Logger {
  * The options of `open`. New options belong here, because programs may list all of OpenOptions
  * (`Required<OpenOptions>`).
  */
-interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax" | "trust" | "heads"> {
+interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "heads" | "trust" | "waitingMax"> {
     /**
      * First closes the database that this program has open on the directory, if there is one, after its open calls have
      * finished. Use it with `bun --hot`, which runs the program again in the same process.
@@ -48,13 +48,13 @@ interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"
  * Apart from `path`, these are settings of a server's storage (docs/reference/settings.md) or of a client. Each states
  * its default in an embedded database.
  */
-interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendingMax" | "pendingBytesMax"> {
+interface OpenOptions extends Pick<ConnectOptions, "pendingBytesMax" | "pendingMax" | "read" | "timeoutMs"> {
     /** The data directory; it is created if it is missing. ":memory:" uses no files, and the data is lost at `close`. */
     readonly path: string;
     /** Receives log messages, instead of standard error. */
     readonly log?: Logger;
     /** The lowest severity that is logged (default: "warn"). */
-    readonly logLevel?: "debug" | "info" | "warn" | "error" | "silent";
+    readonly logLevel?: "debug" | "error" | "info" | "silent" | "warn";
     /** The number of partitions of the key space, fixed when the directory is created (default: 1). */
     readonly shards?: number;
     /** The number of threads that host shards. With 0, they run on the thread that calls `open` (default: 0). */
@@ -114,7 +114,7 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
      * "mmap" maps tables into memory. "direct" bypasses the page cache if the file system supports that (default:
      * "mmap").
      */
-    readonly tableIo?: "mmap" | "direct";
+    readonly tableIo?: "direct" | "mmap";
     /** "leveled" needs the least space and reads fastest. "tiered" writes the fewest bytes (default: "leveled"). */
     readonly compaction?: "leveled" | "tiered";
     /** The number of runs in level 0 that starts a compaction (default: 4). */
@@ -232,7 +232,7 @@ interface ServeOptions {
 
 /** The interface of an embedded database, which extends that of the client (client/database.ts). Types only. */
 
-type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal" | "level" | "partition">;
+type SyncScanOptions = Omit<ScanOptions, "level" | "partition" | "signal" | "timeoutMs" | "versions">;
 /**
  * A bucket with synchronous reads. They see every acknowledged write, and throw the errors with which `get` and `scan`
  * reject. They throw INVALID_ARGUMENT if the database has `workers`, if the bucket's schema validates

@@ -83,12 +83,17 @@ async function bundle(entry: string, target: Bun.Target, out: string, minify: bo
   await Bun.write(out, output);
 }
 
+/** The compiler prints an inferred union in the order in which it has met the members, and that varies between runs. */
+function withSortedUnions(code: string): string {
+  return code.replace(/"[\w-]+"(?: \| "[\w-]+")+(?=[,;>)])/g, (union) => union.split(" | ").sort().join(" | "));
+}
+
 /** Declarations of the entries. Common ones are declared once, so that a class is the same in both. */
 async function declarations(out: string, entries: Readonly<Record<string, string>>): Promise<void> {
   const input = Object.fromEntries(Object.entries(entries).map(([name, file]) => [name, join(ROOT, file)]));
   const built = await rollup({
     input,
-    plugins: [dts({ tsconfig: join(ROOT, "tsconfig.json") })],
+    plugins: [dts({ tsconfig: join(ROOT, "tsconfig.json") }), { name: "unions", renderChunk: withSortedUnions }],
     external: (id) => !/^[./]/.test(id),
     onwarn: ({ message }) => {
       throw new Error(message);

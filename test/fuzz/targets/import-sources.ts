@@ -18,9 +18,17 @@ import { streamId } from "../../../src/record/collections/stream-format.ts";
 import { expandSnappy } from "../../../src/cli/import/sources/snappy.ts";
 import { readerOf, type SourceFile } from "../../../src/cli/import/sources/source-file.ts";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { invalidArgument } from "../../../src/core/errors.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { chanceBytes } from "../mutation.ts";
 import { type FuzzTarget, nearly } from "../target.ts";
+
+/** These readers return a problem as a text, and the campaign counts only a thrown one as a refusal. */
+function entryCount(found: readonly unknown[]): number {
+  const problem = found.find((one) => typeof one === "string");
+  if (problem !== undefined) throw invalidArgument(problem);
+  return found.length;
+}
 
 const REFUSALS = ["CORRUPTION", "INVALID_ARGUMENT"] as const;
 const PAGE_BYTES = 256;
@@ -128,18 +136,18 @@ export const IMPORT_SOURCES: readonly FuzzTarget[] = [
   },
   {
     name: "export-collection-row",
-    refusals: [],
+    refusals: ["INVALID_ARGUMENT"],
     make: (random) => nearly(() => utf8(STREAM_ROW), random),
     take: (input) =>
-      entryOfRow({ key: "k", value: Buffer.from(input).toString(), encoding: "collection" }).piece ? 1 : 0,
+      entryCount([entryOfRow({ key: "k", value: Buffer.from(input).toString(), encoding: "collection" })]),
   },
   {
     name: "export-collection-commands",
-    refusals: [],
+    refusals: ["INVALID_ARGUMENT"],
     make: (random) => nearly(() => utf8(COMMANDS), random),
     take: (input) => {
       const [reader, lines] = [new CollectionAssembler(), Buffer.from(input).toString().split("\n")];
-      return lines.flatMap((line) => reader.take(line.split(" ").map((word) => utf8(word))) ?? []).length;
+      return entryCount(lines.flatMap((line) => reader.take(line.split(" ").map((word) => utf8(word))) ?? []));
     },
   },
   {
