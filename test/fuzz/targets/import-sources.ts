@@ -147,7 +147,8 @@ export const IMPORT_SOURCES: readonly FuzzTarget[] = [
     make: (random) => nearly(() => utf8(COMMANDS), random),
     take: (input) => {
       const [reader, lines] = [new CollectionAssembler(), Buffer.from(input).toString().split("\n")];
-      return entryCount(lines.flatMap((line) => reader.take(line.split(" ").map((word) => utf8(word))) ?? []));
+      const taken = lines.map((line) => reader.take(line.split(" ").map((word) => utf8(word))));
+      return entryCount(taken.flatMap((entries) => entries ?? ["A command is out of its place."]));
     },
   },
   {
