@@ -3,6 +3,8 @@
  * reached.
  */
 
+import { CollectionAssembler } from "../../../src/cli/export/collection-commands.ts";
+import { entryOfRow } from "../../../src/cli/export/export-format.ts";
 import {
   checksumOf,
   logVersions,
@@ -11,15 +13,13 @@ import {
 } from "../../../src/cli/import/sources/leveldb-format.ts";
 import { leavesOf, readSnapshot } from "../../../src/cli/import/sources/lmdb-format.ts";
 import { RdbReader } from "../../../src/cli/import/sources/rdb-format.ts";
-import { CollectionAssembler } from "../../../src/cli/export/collection-commands.ts";
-import { entryOfRow } from "../../../src/cli/export/export-format.ts";
-import { encodePayload } from "../../../src/record/rdb/value-format.ts";
-import { streamId } from "../../../src/record/collections/stream-format.ts";
 import { expandSnappy } from "../../../src/cli/import/sources/snappy.ts";
 import { readerOf, type SourceFile } from "../../../src/cli/import/sources/source-file.ts";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { invalidArgument } from "../../../src/core/errors.ts";
 import type { Random } from "../../../src/core/random.ts";
+import { streamId } from "../../../src/record/collections/stream-format.ts";
+import { encodePayload } from "../../../src/record/rdb/value-format.ts";
 import { chanceBytes } from "../mutation.ts";
 import { type FuzzTarget, nearly } from "../target.ts";
 
