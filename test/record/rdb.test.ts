@@ -31,6 +31,16 @@ test.each(PARTS)("a $type is read as it was written, whole and in parts", (part)
   expect([...readPayload(payload, 1e6, 1)].flatMap(items)).toEqual(items(part));
 });
 
+test("the groups in a stream of Redis 6 get their count of reads where the position tells it", () => {
+  const three = [2, 3, 4].map((ms) => ({ id: streamId(ms, 0), words: ["a", "b"] }));
+  const newer = encodePayload({ ...PARTS[5], entries: three, lastId: three[2].id, groups: [] });
+  // Type 15 has no counters between the last id and the groups. A group is its name, its id and two empty lists.
+  const positions = [1, 2, 3, 4].flatMap((ms) => [1, 96 + ms, ms, 0, 0, 0]);
+  const older = Uint8Array.of(15, ...newer.subarray(1, -16), 4, ...positions, ...newer.subarray(-10));
+  const [stream] = readPayload(older, 1e6, Infinity);
+  expect(stream.groups.map(({ position }) => position.entriesRead)).toEqual([0n, 1n, -1n, 3n]);
+});
+
 test(`changed and cut values of every type end in an error that has an offset, seed ${SEED}`, () => {
   const random = new Random(SEED);
   // The stream has a listpack, which other types then take for theirs.

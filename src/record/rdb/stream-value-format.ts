@@ -64,12 +64,13 @@ export function unpacked<Item>(input: RdbInput, decode: (bytes: Buffer) => Item[
 }
 
 export function* readStream(input: RdbInput, version: 1 | 2 | 3, partBytes: number): Generator<StreamPart, void> {
-  let [entries, byteCount, previous] = [[] as StreamEntry[], 0, ID_MIN];
+  let [entries, byteCount, firstId, previous] = [[] as StreamEntry[], 0, ID_MIN, ID_MIN];
   for (let left = input.length(); left > 0; left--) {
     const master = input.string();
     if (master.length !== ID_MIN.length) throw input.damaged("a node of a stream has no id");
     for (const entry of unpacked(input, (bytes) => entriesOfNode(master as StreamId, decodeListpack(bytes)))) {
       if (entry.id <= previous) throw input.damaged("the entries of a stream are out of order");
+      if (previous === ID_MIN) firstId = entry.id;
       previous = entry.id;
       entries.push(entry);
       byteCount += entry.words.reduce((sum, { length }) => sum + ENTRY_BYTES + length, 0);
@@ -82,14 +83,13 @@ export function* readStream(input: RdbInput, version: 1 | 2 | 3, partBytes: numb
   if (lastId < previous) throw input.damaged("a stream has an entry after its last id");
   if (version > 1) readId(input);
   const [deletedIdMax, entriesAdded] = version > 1 ? [readId(input), input.longLength()] : [ID_MIN, length];
-  yield {
-    type: "stream",
-    entries,
-    lastId,
-    deletedIdMax,
-    entriesAdded,
-    groups: repeated(input, () => readGroup(input, version)),
+  // Version 1 does not count the reads of a group. As in Redis, the count is derived at the two ends of the stream.
+  const readUpTo = (id: StreamId): bigint => {
+    if (length === 0n || id === lastId) return length;
+    return id < firstId ? 0n : id === firstId ? 1n : UNKNOWN_READ;
   };
+  const groups = repeated(input, () => readGroup(input, version, readUpTo));
+  yield { type: "stream", entries, lastId, deletedIdMax, entriesAdded, groups };
 }
 
 function entriesOfNode(master: StreamId, items: readonly string[]): StreamEntry[] {
@@ -114,10 +114,10 @@ function entriesOfNode(master: StreamId, items: readonly string[]): StreamEntry[
   return entries;
 }
 
-function readGroup(input: RdbInput, version: number): StreamGroup {
+function readGroup(input: RdbInput, version: number, readUpTo: (id: StreamId) => bigint): StreamGroup {
   const rawId = (): StreamId => byteString(input.bytes(ID_MIN.length)) as StreamId;
   const [name, lastId] = [input.string(), readId(input)];
-  const entriesRead = version > 1 ? BigInt.asIntN(64, input.longLength()) : UNKNOWN_READ;
+  const entriesRead = version > 1 ? BigInt.asIntN(64, input.longLength()) : readUpTo(lastId);
   const deliveries = new Map(
     repeated(input, () => [rawId(), { timeMs: input.time(), count: input.longLength() }] as const),
   );
