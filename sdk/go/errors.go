@@ -55,6 +55,7 @@ const (
 	ErrUnauthenticated  Code = "UNAUTHENTICATED"
 	ErrUnavailable      Code = "UNAVAILABLE"
 	ErrUnknownOutcome   Code = "UNKNOWN_OUTCOME"
+	ErrWrongType        Code = "WRONGTYPE"
 
 	// ErrProof comes from the driver: the answer to a verified read does not hold.
 	ErrProof Code = "PROOF"

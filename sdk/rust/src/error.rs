@@ -70,6 +70,7 @@ codes! {
     Unauthenticated "UNAUTHENTICATED" "The node needs a login.",
     Unavailable "UNAVAILABLE" "No node can be reached, or the shard has no leader.",
     UnknownOutcome "UNKNOWN_OUTCOME" "The leader or the connection was lost during the call.",
+    WrongType "WRONGTYPE" "The key holds a collection, and the call needs a string.",
 }
 
 /// An error of a node or of the client.

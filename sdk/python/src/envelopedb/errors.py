@@ -75,6 +75,10 @@ class ConflictError(EnvelopeError):
     code, retry = "CONFLICT", "decide"
 
 
+class WrongTypeError(EnvelopeError):
+    code = "WRONGTYPE"
+
+
 class AppendOnlyError(EnvelopeError):
     code = "APPEND_ONLY"
 
