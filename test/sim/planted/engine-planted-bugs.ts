@@ -246,7 +246,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
         replacement: "if (view.getUint32(4, true) < 0) {",
       },
     ],
-    seedCount: 300,
+    seedCount: 600,
     profile: "bitrot",
   },
 };
