@@ -101,7 +101,7 @@ if (isWanted("queue")) {
     let micros = 0;
     for (const command of [`lpush queue ${"j".repeat(100)}`, "rpop queue"])
       micros += (await redisBenchmark(node, { command, requests: batch, depth: 50, database: 3 })).micros;
-    const tableBytes = /table_bytes:(\d+)/.exec(await node.command(["INFO", "everything"]))?.[1];
+    const tableBytes = /shard0:.*\btable_bytes=(\d+)/.exec(await node.command(["INFO", "shards"]))?.[1];
     printQueue(done + batch, micros, Number(tableBytes) / 1e6);
   }
 }
