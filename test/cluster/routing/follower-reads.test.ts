@@ -95,6 +95,22 @@ test("the reads of a turn share one question, and are read once its index is app
   expect([said, reads.busy, reads.count]).toEqual([["1:nil", "2:nil"], false, 0]);
 });
 
+test("a key that a transaction has locked is read at the leader, because the commit may be acknowledged", () => {
+  const { replica, forwarded, reads, get, learn, stale } = setUp();
+  const read = (key, question) => {
+    reads.take(get(new ConnectionOrdering(1, 1), key));
+    reads.pump();
+    learn(question, 10);
+    reads.pump();
+  };
+  read("free", 0);
+  expect(stale(1000)).toBe(true);
+  replica.isLocked = () => true;
+  expect(stale(1000)).toBe(false);
+  read("locked", 1);
+  expect([replica.read, forwarded.at(-1).work.kind]).toEqual([["free@10", "s@10"], "read"]);
+});
+
 test("a read that comes after the question has left is not answered by it", () => {
   const { replica, reads, get, learn } = setUp();
   const ordering = new ConnectionOrdering(1, 1);
