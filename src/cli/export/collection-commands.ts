@@ -6,10 +6,15 @@ import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { pairsIn } from "../../core/pairs.ts";
 import { scoreOfText } from "../../core/text/scores.ts";
 import { idText, type StreamId } from "../../record/collections/stream-format.ts";
-import type { StreamEntry, StreamGroup, StreamPart } from "../../record/rdb/stream-value-format.ts";
+import {
+  entriesPart,
+  type StreamEntry,
+  type StreamGroup,
+  type StreamPart,
+} from "../../record/rdb/stream-value-format.ts";
 import type { Part } from "../../record/rdb/value-format.ts";
 import type { Request } from "../resp/connection.ts";
-import { entriesPart, entryOfPiece, PART_BYTES } from "./collection-parts.ts";
+import { entryOfPiece, PART_BYTES } from "./collection-parts.ts";
 import { idOfText, requestOf, scoreText } from "./collection-reader.ts";
 import type { KeyEntry, Piece } from "./key-entry.ts";
 

@@ -3,16 +3,13 @@
  * replaces the key, and the others are appended to it. Words have one character for each byte.
  */
 import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { ID_MIN } from "../../record/collections/stream-format.ts";
-import type { StreamEntry, StreamPart } from "../../record/rdb/stream-value-format.ts";
+import { entriesPart, type StreamPart } from "../../record/rdb/stream-value-format.ts";
 import { encodePayload, type Part } from "../../record/rdb/value-format.ts";
 import type { KeyEntry, Piece } from "./key-entry.ts";
 
 /** Each member of a part may rewrite a page, so a larger part would delay its shard. */
 export const PART_BYTES = 32 * 1024;
 const WORD_BYTES = 16;
-
-export const EXPIRING_FIELDS = "fields of this hash have an expiry, which only keys can have here";
 
 /** A text among the parts is the reason why the collection cannot be read on. */
 export type Parts = Iterable<Part | string> | AsyncIterable<Part | string>;
@@ -92,12 +89,6 @@ function halvesOfStream(part: StreamPart): StreamPart[] | null {
     const pending = group.pending.filter(({ consumer }) => names.has(consumer));
     return { ...part, groups: [{ ...group, consumers, pending }] };
   });
-}
-
-/** A part of a stream before the one that has its meta data. */
-export function entriesPart(entries: readonly StreamEntry[]): StreamPart {
-  const lastId = entries.at(-1)?.id ?? ID_MIN;
-  return { type: "stream", entries, lastId, deletedIdMax: ID_MIN, entriesAdded: 0n, groups: [] };
 }
 
 /** A hash of a collection that depends neither on its parts nor, except in a list, on the order of its members. */

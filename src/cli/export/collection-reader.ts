@@ -12,11 +12,16 @@ import {
   streamId,
   U64_MAX,
 } from "../../record/collections/stream-format.ts";
-import type { StreamEntry, StreamGroup, StreamPart } from "../../record/rdb/stream-value-format.ts";
+import {
+  entriesPart,
+  type StreamEntry,
+  type StreamGroup,
+  type StreamPart,
+} from "../../record/rdb/stream-value-format.ts";
 import type { Part } from "../../record/rdb/value-format.ts";
 import { type Reply, replyText } from "../resp/reply.ts";
 import type { Argument } from "../resp/request.ts";
-import { bytesOfPart, entriesPart, PART_BYTES } from "./collection-parts.ts";
+import { bytesOfPart, PART_BYTES } from "./collection-parts.ts";
 
 const FIRST_PAGE_MEMBERS = 64;
 const PAGE_MEMBERS_MAX = 4_096;

@@ -4,7 +4,14 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { OK_REPLY, type Reply } from "../../record/collections/reply-format.ts";
 import { decodeFields, idInKey } from "../../record/collections/stream-format.ts";
 import type { StreamPart } from "../../record/rdb/stream-value-format.ts";
-import { encodePayload, isIntact, type Part, readPayload } from "../../record/rdb/value-format.ts";
+import {
+  EXPIRING_FIELDS,
+  encodePayload,
+  hasExpiringFields,
+  isIntact,
+  type Part,
+  readPayload,
+} from "../../record/rdb/value-format.ts";
 import { typeName, VersionKind } from "../../record/version.ts";
 import { integerOf, SYNTAX, wordAt } from "./arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "./command.ts";
@@ -100,9 +107,8 @@ function add(keys: Keyspace, key: string, part: Part): void {
     for (const { member, score } of part.members) set.set(member, score);
   } else if (part.type === "string") keys.setString(key, bytesOfString(part.words[0]!));
   else {
-    const { type, words, expiries = [] } = part;
-    if (expiries.some((ms) => ms !== 0))
-      throw refusal("fields of the hash have an expiry, which only keys can have here");
+    if (hasExpiringFields(part)) throw refusal(EXPIRING_FIELDS);
+    const { type, words } = part;
     const tree = keys.open(key, VersionKind[type]).first;
     if (type === "list") for (const word of words) tree.insertAt(tree.count, word);
     else for (let i = 0; i < words.length; i++) tree.set(words[i]!, type === "hash" ? words[++i]! : "");

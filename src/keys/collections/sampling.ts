@@ -5,7 +5,7 @@ import { I64_MAX, I64_MIN } from "../../core/text/integer.ts";
 import type { Entry } from "../../record/collections/page-format.ts";
 import { formed, type Reply } from "../../record/collections/reply-format.ts";
 import type { CollectionKind } from "../../record/version.ts";
-import { bigintIn, integerOf, SYNTAX, wordAt } from "./arguments.ts";
+import { bigintIn, cString, integerOf, SYNTAX, wordAt } from "./arguments.ts";
 import { type Args, refusal } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { BTree } from "./tree.ts";
@@ -18,7 +18,7 @@ const DESCENT_BYTES = 2_048;
 
 /** A cursor as Redis parses it (`strtoul`): empty text is 0, and a sign is permitted. Null if it is invalid. */
 export function cursorIn(argument: string): bigint | null {
-  const [text = ""] = argument.split("\0", 1);
+  const text = cString(argument);
   if (!/^([+-]?0*\d{1,20})?$/.test(text)) return null;
   const value = BigInt(text);
   return value >= 2n ** 64n || value <= -(2n ** 64n) ? null : BigInt.asUintN(64, value);

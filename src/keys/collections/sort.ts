@@ -5,7 +5,7 @@
  */
 import type { Reply } from "../../record/collections/reply-format.ts";
 import { VersionKind } from "../../record/version.ts";
-import { integerOf, SYNTAX, wordAt } from "./arguments.ts";
+import { cString, integerOf, SYNTAX, wordAt } from "./arguments.ts";
 import { type Args, type CollectionCommand, refusal, unlessRefused } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { inSetOrder, isIntset } from "./sets.ts";
@@ -140,7 +140,7 @@ function order<Value>(a: Value, b: Value): number {
 
 /** As `strtod` reads it: blanks may precede the number, a zero byte ends it, and empty text is 0. */
 function scoreOf(weight: string | null): number {
-  const [text = ""] = weight?.split("\0", 1) ?? [];
+  const text = cString(weight ?? "");
   return text === ""
     ? 0
     : doubleOf(text.replace(/^[ \t-\r]+/, ""), "One or more scores can't be converted into double");

@@ -52,6 +52,12 @@ export interface StreamPart extends Omit<StreamMeta, "goneFromNode"> {
   readonly groups: readonly StreamGroup[];
 }
 
+/** A part of a stream before the one that has its meta data. */
+export function entriesPart(entries: readonly StreamEntry[]): StreamPart {
+  const lastId = entries.at(-1)?.id ?? ID_MIN;
+  return { type: "stream", entries, lastId, deletedIdMax: ID_MIN, entriesAdded: 0n, groups: [] };
+}
+
 /** Decodes the next string as a container of packed-format.ts. */
 export function unpacked<Item>(input: RdbInput, decode: (bytes: Buffer) => Item[]): Item[] {
   const bytes = input.stringBytes();
@@ -75,7 +81,7 @@ export function* readStream(input: RdbInput, version: 1 | 2 | 3, partBytes: numb
       entries.push(entry);
       byteCount += entry.words.reduce((sum, { length }) => sum + ENTRY_BYTES + length, 0);
       if (byteCount < partBytes) continue;
-      yield { type: "stream", entries, lastId: previous, deletedIdMax: ID_MIN, entriesAdded: 0n, groups: [] };
+      yield entriesPart(entries);
       [entries, byteCount] = [[], 0];
     }
   }

@@ -45,6 +45,12 @@ export type Part =
   | { readonly type: "zset"; readonly members: Scored[] }
   | StreamPart;
 
+export const EXPIRING_FIELDS = "fields of this hash have an expiry, which only keys can have here";
+
+export function hasExpiringFields(part: Part): boolean {
+  return part.type === "hash" && part.expiries?.some((ms) => ms !== 0) === true;
+}
+
 export function isKnownVersion(version: number): boolean {
   return version <= REDIS_VERSION_MAX || version === VALKEY_VERSION;
 }

@@ -8,8 +8,14 @@
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { Crc64, RdbInput } from "../../../record/rdb/rdb-input.ts";
-import { isKnownVersion, type Part, readValue } from "../../../record/rdb/value-format.ts";
-import { EXPIRING_FIELDS, PART_BYTES } from "../../export/collection-parts.ts";
+import {
+  EXPIRING_FIELDS,
+  hasExpiringFields,
+  isKnownVersion,
+  type Part,
+  readValue,
+} from "../../../record/rdb/value-format.ts";
+import { PART_BYTES } from "../../export/collection-parts.ts";
 import { whyTooLong } from "./key-source.ts";
 import type { SourceFile } from "./source-file.ts";
 
@@ -134,7 +140,7 @@ export class RdbReader {
 
   *#parts(type: number): Generator<Part | string, void> {
     for (const part of readValue(this.input, type, this.#version, PART_BYTES))
-      yield part.type === "hash" && part.expiries?.some((ms) => ms !== 0) ? EXPIRING_FIELDS : part;
+      yield hasExpiringFields(part) ? EXPIRING_FIELDS : part;
   }
 
   /** Returns its name: nine letters of six bits, before ten bits of version. */

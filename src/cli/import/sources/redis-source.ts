@@ -9,8 +9,8 @@ import { RespClient } from "../../resp/resp-client.ts";
 import { parseTarget } from "../../../client/target.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { COLLECTION_TYPES } from "../../../core/key-types.ts";
-import type { Part } from "../../../record/rdb/value-format.ts";
-import { EXPIRING_FIELDS, entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
+import { EXPIRING_FIELDS, type Part } from "../../../record/rdb/value-format.ts";
+import { entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
 import {
   answerOf,
   COLLECTIONS_AHEAD,
