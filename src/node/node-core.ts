@@ -206,6 +206,10 @@ export class NodeCore {
     return this.#claim.identity.members.members.length === 1;
   }
 
+  get isEmbedded(): boolean {
+    return this.#claim.isEmbedded;
+  }
+
   /** See Identity. */
   get databaseId(): string {
     return this.#claim.identity.databaseId;

@@ -3,6 +3,7 @@
  * Part of the composition root; main thread.
  */
 import { assert } from "../core/assert.ts";
+import { decodeDay } from "../core/reports/day-format.ts";
 import type { ClusterReport, Reports } from "../core/reports/node-figures.ts";
 import type { Timer } from "../env/clock.ts";
 import { postJson } from "../env/network/post-json.ts";
@@ -10,6 +11,7 @@ import type { ClientPort } from "../server/client-port.ts";
 import { SpanExport } from "../server/monitor/span-export.ts";
 import type { NodeReports } from "../server/port/node-control.ts";
 import type { NodeSettings } from "./config.ts";
+import { DayRecorder, readingOf } from "./day-recorder.ts";
 import { LiveSettings } from "./live-settings.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownFigures, type PortState } from "./own-figures.ts";
@@ -28,6 +30,7 @@ export class NodeMonitor implements NodeReports {
   readonly #waiting = new Map<string, ((report: ClusterReport<never>) => void)[]>();
   #sources: Sources | null = null;
   #spans: SpanExport | null = null;
+  #day: DayRecorder | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -49,8 +52,11 @@ export class NodeMonitor implements NodeReports {
       core.node.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;
       core.node.quorum.limits = settings;
     });
+    if (!core.isEmbedded)
+      this.#day = new DayRecorder(core.environment, core.settings.data, () => readingOf(core, port));
     this.#sources = {
       figures: () => ownFigures(core, port, state()),
+      day: () => this.#day?.report() ?? decodeDay(new Uint8Array(0), core.environment.clock.wallMs()),
       slow: () => port.operations.slow.newest(SLOW_REPORTED_MAX),
       events: () => core.logs.events(),
       settings: () => this.settings.states(),
@@ -64,6 +70,7 @@ export class NodeMonitor implements NodeReports {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#day?.stop();
     await this.#spans?.close();
   }
 

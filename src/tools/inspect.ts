@@ -3,8 +3,11 @@
  * describes the parts. Reads only. Composition: it knows every format. Any thread.
  */
 import { decodeIdentity } from "../cluster/members/identity-format.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { viewOf } from "../core/bytes/bytes.ts";
+import { corruption, EnvelopeError } from "../core/errors.ts";
+import { DAY_MAGIC, figureAt, recordsOf } from "../core/reports/day-format.ts";
 import type { PartVisitor } from "../core/reports/file-report.ts";
+import { DAY_FIGURES, MINUTE_MS } from "../core/reports/node-figures.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
 import { decodeBucketEntry } from "../record/system/catalog-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
@@ -50,6 +53,7 @@ const KINDS: readonly FileKind[] = [
   { magic: "EVPQ", name: /\.quarantine(\.next)?$/, whole: describeQuarantine },
   { magic: "EVPD", name: /^snapshot\.meta(\.next)?$/, whole: describeSnapshot },
   { magic: "EVPP", name: /^generation\.meta(\.next)?$/, whole: describePointer },
+  { magic: DAY_MAGIC, name: /^day\.figures$/, whole: describeDay },
 ];
 
 /**
@@ -109,6 +113,22 @@ function describeCatalogCopy(bytes: Uint8Array, path: string, visit: PartVisitor
   visit({ kind: "catalogCopy", depth: 0, offset: 0, fields: { expectedVersion } });
   for (const { key, value } of entries)
     visit({ kind: "entry", depth: 1, offset: 0, fields: { key, valueBytes: value.length } });
+}
+
+function describeDay(bytes: Uint8Array, path: string, visit: PartVisitor): void {
+  const records = [...recordsOf(bytes)];
+  for (const { offset, minute } of records) {
+    if (minute === null) continue;
+    const figures = DAY_FIGURES.map((name, i) => [name, figureAt(viewOf(bytes), offset, i) ?? "none"]);
+    visit({
+      kind: "minute",
+      depth: 0,
+      offset,
+      fields: { startMs: minute * MINUTE_MS, ...Object.fromEntries(figures) },
+    });
+  }
+  const damaged = records.find(({ minute }) => minute === null);
+  if (damaged !== undefined) throw corruption(path, damaged.offset, "the record of a minute is damaged");
 }
 
 function kindByContent(file: DiskFile): FileKind | undefined {

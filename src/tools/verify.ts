@@ -5,6 +5,7 @@
  */
 import { decodeIdentity, IDENTITY_FILE, type NodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { DAY_FILE, recordsOf } from "../core/reports/day-format.ts";
 import type { FindingVisitor } from "../core/reports/file-report.ts";
 import { LOCAL_DIRECTORY, shardDirectory, shardId } from "../core/ids.ts";
 import type { Disk } from "../env/disk.ts";
@@ -53,7 +54,7 @@ const SHARD_FILE =
 /** An incomplete file of a process that has ended, or a spare file. */
 const UNFINISHED = /\.(next|new)$/;
 const NODE_FILE =
-  /^((node|ring|catalog|keys)\.meta|signing\.key|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
+  /^((node|ring|catalog|keys)\.meta|signing\.key|default-open|login-required|settings\.json|day\.figures|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {
@@ -106,6 +107,7 @@ function verifyNode(check: Check, directory: string): { shardCount: number; file
     const file = `${directory}/${name}`;
     if (names.includes(name)) check.attempt(file, () => decode(check.disk.readWhole(file), file));
   }
+  if (names.includes(DAY_FILE)) verifyDay(check, `${directory}/${DAY_FILE}`);
   const lacking = identity?.lackingBuckets;
   if (lacking !== undefined && !names.includes(RING_FILE.name))
     check.damage(`${directory}/${RING_FILE.name}`, "missing; a start gets the ring from the cluster again");
@@ -122,6 +124,14 @@ function verifyNode(check: Check, directory: string): { shardCount: number; file
     return verifyShard(check, shard, identity && ownerOf(identity, name));
   });
   return { shardCount: shardNames.length, files: [...files, ...ofShards] };
+}
+
+/** Damage is only a note, because no data depends on this file. */
+function verifyDay(check: Check, path: string): void {
+  const damaged = check.attempt(path, () =>
+    recordsOf(check.disk.readWhole(path)).find(({ minute }) => minute === null),
+  );
+  if (damaged) check.note(path, "the figures of some minutes are damaged; the node leaves them out", damaged.offset);
 }
 
 function shardNamesOf(shardCount: number, hasLocal: boolean): string[] {

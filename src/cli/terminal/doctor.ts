@@ -1,18 +1,21 @@
 /** `doctor`: prints the checks of overview/diagnosis.ts for a running cluster. It changes nothing. */
 import { styleText } from "node:util";
 import type { Target } from "../../client/target.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
-import { type CheckResult, diagnose, statusOf } from "../../overview/diagnosis.ts";
+import { diagnose, statusOf } from "../../overview/diagnosis.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
+import { type Days, type Unusual, unusualIn } from "../../overview/unusual.ts";
 import { askJson } from "../cluster/cluster-admin.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 import { connectForReports, printJson } from "./nodes.ts";
 
 const OBSERVED_MS = 500;
-const COLORS = { ok: "green", warning: "yellow", error: "red" } as const;
+const COLORS = { ok: "green", warning: "yellow", error: "red", notice: "cyan" } as const;
 const INDENT = " ".repeat(9);
 
-/** Returns 1 if there is a finding. */
+/** Returns 1 if a check has a finding. Unusual figures do not count. */
 export async function runDoctor(targets: readonly Target[], isJson: boolean): Promise<number> {
   using client = await connectForReports(targets);
   const earlier = await askJson<Figures>(client, "REPORT", "FIGURES");
@@ -20,17 +23,34 @@ export async function runDoctor(targets: readonly Target[], isJson: boolean): Pr
   const figures = await askJson<Figures>(client, "REPORT", "FIGURES");
   const checks = diagnose(earlier, figures);
   const findings = checks.flatMap((result) => result.findings);
+  const unusual = await askUnusual(client);
   const { cluster, node } = figures;
-  if (isJson) printJson({ cluster, node, status: statusOf(findings), checks });
+  if (isJson) printJson({ cluster, node, status: statusOf(findings), checks, unusual });
   else {
     const title = visibleText(`Cluster ${cluster}, ${showCount(figures.nodes.length, "node")}, asked through ${node}`);
     const verdict = findings.length === 0 ? "No problems found." : `${showCount(findings.length, "problem")} found.`;
-    process.stdout.write([title, "", ...checks.flatMap(linesOf), "", verdict, ""].join("\n"));
+    const lines = checks.flatMap(({ status, check, findings }) => linesOf(status, check, findings));
+    if (unusual.length > 0) lines.push(...linesOf("notice", "unusual figures", unusual));
+    process.stdout.write([title, "", ...lines, "", verdict, ""].join("\n"));
   }
   return findings.length === 0 ? 0 : 1;
 }
 
-function linesOf({ check, status, findings }: CheckResult): readonly string[] {
+async function askUnusual(client: RespClient): Promise<readonly Unusual[]> {
+  try {
+    return unusualIn(await askJson<Days>(client, "REPORT", "DAY"));
+  } catch (cause) {
+    // An older release does not know this report.
+    if (cause instanceof EnvelopeError && /^unknown subcommand/i.test(cause.message)) return [];
+    throw cause;
+  }
+}
+
+function linesOf(
+  status: keyof typeof COLORS,
+  check: string,
+  findings: readonly Pick<Unusual, "message" | "advice">[],
+): readonly string[] {
   const word = status.padEnd(INDENT.length);
   return [
     (process.stdout.isTTY ? styleText(COLORS[status], word) : word) + check,

@@ -280,9 +280,40 @@ export interface SettingState {
   readonly choices: readonly string[] | null;
 }
 
+export const MINUTE_MS = 60_000;
+
+/** The order is that of the file (day-format.ts). */
+export const DAY_FIGURES = [
+  "readsPerSecond",
+  "writesPerSecond",
+  "errorsPerSecond",
+  "readP50Ms",
+  "readP99Ms",
+  "writeP50Ms",
+  "writeP99Ms",
+  "syncMs",
+  "debtBytes",
+  "cpu",
+  "residentBytes",
+  "connections",
+  "leaderChanges",
+] as const;
+export type DayFigure = (typeof DAY_FIGURES)[number];
+/** The figures of one minute. A time is null if nothing was timed. */
+export type DayFigures = Readonly<Record<DayFigure, number | null>>;
+
+export interface DayReport {
+  readonly timeMs: number;
+  /** The start of each recorded minute, oldest first. */
+  readonly startsMs: readonly number[];
+  /** One value for each of these minutes. */
+  readonly figures: Readonly<Record<DayFigure, readonly (number | null)[]>>;
+}
+
 /** The reports by name. Lists have the newest item first. */
 export interface Reports {
   readonly figures: NodeFigures;
+  readonly day: DayReport;
   readonly slow: readonly SlowOperation[];
   readonly events: readonly NodeEvent[];
   readonly settings: readonly SettingState[];

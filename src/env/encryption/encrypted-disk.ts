@@ -16,7 +16,7 @@ import { Xts } from "./xts.ts";
  * These files hold no keys, values or secrets. A file under a temporary name is treated as under its final one.
  * Manifests must stay plain, because their synced frames share blocks of 16 bytes with later ones.
  */
-const PLAIN_FILE = /(^|\/)(LOCK|keys\.meta|settings\.json|audit\.(log|head)|\d+\.manifest)(\.\w+)*$/;
+const PLAIN_FILE = /(^|\/)(LOCK|keys\.meta|settings\.json|day\.figures|audit\.(log|head)|\d+\.manifest)(\.\w+)*$/;
 /** Tables and value files are opened often, and making a cipher costs more than a read. */
 const CIPHERS_MAX = 1024;
 const NO_SALT = new Uint8Array(SALT_BYTES);

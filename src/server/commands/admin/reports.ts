@@ -12,6 +12,7 @@ import { type ReplyValue, reply, replyLater } from "../../command/replies.ts";
 
 /** The cost of a report for the user's share of the node, in microseconds. */
 const REPORT_COST = 1000;
+const DAY_REPORT_COST = 10_000;
 
 // biome-ignore format: a table
 export const REPORT_COMMANDS: readonly CommandEntry[] = [
@@ -36,6 +37,7 @@ export const REPORT_COMMANDS: readonly CommandEntry[] = [
     { rights: CLUSTER, flags: "loading stale", exclusive: true, help: { rights: LOGIN } }, [
     subcommand("figures", 2, "Counters, latencies and the state of the shards.",
       report("figures", visibleClusterFigures), { rights: LOGIN }),
+    subcommand("day", 2, "The main figures of each minute of the last day.", report("day"), { rights: LOGIN }),
     subcommand("slow", 2, "Slow operations with the time of each stage.", report("slow")),
     subcommand("events", 2, "Recent log lines.", report("events")),
     subcommand("settings", 2, "Settings, and which of them can change.", report("settings")),
@@ -50,7 +52,7 @@ function report<Name extends keyof Reports>(
     const { reports } = client.port.control;
     if (reports === null) return client.replyError("ERR this port belongs to no node");
     const answer = replyLater(client);
-    client.share.worked(REPORT_COST);
+    client.share.worked(name === "day" ? DAY_REPORT_COST : REPORT_COST);
     reports.ofCluster(name, (all) => answer(null, visibleJson(JSON.stringify(visible(all, client.login.principal)))));
   };
 }

@@ -31,6 +31,11 @@ const CHANGES = z.record(
   z.union([z.string().max(VALUE_LENGTH_MAX), z.number(), z.boolean(), z.null()]),
 );
 const FIGURES = z.looseObject({ version: z.string(), timeMs: z.number(), uptimeMs: z.number() });
+const DAY = z.object({
+  timeMs: z.number(),
+  startsMs: z.array(z.number()).describe("The start of each recorded minute, oldest first."),
+  figures: z.record(z.string(), z.array(z.number().nullable())).describe("One value for each minute."),
+});
 const SLOW = z.looseObject({
   timeMs: z.number(),
   micros: z.number(),
@@ -61,6 +66,15 @@ export const MONITOR_ROUTES: readonly Route[] = [
       // The console asks every second, so it gets the new estimate with its next request.
       node.port.coordinator.status.keyEstimates.refresh(() => undefined);
       return jsonReply(200, visibleClusterFigures(await gather(node, "figures"), caller.login.principal));
+    },
+  }),
+  route("getClusterDay", "GET /v1/cluster/day", {
+    summary: "The main figures of every node in each minute of the last day",
+    access: "login",
+    reply: ofAllNodes(DAY),
+    handle: async ({ node, caller }) => {
+      await withinRate(caller);
+      return jsonReply(200, await gather(node, "day"));
     },
   }),
   listRoute("getClusterSlowOperations", "slow", "The slow operations of every node, newest first", SLOW),
