@@ -20,14 +20,15 @@ import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { Clock } from "../../env/clock.ts";
 import { answerQuery } from "../../keys/query.ts";
 import type { Raft } from "../../raft/raft.ts";
+import { isCall } from "../../record/collections/call-format.ts";
 import { NIL, type Result, stampedResult, ValueInPlace } from "../../record/result.ts";
 import { isCollection, VersionKind } from "../../record/version.ts";
 import type { Proof, Waiter } from "../api/request.ts";
 import type { DiskRequests } from "../link/disk-requests.ts";
 import { PendingReads, type ReadGate } from "./pending-reads.ts";
 import type { Proposer } from "../writes/proposer.ts";
-import { type GatheredRead, type KeyRead, ReadBatch, type ReadTerms } from "./read-batch.ts";
-import { HeadReads } from "./head-reads.ts";
+import { GatheredRead, type KeyRead, NO_WAITER, ReadBatch, type ReadTerms } from "./read-batch.ts";
+import { HeadReads, versionOfRow } from "./head-reads.ts";
 import { ReadOrder } from "./read-order.ts";
 import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
@@ -86,7 +87,7 @@ export class LocalReader {
     this.#raft = raft;
     this.#port = port;
     this.#rows = new RowCache(port, port.rowCacheBytes ?? 0);
-    this.#heads = new HeadReads(port);
+    this.#heads = new HeadReads(port, this.#rows, (page, hash) => this.#fetchRow(page, hash));
     this.#clock = clock;
     this.#proposer = proposer;
     this.#disk = disk;
@@ -203,23 +204,20 @@ export class LocalReader {
       // A key that expired after the read's limit is left to the shard, which knows the last applied stamp.
       const isClear = !hasExpired || expiryMs <= this.#limitMs(read, hash);
       if (isClear && (found !== null || row !== null || state.missIsFinal)) {
-        const isHead = found !== null && !hasExpired && isCollection(found.kind);
-        const ofCollection = isHead
-          ? this.#heads.read(found, read, this.#proposer.readingMs(this.#clock.wallMs()))
-          : NIL;
+        const ofCollection = hasExpired ? undefined : this.#readCollection(read, found, row);
         if (ofCollection !== null) {
           this.memoryCount += 1;
           if (onLease) gate = this.#gateAfterLease();
-          if (isHead) this.#deliver(read, ofCollection, gate);
+          if (ofCollection !== undefined) this.#deliver(read, ofCollection, gate);
           else if (row === null || hasExpired) this.#answer(read, hasExpired ? null : found, gate);
           else this.#answerRow(read, row, gate);
           return gate === null;
         }
-      }
+      } else if (isClear && isCall(query)) this.#fetchRow(read, hash);
     }
     this.shardCount += 1;
     read.limitMs = this.#limitMs(read, hash);
-    read.waiter = this.#rows.missed(read, hash, read.waiter);
+    if (!isCall(query)) read.waiter = this.#rows.missed(read, hash, read.waiter);
     if (((isOneOfMany || this.#expectsLong) && query === undefined) || read.isStamped)
       this.#addMiss(read, hash, gate, onLease);
     else
@@ -230,6 +228,22 @@ export class LocalReader {
         onLease,
       );
     return false;
+  }
+
+  /** Undefined if the key is no collection, and null if the shard has to answer. */
+  #readCollection(read: KeyRead, found: MemtableReader | null, row: ValueInPlace | null): Result | null | undefined {
+    const kind = found?.kind ?? (row === null ? VersionKind.tombstone : this.#rows.foundKind);
+    if (!isCollection(kind)) return undefined;
+    return this.#heads.read(found ?? versionOfRow(row!, kind), read, this.#proposer.readingMs(this.#clock.wallMs()));
+  }
+
+  /** The shard answers a command on a collection with a reply, so the row cache reads the head or page itself. */
+  #fetchRow(missed: KeyRead, hash: number): void {
+    const waiter = this.#rows.missed(missed, hash, NO_WAITER);
+    if (waiter === NO_WAITER) return;
+    const { bucket, key } = missed;
+    const read = Object.assign(new GatheredRead(), { bucket, key, isStamped: true, limitMs: 0, waiter });
+    this.#addMiss(read, hash, null, false);
   }
 
   #limitMs({ limitMs, minIndex }: GatheredRead, hash: number): number {

@@ -11,7 +11,7 @@ import type { ByteRange } from "../../record/command-format.ts";
 import type { Proof, Waiter } from "../api/request.ts";
 
 const KEY_BYTES_MAX = 8 * 1024;
-const NO_WAITER: Waiter = { resolve: () => undefined };
+export const NO_WAITER: Waiter = { resolve: () => undefined };
 
 /** A read of one key. Callers may reuse the object and its bytes after the call that takes it. */
 export interface KeyRead {

@@ -1,17 +1,18 @@
 /**
- * Values that the shard has read from its tables, kept where main can answer the next read without it. Main thread
- * only.
+ * Values, heads and pages that the shard has read from its tables, kept where main can answer the next read without it.
+ * Main thread only.
  *
  * The cache is searched after the memtables, so a write need not remove a row: its version hides the row for as long as
  * main reads that arena. Everything is dropped when that may stop being true (`MemtableSet.epoch`), and when the memory
  * is full. A key gets a row at its second miss, so reads that never repeat copy nothing.
  *
  *   set, one cache line    next way to replace · unused · 7 hashes · 7 rows (word offsets; 0: only seen)
- *   row                    bucket · key bytes · value bytes · expiry low, high · key, value, padded to a word
+ *   row                    bucket · kind · key bytes · value bytes · expiry low, high · key, value, padded to a word
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { copyOf } from "../../record/command-format.ts";
-import { ValueInPlace, type VersionResult } from "../../record/result.ts";
+import { type StampedResult, ValueInPlace, type VersionResult } from "../../record/result.ts";
+import { VersionKind } from "../../record/version.ts";
 import type { Waiter } from "../api/request.ts";
 import type { KeyRead } from "./read-batch.ts";
 import type { ShardPort } from "../link/shard-port.ts";
@@ -24,10 +25,11 @@ const WAYS = 7;
 const BYTES_PER_SET = 1024;
 
 const ROW_BUCKET = 0;
-const ROW_KEY_BYTES = 1;
-const ROW_VALUE_BYTES = 2;
-const ROW_EXPIRY = 3;
-const ROW_KEY = 5;
+const ROW_KIND = 1;
+const ROW_KEY_BYTES = 2;
+const ROW_VALUE_BYTES = 3;
+const ROW_EXPIRY = 4;
+const ROW_KEY = 6;
 /** A row takes at most this part of the memory. */
 const ROW_SHARE_MAX = 1 / 1024;
 const ROW_BYTES_ALWAYS = 256;
@@ -36,6 +38,8 @@ const LOCAL_ROW_BYTES_MAX = 2048;
 const TWO_32 = 0x1_0000_0000;
 
 export class RowCache {
+  /** The kind of the row that `find` has returned last. */
+  foundKind: VersionKind = VersionKind.value;
   readonly #port: Pick<ShardPort, "state" | "memtables">;
   readonly #bytesMax: number;
   readonly #rowBytesMax: number;
@@ -80,6 +84,7 @@ export class RowCache {
     let at = (row + ROW_KEY) << 2;
     for (let i = key.start; i < key.end; i++) if (this.#bytes[at++] !== key.bytes[i]) return null;
     if (this.#port.memtables.epoch !== this.#epoch) return null;
+    this.foundKind = words[row + ROW_KIND] as VersionKind;
     const expiryMs = words[row + ROW_EXPIRY + 1]! * TWO_32 + (words[row + ROW_EXPIRY]! >>> 0);
     return new ValueInPlace(this.#bytes, at, at + words[row + ROW_VALUE_BYTES]!, expiryMs);
   }
@@ -108,13 +113,15 @@ export class RowCache {
     const ownKey = copyOf(key);
     return {
       resolve: (tag, result) => {
-        if (result.kind === "version" && epoch === this.#epoch) this.#keep(bucket, ownKey, hash, result);
+        const isFound = result.kind === "version" || result.kind === "stamped";
+        if (isFound && epoch === this.#epoch) this.#keep(bucket, ownKey, hash, result);
         waiter.resolve(tag, result);
       },
     };
   }
 
-  #keep(bucket: number, key: Uint8Array, hash: number, { value, expiryMs }: VersionResult): void {
+  #keep(bucket: number, key: Uint8Array, hash: number, found: VersionResult | StampedResult): void {
+    const { value, expiryMs } = found;
     const words = this.#words;
     const way = this.#wayOf(hash);
     const byteCount = key.length + value.length;
@@ -129,6 +136,7 @@ export class RowCache {
     this.#endWord += ROW_KEY + ((byteCount + 3) >>> 2);
     if (this.#endWord > words.length) return this.#clear(this.#epoch);
     words[row + ROW_BUCKET] = bucket;
+    words[row + ROW_KIND] = found.type ?? VersionKind.value;
     words[row + ROW_KEY_BYTES] = key.length;
     words[row + ROW_VALUE_BYTES] = value.length;
     words[row + ROW_EXPIRY] = expiryMs;
