@@ -162,6 +162,7 @@ export class ClientPort implements BinaryPort, RespPort {
 
   resetCounters(): void {
     this.traffic.reset();
+    this.operations.series.resetCalls();
     this.#pastCommandCount -= this.commandCount;
   }
 

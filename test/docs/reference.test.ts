@@ -241,7 +241,7 @@ test("every figure of INFO is explained, and no others", async () => {
   const fields = [...said.matchAll(/^(\w+):(.*)\r$/gm)];
   const ofShards = (/^shard0:(applied_index=.*)\r$/m.exec(said)?.[1] ?? "").split(",");
   const names = [...fields.map(([, name = ""]) => name), ...ofShards].map((field) => field.replace(/=.*/, ""));
-  const numbered = names.filter((name) => !/^(db|shard|member)\d+$|^local$|^errorstat_/.test(name));
+  const numbered = names.filter((name) => !/^(db|shard|member)\d+$|^local$|^(error|cmd)stat_/.test(name));
   const documented = new Set(
     rowsUnder("docs/reference/monitoring.md", "figure", "field").flatMap(([cell = ""]) => codeIn(cell)),
   );

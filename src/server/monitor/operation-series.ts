@@ -13,6 +13,9 @@ export interface Series extends Omit<OperationFigures, "latencies"> {
   readonly times: Histogram;
 }
 
+/** The number of operations, and the sum of their latencies in milliseconds. */
+type Calls = readonly [count: number, sumMs: number];
+
 export class OperationSeries {
   /** By protocol, bucket and command. */
   readonly #series: Record<Protocol, Map<string, Map<string, Series>>> = {
@@ -24,6 +27,8 @@ export class OperationSeries {
   readonly #exists: (bucket: string) => boolean;
   /** The latencies of removed series, which keep the totals from falling. */
   readonly #removed = { read: NO_LATENCIES, write: NO_LATENCIES, other: NO_LATENCIES };
+  /** By RESP command: the calls of removed series, minus all calls before the last reset. */
+  readonly #callOffsets = new Map<string, Calls>();
   #bucketSeriesCount = 0;
   /** Saves the look-ups while one command prevails. */
   #last: Series | null = null;
@@ -52,6 +57,8 @@ export class OperationSeries {
           const latencies = times.read();
           const { kind } = labels;
           totals[kind] = addLatencies(totals[kind], latencies);
+          if (isDropped && labels.protocol === "resp")
+            addCalls(this.#callOffsets, labels.command, [latencies.count, latencies.sumMs]);
           if (isDropped) this.#removed[kind] = addLatencies(this.#removed[kind], latencies);
           else operations.push({ ...labels, latencies });
         }
@@ -59,6 +66,20 @@ export class OperationSeries {
       }
     }
     return { operations, totals };
+  }
+
+  /** The calls of each RESP command in all buckets, since the last reset. */
+  calls(): Map<string, Calls> {
+    const { operations } = this.read();
+    const calls = new Map(this.#callOffsets);
+    for (const { protocol, command, latencies } of operations)
+      if (protocol === "resp") addCalls(calls, command, [latencies.count, latencies.sumMs]);
+    return calls;
+  }
+
+  /** Leaves the histograms as they are, because metrics must not fall. */
+  resetCalls(): void {
+    for (const [command, [count, sumMs]] of this.calls()) addCalls(this.#callOffsets, command, [-count, -sumMs]);
   }
 
   #add(protocol: Protocol, command: string, kind: OperationKind, bucket: string): Series {
@@ -72,4 +93,9 @@ export class OperationSeries {
     buckets.set(bucket, (buckets.get(bucket) ?? new Map<string, Series>()).set(command, series));
     return series;
   }
+}
+
+function addCalls(calls: Map<string, Calls>, command: string, [count, sumMs]: Calls): void {
+  const before = calls.get(command) ?? [0, 0];
+  calls.set(command, [before[0] + count, before[1] + sumMs]);
 }

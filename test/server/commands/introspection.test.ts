@@ -1,6 +1,7 @@
 /** What client libraries and monitoring read of a server: they look for Redis's fields by name. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createClient } from "redis";
+import { OperationSeries } from "../../../src/server/monitor/operation-series.ts";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
 
 const CLIENT_FIELDS =
@@ -70,6 +71,26 @@ test("every error reply is counted, by its first word, whoever finds the error",
   expect(text).toContain("# Errorstats\r\nerrorstat_ERR:count=3\r\nerrorstat_BUSY:count=1\r\n");
   await ask("CONFIG", "RESETSTAT");
   expect(await ask("INFO")).toContain("total_error_replies:0\r\n");
+});
+
+test("commandstats counts the calls of each command in all buckets, until a reset", async () => {
+  const calls = async () => (await ask("INFO", "commandstats")).match(/cmdstat_[gs]et:calls=\d+/g)?.sort();
+  await ask("GET", "counted");
+  await ask("CONFIG", "RESETSTAT");
+  expect(await calls()).toBeUndefined();
+  const lines = ["SET counted 1", "GET counted", "GET counted", "SELECT 1", "GET counted"];
+  await exchange(server.port, Buffer.concat(lines.map((line) => command(...line.split(" ")))));
+  expect(await calls()).toEqual(["cmdstat_get:calls=3", "cmdstat_set:calls=1"]);
+  expect(await ask("INFO", "all")).toMatch(/cmdstat_get:calls=3,usec=\d+,usec_per_call=\d+\.\d\d\r\n/);
+  expect(await ask("INFO")).not.toContain("cmdstat");
+});
+
+test("the calls in a dropped bucket stay counted", () => {
+  let exists = true;
+  const series = new OperationSeries(() => exists);
+  series.of("resp", "get", "read", "gone").times.add(2, 3);
+  exists = false;
+  for (let i = 0; i < 2; i++) expect(series.calls().get("get")).toEqual([3, 6]);
 });
 
 test("what CONFIG GET tells can be written back", async () => {

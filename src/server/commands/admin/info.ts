@@ -53,6 +53,9 @@ function info(client: ConnectedClient, request: RequestArguments): void {
     if (isWide || asked.has(title.toLowerCase()))
       pieces.push(section(title, fields(client.port, client.session.bucket)));
   }
+  // As in Redis, the default leaves this section out.
+  if (["commandstats", "all", "everything"].some((word) => asked.has(word)))
+    pieces.push(section("Commandstats", commandFields(client.port)));
   run(addSlowSections(client, asked, isWide, pieces));
 }
 
@@ -178,6 +181,14 @@ function replicationFields({ coordinator }: CommandPort): Fields {
 
 function errorFields({ traffic }: CommandPort): Fields {
   return [...traffic.errors].map(([word, count]) => [`errorstat_${word}`, `count=${count}`] as const);
+}
+
+function commandFields({ operations }: CommandPort): Fields {
+  const called = [...operations.series.calls()].filter(([, [count]]) => count > 0);
+  return called.map(([name, [count, sumMs]]) => [
+    `cmdstat_${name}`,
+    `calls=${count},usec=${Math.round(1000 * sumMs)},usec_per_call=${((1000 * sumMs) / count).toFixed(2)}`,
+  ]);
 }
 
 function cpuFields(): Fields {
