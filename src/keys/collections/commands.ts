@@ -88,7 +88,8 @@ export function callKeys(encoded: ByteRange): Uint8Array[] {
 export function runCall(versions: KeyVersions, call: Call | null): Result {
   if (call === null) return NO_CALL;
   const bucket = versions.onlyStrings?.() ?? null;
-  if (bucket !== null && isWrite(call.row)) return notIn(bucket, nameOf(call.row).replace("|", " ").toUpperCase());
+  if (bucket !== null && isWrite(call.row))
+    return notIn(bucket, nameOf(call.row) === "restore" ? "RESTORE, which can write any type," : shownName(call.row));
   try {
     const keys = new Keyspace(versions);
     const reply = call.row.run(keys, call.args);
@@ -99,6 +100,11 @@ export function runCall(versions: KeyVersions, call: Call | null): Result {
     if (cause instanceof Refusal) return cause.result;
     // Pages from a backup or a peer may be malformed. Throwing would stop every replica, and again at each start.
     if (!(cause instanceof TypeError || cause instanceof RangeError)) throw cause;
-    return errorResult("IO", `the collection could not be read (${cause.message}); nothing was done`);
+    const why = "either the stored value is malformed, or this is a bug in EnvelopeDB";
+    return errorResult("CORRUPTION", `${shownName(call.row)} failed (${cause}): ${why}; nothing was done`);
   }
+}
+
+function shownName(row: CollectionCommand): string {
+  return nameOf(row).replace("|", " ").toUpperCase();
 }

@@ -162,13 +162,16 @@ export class Keyspace implements CollectionHost {
 
   /** Passes the changes on, after the command has returned. */
   commit(): void {
+    // `finish` may throw, and then no key must have changed.
+    const changes: Parameters<KeyVersions["change"]>[] = [];
     for (const [key, { before, value, expiryMs, isReplaced, events }] of this.#slots) {
       const isCollection = value instanceof Collection;
       if (value === undefined || !(isReplaced || events !== "" || (isCollection && value.isChanged))) continue;
       if (value !== null && !(isCollection && value.isGone))
-        this.#versions.change(key, isCollection ? value.finish() : value, expiryMs, events);
-      else if (before !== null) this.#versions.change(key, null, 0, events + eventCode("del"));
+        changes.push([key, isCollection ? value.finish() : value, expiryMs, events]);
+      else if (before !== null) changes.push([key, null, 0, events + eventCode("del")]);
     }
+    for (const change of changes) this.#versions.change(...change);
   }
 
   #slot(key: string): Slot {

@@ -161,7 +161,7 @@ test(`no arguments make a command fail with a defect or use a key that it does n
     store.versionOf = (key) => (named.includes(key) ? versionOf(key) : expect(named, args.join(" ")).toContain(key));
     const { kind, code } = runCall(store, { row, args });
     if (kind === "reply") answered.add(args[0]);
-    else expect(code, args.join(" ")).not.toBe("IO");
+    else expect(code, args.join(" ")).not.toBe("CORRUPTION");
   }
   expect(answered.size).toBeGreaterThan(100);
 });

@@ -177,6 +177,6 @@ test(`random words give a reply or a refusal, and a command uses only the keys t
       return versionOf(key);
     };
     const { kind, code } = runCall(store, { row, args });
-    if (kind !== "reply") expect(code, args.join(" ")).not.toBe("IO");
+    if (kind !== "reply") expect(code, args.join(" ")).not.toBe("CORRUPTION");
   }
 });

@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import { INCOMPLETE } from "../../../src/keys/collections/collection.ts";
 import { runCall } from "../../../src/keys/collections/commands.ts";
 import { HASH_COMMANDS } from "../../../src/keys/collections/hashes.ts";
+import { VersionKind } from "../../../src/record/version.ts";
+import { newStore, ROWS } from "./memory-store.ts";
 
 test("a read with an outdated head does not return a page of a later version", () => {
   const pages = new Map();
@@ -26,4 +28,17 @@ test("a read with an outdated head does not return a page of a later version", (
   run(outdated, "hset", "key", "field7", "new".repeat(30));
   expect(run(latest, "hget", "key", "field7")).toEqual({ kind: "reply", reply: "new".repeat(30) });
   expect(run(outdated, "hget", "key", "field7")).toBe(INCOMPLETE);
+});
+
+test("an exception in a command is reported with its possible causes, and changes no key", () => {
+  const store = newStore();
+  const run = (keys) => {
+    keys.setString("first", new Uint8Array(1));
+    keys.open("second", VersionKind.hash).finish = () => new Uint8Array(-1);
+    Object.defineProperty(keys.open("second", VersionKind.hash), "isGone", { value: false });
+    return 1;
+  };
+  const result = runCall(store, { row: { ...ROWS.get("hset"), run }, args: [] });
+  expect(result).toMatchObject({ code: "CORRUPTION", message: expect.stringMatching(/^HSET .*RangeError.*a bug/) });
+  expect(store.versionOf("first")).toBeNull();
 });
