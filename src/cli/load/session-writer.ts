@@ -118,7 +118,8 @@ export class SessionWriter {
     if (batch.length === 1 && batch[0]!.piece !== undefined)
       return this.#writePiece(batch[0]!, batch[0]!.piece, problems);
     if (this.#calls.isQuorum) return this.#writeStamped(batch, problems);
-    const refusal = await outcomeOf(withRetries(this.#options, () => this.#send(batch.map(operationOf))));
+    const refuseOne = (i: number, why: string) => problems.set(batch[i]!, why);
+    const refusal = await outcomeOf(withRetries(this.#options, () => this.#send(batch.map(operationOf), refuseOne)));
     if (refusal === undefined) return;
     if (!OF_KEYS.has(refusal.code)) throw refusal;
     if (batch.length === 1 && refusal.code === "QUOTA_EXCEEDED") await this.#awaitQuota(batch[0]!);
@@ -199,13 +200,19 @@ export class SessionWriter {
     });
   }
 
-  async #send(operations: readonly Operation[]): Promise<void> {
+  /** `refuseOne` gets the invalid operations of a batch whose other operations have taken effect. */
+  async #send(operations: readonly Operation[], refuseOne?: (i: number, why: string) => void): Promise<void> {
     try {
       // A single write may be longer than a transaction.
       if (operations.length === 1) await this.#calls.write(operations[0]!, this.#call, "done", "flag", "value");
       else {
-        const failed = (await this.#calls.batch(operations, true, this.#call)).find((one) => one.type === "error");
-        if (failed !== undefined) throw errorFrom(failed);
+        const results = await this.#calls.batch(operations, true, this.#call);
+        const failed = results.filter((one) => one.type === "error");
+        // The others must not be repeated, because a ledger would refuse them as duplicates.
+        const isFinal = failed.length < results.length && failed.every(({ code }) => code === "INVALID_ARGUMENT");
+        if (failed[0] !== undefined && !isFinal) throw errorFrom(failed[0]);
+        for (const [i, one] of results.entries())
+          if (one.type === "error") refuseOne?.(i, `${one.code} ${one.message}`);
       }
     } catch (cause) {
       throwForRetries(cause);
