@@ -350,6 +350,14 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
   return settings;
 }
 
+/** The kind of a bucket, as messages name it. */
+export function kindName({ consistency, integrity, placement }: Partial<BucketSettings>): string {
+  if (consistency === "quorum") return "a quorum bucket";
+  if (integrity === "ledger") return "a ledger";
+  if (integrity === "state") return "a state bucket";
+  return placement === "single" ? "a bucket with the placement single" : "a plain bucket";
+}
+
 /** Why a bucket cannot be created with these settings together, or null. */
 export function contradictionIn(settings: Partial<BucketSettings>): string | null {
   const { integrity = "none", batch = 0, placement, durability = SYNC } = settings;

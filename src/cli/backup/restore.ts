@@ -4,7 +4,7 @@
  * and build its indexes. Users come last.
  */
 import type { Row } from "../../core/reports/backup-row-format.ts";
-import { settingsWhere } from "../../core/bucket-settings.ts";
+import { kindName, settingsWhere } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
@@ -19,7 +19,7 @@ import { checkInterrupt, outcomeOf } from "../../env/retries.ts";
 import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, isQuorum, type SavedBucket, seedOfSchemaRow } from "../../backup/saved-buckets.ts";
-import { addSchemas, applySettings, hasKeys, isLedger, makeEmpty } from "./saved-catalog.ts";
+import { addSchemas, applySettings, hasKeys, isLedger, kindOfPresent, makeEmpty } from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 import { toolCaller } from "../load/session-writer.ts";
@@ -45,7 +45,7 @@ export interface Restored {
   readonly access: readonly string[];
   /** How many others exist already, and were left as they are. */
   readonly accessSkipped: number;
-  /** What each quorum bucket holds now, and which indexes could not be built. */
+  /** What each quorum bucket holds now, which buckets have another kind, and which indexes could not be built. */
   readonly notes?: readonly string[];
 }
 
@@ -61,6 +61,7 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   await checkFiles(run, point, buckets);
   if (point.hasCollections) await requireCollections(run);
   await refuseFilled(run, buckets, request);
+  if (!request.replace) notes.push(...(await changedKinds(run, buckets)));
   const incomplete = "The restore is incomplete: run it again with --replace";
   notes.push(...(await explained(loadAll(run, point, buckets, catalog, isWhole), incomplete)));
   run.task.progress.finish(run.keys);
@@ -154,6 +155,18 @@ async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], requ
     const advice = `${replacing}; --bucket NAME --as OTHER restores beside them`;
     throw new EnvelopeError("BUCKET_EXISTS", `bucket ${name} has keys, so nothing was restored: ${advice}`);
   }
+}
+
+/** A user may have prepared an empty bucket of some kind, and must learn that the kind of the backup replaces it. */
+async function changedKinds({ link }: Run, buckets: readonly SavedBucket[]): Promise<string[]> {
+  const present = new Set(textsOf(await link.command("BUCKET", "LIST")));
+  const notes: string[] = [];
+  for (const { name, profile } of buckets) {
+    if (!present.has(name) || NUMBERED_BUCKETS.includes(name)) continue;
+    const [before, after] = [await kindOfPresent(link, name), kindName(profile)];
+    if (before !== after) notes.push(`${name} was ${before} without keys, and is now ${after}, as in the backup`);
+  }
+  return notes;
 }
 
 /** Returns notes for the user. */

@@ -4,6 +4,7 @@ import {
   infoName,
   isLimit,
   isSet,
+  kindName,
   settingsWhere,
   showSettings,
   UNSET,
@@ -28,6 +29,13 @@ export async function isLedger(link: ClusterLink, name: string): Promise<boolean
   const info = await outcomeOf(link.commandIn(name, "LEDGER", "BLOCK", "0"));
   if (info instanceof EnvelopeError && info.code !== "IO") throw info;
   return !(info instanceof EnvelopeError);
+}
+
+/** The bucket must exist, and should be empty, because the server counts its keys. */
+export async function kindOfPresent(link: ClusterLink, name: string): Promise<string> {
+  const info = textsOf(await link.command("BUCKET", "INFO", name));
+  const fields = ["consistency", "integrity", "placement"].filter((field) => info.includes(field));
+  return kindName(Object.fromEntries(fields.map((field) => [field, info[info.lastIndexOf(field) + 1]])));
 }
 
 /**

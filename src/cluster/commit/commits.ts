@@ -48,7 +48,7 @@ const NOT_AGREED = errorResult(
   "a transaction over several shards or buckets needs all members to run a build that has them; nothing was done",
 );
 
-const NO_ORDER = errorResult("INVALID_ARGUMENT", needsOneOrder("a transaction"));
+const NO_ORDER = errorResult("INVALID_ARGUMENT", needsOneOrder("a transaction, COPY or MOVE"));
 
 export class Commits {
   readonly #node: RoutingParts;

@@ -1,4 +1,5 @@
 /** Sends reads of hashes to the leader of a shard, or to the replica of this node. Main thread only. */
+import { kindName } from "../../core/bucket-settings.ts";
 import { decodeAnswer, type IntegrityAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { errorResult } from "../../record/result.ts";
 import { type BucketRef, waiterOf } from "../api/request.ts";
@@ -13,7 +14,7 @@ export function shardWithIntegrity({ buckets }: Dispatcher, bucket: BucketRef, d
   if (shard !== null) return done(shard);
   buckets.lookUp(bucket.name, (found) => {
     if (found.kind === "error") return done(found);
-    const why = `the bucket ${bucket.name} keeps no hashes: it was not created with INTEGRITY ledger or state`;
+    const why = `${kindName(bucket.settings)} keeps no hashes for proofs: ${bucket.name} was not created with INTEGRITY ledger or state`;
     done(known() ?? errorResult("INVALID_ARGUMENT", why));
   });
 }

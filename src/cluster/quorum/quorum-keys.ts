@@ -9,6 +9,8 @@ import { type Level, needsOneOrder } from "../../core/levels.ts";
 import { stampMs } from "../../core/stamp.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { rowOfCall } from "../../keys/collections/commands.ts";
+import { isCollectionWrite } from "../../keys/collections/writes.ts";
 import { invalid } from "../../keys/command.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { type ByteRange, CommandType, rangeOf } from "../../record/command-format.ts";
@@ -38,7 +40,7 @@ const SAMPLE_KEYS = 1024;
 
 const NO_TRANSACTION = invalid(
   needsOneOrder(
-    "a transaction, an atomic batch or a condition",
+    "a transaction, an atomic batch, a condition or a command on several collections",
     "plain reads and writes, or a bucket with the consistency raft",
   ),
 );
@@ -64,7 +66,7 @@ export class QuorumKeys {
     const { type, modifiers, expiryMs, isVersioned } = write;
     const isExpiry = (type === CommandType.expire && modifiers === 0) || type === CommandType.persist;
     if (type !== CommandType.put && type !== CommandType.delete && !isExpiry)
-      return waiter.resolve(tag, refusalOf(type));
+      return waiter.resolve(tag, refusalOf(write));
     if (ordering.fixedStamp !== null && stampMs(ordering.fixedStamp) > operations.wallMs() + SKEW_MS_MAX)
       return waiter.resolve(tag, STAMP_AHEAD);
     if (type === CommandType.put && write.value.end - write.value.start > operations.parts.valueBytesMax)
@@ -260,9 +262,10 @@ function firstKeys(entriesMax: number): ShardScan {
   };
 }
 
-function refusalOf(type: number): Result {
+function refusalOf({ type, value }: Write): Result {
   if (type === CommandType.transaction) return NO_TRANSACTION;
-  const name = UNNAMED_WRITES.get(type) ?? writeRow(type)?.call?.syntax.split(" ")[0]?.toUpperCase() ?? "this command";
+  const row = isCollectionWrite(type) ? rowOfCall(value) : writeRow(type)?.call;
+  const name = UNNAMED_WRITES.get(type) ?? row?.syntax.split(/[ |]/)[0]?.toUpperCase() ?? "this command";
   return invalid(
     needsOneOrder(name, "GET and SET if a concurrent write may be lost, or a bucket with the consistency raft"),
   );

@@ -1,6 +1,7 @@
 /** The administration of indexes, for all ports. Main thread only. */
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { IndexChange } from "../../cluster/indexes/node-indexes.ts";
+import { kindName } from "../../core/bucket-settings.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
@@ -58,10 +59,14 @@ export function createIndex(
     const failed = (yield* statuses(asker, bucket)).find(
       (one) => one.status.name === name && one.status.state === "failed",
     );
-    yield* change(asker, bucket, ({ indexes, shard }, number) => {
+    yield* change(asker, bucket, ({ indexes, shard, settings }, number) => {
+      if (definition.on === "hash" && settings.integrity !== "none")
+        throw invalidArgument(
+          `an index on hashes is refused, because ${kindName(settings)} holds only strings; index JSON (ON JSON)`,
+        );
       if (definition.isUnique && shard === null)
         throw invalidArgument(
-          'a unique index needs a bucket in one shard; create the bucket with the placement "single"',
+          'a unique index needs a bucket in one shard, and a plain bucket is spread over all; create the bucket with the placement "single"',
         );
       const same = indexes.find((index) => index.name === name);
       if (same === undefined || same.number === failed?.number)

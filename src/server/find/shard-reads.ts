@@ -62,7 +62,8 @@ export function* outcomeOf<Value>(start: (done: Done<Value>) => void): Waiting<V
 /** Brings the bucket's definitions up to date. Throws NO_BUCKET, and refuses a quorum bucket. */
 export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
   yield* outcomeOf<null>((done) => actor.coordinator.buckets.lookUp(bucket.name, waiterFor(done), 0));
-  if (bucket.settings.consistency === "quorum") throw invalidArgument(needsOneOrder("an index or a query"));
+  if (bucket.settings.consistency === "quorum")
+    throw invalidArgument(needsOneOrder("an index, a query or a vector search"));
 }
 
 /**
