@@ -1,12 +1,12 @@
 /**
  * Finds articles by their meaning instead of their words. A small model turns each text into a vector on this machine.
- * The first run downloads it from Hugging Face (23 MB).
+ * The first run downloads it from Hugging Face (23 MB). Without the model's library, the example only compares spelling.
  *
- *   bun add envelopedb @huggingface/transformers
- *   bun semantic-search.ts "I can't get into my account" [TOPIC]
+ *   bun add @huggingface/transformers
+ *   bun semantic-search.ts "I can't get into my account" [TOPIC]    in this process, in ./semantic-search-data
+ *   ENVELOPEDB=127.0.0.1:9001 bun semantic-search.ts                on a server or cluster
  */
-import { pipeline } from "@huggingface/transformers";
-import { open } from "envelopedb";
+import { connect, type Database, open } from "envelopedb";
 
 interface Article {
   topic: string;
@@ -23,19 +23,44 @@ const ARTICLES = [
   ["abroad", "shipping", "Customs fees for deliveries to other countries."],
 ] as const;
 
-const [question = "I want my money back", topic] = process.argv.slice(2);
-const model = await pipeline("feature-extraction", "Xenova/all-MiniLM-L6-v2", { dtype: "q8" });
+const DIMENSIONS = 384;
+/** The library is optional, and the compiler does not look for a module whose name is in a variable. */
+const LIBRARY: string = "@huggingface/transformers";
 
-async function embed(text: string): Promise<number[]> {
-  const { data } = await model(text, { pooling: "mean", normalize: true });
-  return Array.from(data as Float32Array);
+/** Null if the library is not installed. */
+async function loadModel(): Promise<((text: string) => Promise<number[]>) | null> {
+  const library = await import(LIBRARY).catch((error) => {
+    if (error.code !== "ERR_MODULE_NOT_FOUND") throw error;
+  });
+  if (library === undefined) return null;
+  const model = await library.pipeline("feature-extraction", "Xenova/all-MiniLM-L6-v2", { dtype: "q8" });
+  return async (text) => Array.from((await model(text, { pooling: "mean", normalize: true })).data);
 }
 
-await using db = await open({ path: "./semantic-search-data" });
-await db.buckets.create("articles", { ifAbsent: true });
-const articles = db.bucket<Article>("articles");
+/** Counts the groups of three letters. Such vectors are near if their texts have similar words. */
+function spellingOf(text: string): number[] {
+  const vector = new Array<number>(DIMENSIONS).fill(0);
+  const codes = new TextEncoder().encode(` ${text.toLowerCase()} `);
+  for (let i = 2; i < codes.length; i++) vector[(codes[i - 2]! * 961 + codes[i - 1]! * 31 + codes[i]!) % DIMENSIONS]!++;
+  return vector;
+}
+
+const [question = "Can I get a refund?", topic] = process.argv.slice(2);
+const model = await loadModel();
+if (model === null) console.log(`Comparing spelling only. For a search by meaning, run: bun add ${LIBRARY}`);
+const embed = model ?? spellingOf;
+
+const address = process.env["ENVELOPEDB"];
+await using db: Database = address
+  ? await connect({ nodes: [address] })
+  : await open({ path: "./semantic-search-data" });
+
+// Vectors of different origins cannot be compared, so each origin has its own bucket.
+const name = model === null ? "articles-by-spelling" : "articles";
+await db.buckets.create(name, { ifAbsent: true });
+const articles = db.bucket<Article>(name);
 await articles.indexes.create("byMeaning", {
-  fields: { topic: "string", embedding: { type: "vector", dimensions: 384, metric: "cosine" } },
+  fields: { topic: "string", embedding: { type: "vector", dimensions: DIMENSIONS, metric: "cosine" } },
 });
 
 for (const [key, topic, text] of ARTICLES) {

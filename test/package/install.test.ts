@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { expectExamplesToCompile, expectExamplesToRun } from "./examples.ts";
 import { pack, removeProjects, ROOT, succeed, temporaryProject } from "./installed-project.ts";
 
 const NPM = Bun.which("npm");
@@ -24,11 +25,13 @@ beforeAll(() => {
 
 afterAll(removeProjects, 120_000);
 
-function expectClient(project) {
+function expectUsable(project) {
   const runtime = Bun.which("node") ?? process.execPath;
   expect(succeed([runtime, "program.mjs"], project).trim()).toBe("function");
   const installed = readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."));
   expect(installed.length).toBeLessThanOrEqual(PACKAGES_MAX);
+  expectExamplesToRun(project, 1);
+  expectExamplesToCompile(project);
 }
 
 test.skipIf(NPM === null)(
@@ -36,7 +39,7 @@ test.skipIf(NPM === null)(
   () => {
     const project = temporaryProject({ "program.mjs": PROGRAM });
     succeed([NPM, "install", ...QUIET, pack(ROOT, temporaryProject())], project);
-    expectClient(project);
+    expectUsable(project);
   },
   120_000,
 );
@@ -46,7 +49,7 @@ test.skipIf(NPM === null || !HAS_HISTORY)(
   () => {
     const project = temporaryProject({ "program.mjs": PROGRAM });
     succeed([NPM, "install", ...QUIET, `git+file://${repository}/clone`], project);
-    expectClient(project);
+    expectUsable(project);
   },
   240_000,
 );
@@ -56,7 +59,7 @@ test.skipIf(!HAS_HISTORY)(
   () => {
     const project = temporaryProject({ "program.mjs": PROGRAM });
     succeed([process.execPath, "add", `git+file://${repository}/clone`], project);
-    expectClient(project);
+    expectUsable(project);
   },
   120_000,
 );

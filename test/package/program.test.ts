@@ -4,7 +4,8 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { connect } from "../../src/client.ts";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
-import { removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
+import { expectExamplesToRun } from "./examples.ts";
+import { link, removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
 
 const ENVIRONMENT = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
 const running = [];
@@ -62,16 +63,19 @@ test("a node has shards, compactors and graphs of vectors on threads of their ow
   await stopped(node);
 }, 60_000);
 
-test("a cluster says how it is reached from there", async () => {
+test("a cluster says how it is reached from there, and serves the examples", async () => {
   const base = await freeBasePort();
   const cluster = start(["cluster", "--data", "three", "--base-port", String(base)]);
   const out = follow(cluster.stdout);
   await out.until(new RegExp(`\\./envelopedb cli --target 127\\.0\\.0\\.1:${base}`));
   await out.until(/leaders: shard 0 n\d/);
   expect(ask(base + 2, "SET a 1")).toBe("OK");
+  const project = temporaryProject();
+  link(project, "..", "envelopedb");
+  expectExamplesToRun(project, 2, `127.0.0.1:${base + 1}`);
   await stopped(cluster);
   expect(readdirSync(folder).sort()).toEqual(["envelopedb", "one", "package.json", "three"]);
-}, 60_000);
+}, 120_000);
 
 test("simulations run on threads too", () => {
   const { code, out } = run(["./envelopedb", "sim", "cluster", "--seeds", "2", "--parallel"], folder);
