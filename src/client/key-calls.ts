@@ -122,9 +122,12 @@ export class KeyCalls {
     for (const operation of operations) byteCount += bytesOf(operation);
     const { bucket, isQuorum } = this;
     const level = this.#levelOf(options);
+    const kind = isAtomic || first.type === "put" ? "write" : "read";
     const call: Call = {
-      kind: isAtomic || first.type === "put" ? "write" : "read",
+      kind,
       isQuorum,
+      // A lost leader fails single reads of the batch. In a quorum bucket, each key may need another node instead.
+      ...(kind === "read" && !isQuorum && { failsAsWhole: true }),
       byteCount,
       leader: () => this.leaderOf(first.key),
       request: (deadlineMs, once) => {

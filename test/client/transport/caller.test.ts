@@ -492,3 +492,16 @@ test("after close nothing is taken, and what was under way is answered", async (
   await until(() => node.connections.size === 0);
   expect(node.seen("closeSession").length).toBe(1);
 });
+
+test("getMany is repeated when the read of one key has lost its leader", async () => {
+  const node = await startNode();
+  const bucket = (await open([node])).bucket("b");
+  await bucket.put("k", 1);
+  node.intercept = (connection, id, request) => {
+    if (request.type !== "batch") return false;
+    node.intercept = () => false;
+    connection.reply(id, { type: "results", results: [{ type: "absent" }, failure("UNAVAILABLE", "no leader")] });
+    return true;
+  };
+  expect(await bucket.getMany(["none", "k"])).toEqual([undefined, 1]);
+});
