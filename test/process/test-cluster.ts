@@ -75,6 +75,8 @@ export interface ClusterShape {
   readonly linked?: boolean;
   /** The entry module of the build that the nodes run at first; default: this checkout. */
   readonly program?: string;
+  /** Is called at the end of each process of a node, with what it wrote to standard error. */
+  readonly onEnded?: (node: number, end: { code: number; errors: string; wasAsked: boolean }) => void;
 }
 
 /** How a process ended that was not to serve: its exit code and what it wrote. */
@@ -149,6 +151,9 @@ export class TestCluster {
     const child = this.#spawn(node, []);
     const errors = new Response(child.stderr).text();
     this.#processes.set(node, { child, errors });
+    void Promise.all([child.exited, errors]).then(([code, text]) => {
+      this.#shape.onEnded?.(node, { code, errors: text, wasAsked: this.#processes.get(node)?.child !== child });
+    });
     const ready = await firstLine(child.stdout, READY_MS_MAX);
     if (!ready.includes("ready on")) throw new Error(`n${node + 1} did not start: ${ready} ${await errors}`);
   }

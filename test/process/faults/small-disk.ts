@@ -24,6 +24,15 @@ export class SmallDisk {
     writeFileSync(this.#fillerPath(filler), new Uint8Array(byteCount));
   }
 
+  /** Takes all free space, even while a node writes. */
+  fillUp(filler: number): void {
+    try {
+      this.fill(filler, this.freeBytes + MIB);
+    } catch (cause) {
+      if ((cause as NodeJS.ErrnoException).code !== "ENOSPC") throw cause;
+    }
+  }
+
   /** Makes room. */
   removeFiller(filler: number): void {
     unlinkSync(this.#fillerPath(filler));

@@ -1,0 +1,60 @@
+/** What the nodes use over time, from /proc and their directories, and the rule that says whether it is flat. */
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+
+export interface Usage {
+  readonly seconds: number;
+  /** Anonymous resident memory. It leaves out the program, mapped files and the small disks. */
+  readonly memoryMib: number;
+  readonly descriptors: number;
+  readonly files: number;
+  readonly diskMib: number;
+}
+
+const MIB = 1024 * 1024;
+/** In a shorter run, the runtime is still compiling and the caches are still filling in the second half. */
+export const JUDGED_SECONDS_MIN = 600;
+const GROWTH_SHARE_MAX = 0.1;
+/** A node has few descriptors, and each connection and table is one. */
+const GROWTH_ALWAYS_ALLOWED = 8;
+
+export const RULE =
+  `flat: the median of the last quarter is at most ${GROWTH_SHARE_MAX * 100} % ` +
+  `(or ${GROWTH_ALWAYS_ALLOWED}, if that is more) above that of the third quarter`;
+
+/** Null if the process has ended, or has removed a folder while it was read. */
+export function usageOf(pid: number, directory: string, seconds: number): Usage | null {
+  try {
+    const memory = /RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
+    if (memory === null) return null;
+    const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+    const blocks = files.map(({ parentPath, name }) => statSync(join(parentPath, name), { throwIfNoEntry: false }));
+    return {
+      seconds,
+      memoryMib: Number(memory[1]) / 1024,
+      descriptors: readdirSync(`/proc/${pid}/fd`).length,
+      files: files.length,
+      diskMib: blocks.reduce((sum, stat) => sum + (stat?.blocks ?? 0) * 512, 0) / MIB,
+    };
+  } catch (cause) {
+    if (["ENOENT", "ESRCH", "EACCES"].includes((cause as NodeJS.ErrnoException).code ?? "")) return null;
+    throw cause;
+  }
+}
+
+export function describeUsage(usage: Usage | null): string {
+  if (usage === null) return "down".padEnd(41);
+  const column = (value: number, width: number): string => value.toFixed(0).padStart(width);
+  const { memoryMib, descriptors, files, diskMib } = usage;
+  return `${column(memoryMib, 4)} MiB ${column(descriptors, 3)} fds ${column(files, 3)} files ${column(diskMib, 3)} MiB on disk`;
+}
+
+/** Medians ignore the saw teeth of the garbage collector and the peaks of faults. */
+export function growthOf(samples: readonly Usage[], figure: "memoryMib" | "descriptors") {
+  const endSeconds = samples.at(-1)!.seconds;
+  const [before, after] = [2, 3].map((quarter) => {
+    const within = samples.filter(({ seconds }) => Math.min(3, Math.floor((4 * seconds) / endSeconds)) === quarter);
+    return within.map((sample) => sample[figure]).sort((a, b) => a - b)[within.length >> 1] ?? Number.NaN;
+  }) as [number, number];
+  return { before, after, isFlat: after - before <= Math.max(GROWTH_SHARE_MAX * before, GROWTH_ALWAYS_ALLOWED) };
+}
