@@ -74,7 +74,7 @@ const ARROWS: Record<string, readonly string[]> = {
   // The tools that look at files know every format on disk, and nothing that runs.
   tools: ["indexing", "core", "record", "log", "storage", "cluster", "env-interfaces"],
   overview: ["core"],
-  console: ["proofs", "overview", "core"],
+  console: ["proofs", "overview", "core", "cli-replies"],
   backup: ["record", "core", "env"],
   cli: ["indexing", "backup", "proofs", "overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
   // The composition of a node, and its settings.
@@ -98,6 +98,9 @@ const ARROWS: Record<string, readonly string[]> = {
   "main.ts": ["cli"],
   workers: ["core", "env", "bridge", "shard", "storage", "sim"],
 };
+
+/** They read and print replies, and run in a browser too. */
+const CLI_REPLIES = ["src/cli/resp/reply-reader.ts", "src/cli/prompt/reply-text.ts"];
 
 /** Made by `bun run build`, of other packages and of workers. */
 const BUILT = /^(lib\/vendor|dist\/threads)\//;
@@ -191,7 +194,8 @@ test("imports follow the arrows of the layout and no others", () => {
       const to = partOf(target);
       if (to === from || target.endsWith(".json") || BUILT.test(target)) continue;
       const viaInterface = allowed?.includes("env-interfaces") === true && ENV_INTERFACES.includes(target);
-      if (!viaInterface && allowed?.includes(to) !== true) strays.push(`${path} imports ${target}`);
+      const isReplyCode = allowed?.includes("cli-replies") === true && CLI_REPLIES.includes(target);
+      if (!viaInterface && !isReplyCode && allowed?.includes(to) !== true) strays.push(`${path} imports ${target}`);
     }
   }
   expect(strays).toEqual([]);

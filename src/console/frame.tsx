@@ -10,6 +10,7 @@ import { BackupsPage } from "./pages/backups.tsx";
 import { BucketsPage } from "./pages/buckets.tsx";
 import { ChartsPage } from "./pages/charts.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
+import { CommandLinePage, forgetCommands } from "./pages/command-line.tsx";
 import { FindPage } from "./pages/find.tsx";
 import { HotKeysPage } from "./pages/hot-keys.tsx";
 import { IntegrityPage } from "./pages/integrity.tsx";
@@ -45,6 +46,7 @@ const SECTIONS = {
       Page: FindPage,
       icon: "M3 8.5a5.5 5.5 0 1 0 11 0 5.5 5.5 0 1 0-11 0M12.5 12.5L17 17",
     },
+    { path: "commands", title: "Command line", Page: CommandLinePage, icon: "M3 5l5 5-5 5M10 15h7" },
     { path: "hot-keys", title: "Hot keys", Page: HotKeysPage, icon: "M11 2l-7 9h5v7l7-9h-5z" },
     {
       path: "buckets",
@@ -93,6 +95,7 @@ export function Frame(props: FrameProps): VNode {
     if (document.activeElement?.tagName === "A") heading.current?.focus();
     scrollTo(0, 0);
   }, [title]);
+  useEffect(() => forgetCommands, []);
   return (
     <div class="frame">
       <Sidebar {...props} page={page} hasRing={hasRing} onSkip={() => heading.current?.focus()} />

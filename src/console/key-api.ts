@@ -3,8 +3,7 @@ import type { CollectionType } from "../core/key-types.ts";
 import { showKey, typedKey } from "../core/text/shown-bytes.ts";
 import { type CallReply, type MemberSource, TYPE_VIEWS } from "../overview/member-pages.ts";
 import { ApiError, bucketPath, getLines, request, send } from "./api.ts";
-
-const PAGE_KEYS = 50;
+import { isGroup, type Level, readLevel } from "./key-levels.ts";
 
 export interface KeyPlace {
   readonly bucket: string;
@@ -16,7 +15,9 @@ export interface EditedKey extends KeyPlace {
 }
 
 export interface ListedKey {
-  readonly name: string;
+  readonly key: Uint8Array;
+  /** Null if the key has gone meanwhile. */
+  readonly byteCount: number | null;
   readonly expiresAtMs: number | null;
   /** Null for a string. The count is null if the key has changed meanwhile. */
   readonly collection: { readonly type: CollectionType; readonly count: number | null } | null;
@@ -30,14 +31,10 @@ export interface StoredValue extends Pick<ListedKey, "collection"> {
   readonly expiresAtMs: number | null;
 }
 
-export interface KeyPage {
-  readonly keys: readonly ListedKey[];
-  readonly hasMore: boolean;
-}
-
 interface CallResult {
   readonly value?: string;
   readonly valueBase64?: string;
+  readonly valueBytes?: number;
   readonly items?: readonly CallResult[];
 }
 
@@ -60,31 +57,48 @@ export function keyPath({ bucket, name }: KeyPlace, part = ""): string {
   return `${bucketPath(bucket)}/keys/${encoded(name)}${part}?keyEncoding=base64url`;
 }
 
-export async function listKeys(
-  bucket: string,
-  prefix: string,
-  after: string | undefined,
-  count = PAGE_KEYS,
-): Promise<KeyPage> {
-  const query = new URLSearchParams({ keyEncoding: "base64url", keysOnly: "true", limit: String(count + 1) });
-  if (prefix !== "") query.set("prefix", encoded(prefix));
-  if (after !== undefined) query.set("after", encoded(after));
+async function scanKeys(bucket: string, prefix: Uint8Array, start: Uint8Array, limit: number): Promise<ListedKey[]> {
+  const query = new URLSearchParams({ keyEncoding: "base64url", keysOnly: "true", limit: String(limit) });
+  if (prefix.length > 0) query.set("prefix", encoded(showKey(prefix)));
+  if (start.length > prefix.length) query.set("start", encoded(showKey(start)));
   type Line = { key?: string; keyBase64?: string; expiresAtMs: number | null; keyType?: CollectionType };
   const lines = await getLines<Line>(`${bucketPath(bucket)}/keys?${query}`);
-  const shown = lines.slice(0, count);
-  const operations = shown.flatMap(({ key, keyBase64, keyType }) =>
-    keyType === undefined ? [] : { type: "call", key, keyBase64, name: TYPE_VIEWS[keyType].countCommand },
-  );
-  const { results } =
-    operations.length === 0
-      ? { results: [] }
-      : await post<{ results: CallResult[] }>(`${bucketPath(bucket)}/batch`, { operations });
-  const keys = shown.map(({ key, keyBase64, expiresAtMs, keyType: type }) => {
-    const size = type && results.shift()?.value;
-    const collection = type === undefined ? null : { type, count: size === undefined ? null : Number(size) };
-    return { name: showKey(bytesOf(key, keyBase64)), expiresAtMs, collection };
+  return lines.map(({ key, keyBase64, expiresAtMs, keyType: type }) => ({
+    key: bytesOf(key, keyBase64),
+    expiresAtMs,
+    byteCount: null,
+    collection: type === undefined ? null : { type, count: null },
+  }));
+}
+
+/** A scan tells neither sizes nor the number of members. */
+async function withSizes(bucket: string, keys: readonly ListedKey[]): Promise<ListedKey[]> {
+  if (keys.length === 0) return [];
+  const operations = keys.flatMap(({ key, collection }) => {
+    const keyBase64 = base64Of(showKey(key));
+    const counts =
+      collection === null ? [] : [{ type: "call", keyBase64, name: TYPE_VIEWS[collection.type].countCommand }];
+    return [{ type: "metadata", keyBase64 }, ...counts];
   });
-  return { keys, hasMore: lines.length > count };
+  const { results } = await post<{ results: CallResult[] }>(`${bucketPath(bucket)}/batch`, { operations });
+  return keys.map(({ collection, ...rest }) => {
+    const byteCount = results.shift()?.valueBytes ?? null;
+    const count = collection === null ? undefined : results.shift()?.value;
+    return {
+      ...rest,
+      byteCount,
+      collection: collection && { ...collection, count: count === undefined ? null : Number(count) },
+    };
+  });
+}
+
+export async function listLevel(bucket: string, prefix: Uint8Array, from: Uint8Array): Promise<Level<ListedKey>> {
+  const { rows, next } = await readLevel(prefix, from, (start, limit) => scanKeys(bucket, prefix, start, limit));
+  const sized = await withSizes(
+    bucket,
+    rows.flatMap((row) => (isGroup(row) ? [] : row)),
+  );
+  return { rows: rows.map((row) => (isGroup(row) ? row : sized.shift()!)), next };
 }
 
 export async function readKey(place: KeyPlace): Promise<StoredValue> {
@@ -92,8 +106,11 @@ export async function readKey(place: KeyPlace): Promise<StoredValue> {
     return await readStored(place, null);
   } catch (cause) {
     // A collection has no value, and only a scan tells its type.
-    const [first] = hasStatus(cause, 409) ? (await listKeys(place.bucket, place.name, undefined, 1)).keys : [];
-    if (first?.name !== place.name) throw cause;
+    const key = typedKey(place.name);
+    const [first] = hasStatus(cause, 409)
+      ? await withSizes(place.bucket, await scanKeys(place.bucket, key, key, 1))
+      : [];
+    if (first?.key.length !== key.length) throw cause;
     return await readStored(place, first.collection);
   }
 }

@@ -11,7 +11,7 @@ import { RefusalLog } from "../cluster/members/peer-refusals.ts";
 import { BufferPool } from "../wire/buffer-pool.ts";
 import type { RespLimits } from "../wire/resp-frame.ts";
 import { RespWriter } from "../wire/resp-writer.ts";
-import type { Access } from "./access/access.ts";
+import type { Access, Identity } from "./access/access.ts";
 import { BinaryConnection, type BinaryPort } from "./binary/binary-connection.ts";
 import { binaryServices, type BinaryServices } from "./binary/binary-session.ts";
 import { WriterPool } from "./binary/frame-output.ts";
@@ -32,6 +32,7 @@ import { Scripts } from "./scripts/scripts.ts";
 import { Traffic } from "./port/traffic.ts";
 import { parseTenant, TurnShares } from "./port/turn-shares.ts";
 import { type ClientPortSettings, outputPauseBytes, respLimits } from "./port/settings.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import { utf8 } from "../core/bytes/bytes.ts";
 
 const SWEEPS_PER_IDLE_TIME = 8;
@@ -268,8 +269,20 @@ export class ClientPort implements BinaryPort, RespPort {
     this.flush();
   };
 
+  /** Accepts a connection in RESP3 whose login was checked by another port. Throws OVERLOADED. */
+  acceptAs(connection: Connection, identity: Identity | null): RespConnection {
+    if (this.#closed || this.isFull) throw new EnvelopeError("OVERLOADED", "the node accepts no more connections");
+    const client = this.#open(connection);
+    client.login.assume(identity);
+    client.session.version = 3;
+    return client;
+  }
+
   #accept(connection: Connection): ConnectionHandler {
-    if (this.#closed || this.isFull) return this.#refuse(connection);
+    return this.#closed || this.isFull ? this.#refuse(connection) : this.#open(connection);
+  }
+
+  #open(connection: Connection): RespConnection {
     this.traffic.acceptedCount += 1;
     const client = new RespConnection(this.traffic.acceptedCount, this, connection);
     this.#connections.set(client.id, client);

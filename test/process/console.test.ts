@@ -33,6 +33,8 @@ const sees = (text: string | RegExp, within = "main") => page.locator(within).ge
 const click = (name: string, within = "body") =>
   page.locator(within).getByRole("button", { name, exact: true }).click();
 const follow = (name: string, within = "nav") => page.locator(within).getByRole("link", { name, exact: true }).click();
+/** The name of a key's link continues with its type and size. */
+const openKey = (name: string) => page.locator(".key-list a").getByText(name, { exact: true }).click();
 const row = (text: string): string => `tr:has(:text-is("${text}"))`;
 
 /** Fills the open form and submits it. */
@@ -95,11 +97,16 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
   test("updates move nothing and keep no memory", async () => {
     await page.evaluate(() => {
       window.shifts = [];
+      window.topHeights = new Set([document.querySelector("main .card").clientHeight]);
       window.observer = new PerformanceObserver((list) => {
-        // Digits of a figure may move within their cell, and the findings at the end of the page may change.
+        // A finding at the top of the page may come or go. Digits of a figure may move within their cell.
+        window.topHeights.add(document.querySelector("main .card").clientHeight);
+        if (window.topHeights.size > 1) return;
         const nodes = list.getEntries().flatMap(({ sources }) => sources.map(({ node }) => node));
         window.shifts.push(
-          ...nodes.filter((node) => node?.matches?.(":not(.finding, [role=status] *)")).map((node) => node.outerHTML),
+          ...nodes
+            .filter((node) => node?.matches?.(":not(.finding, [role=status] *, .card-head *)"))
+            .map((node) => node.outerHTML),
         );
       });
       window.observer.observe({ type: "layout-shift" });
@@ -126,7 +133,7 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
   test("a bucket is created by keyboard alone, and its settings change", async () => {
     const tabTo = async (text: string): Promise<void> => {
       for (let i = 0; (await page.evaluate(() => document.activeElement.textContent)) !== text; i++) {
-        expect(i).toBeLessThan(12);
+        expect(i).toBeLessThan(13);
         await page.keyboard.press("Tab");
       }
       await page.keyboard.press("Enter");
@@ -142,21 +149,22 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await expectUsable();
   });
 
-  test("keys are found by prefix, page by page", async () => {
+  test("keys are a tree, and are found by prefix", async () => {
     await ask("USE", "shop");
     await Promise.all(Array.from({ length: 52 }, (_, i) => ask("SET", `item:${100 + i}`, "x")));
     await ask("SET", "doc", '{"id":12345678901234567890,"name":"Ann"}');
     await follow("shop", "main");
-    await page.getByLabel("Key prefix").fill("item:");
-    await sees("item:149");
-    await click("Next");
-    await sees("page 2 · 2 keys");
+    await page.getByRole("button", { name: "item: 52 keys" }).press("Enter");
+    await page.getByRole("link", { name: "149 string · 1 B" }).waitFor();
+    await click("More keys");
+    await openKey("151");
+    await sees("item:151", ".browser .stack");
     await page.getByLabel("Key prefix").fill("d");
-    await sees("page 1 · 1 key");
+    await page.locator(".key-group").waitFor({ state: "detached" });
   });
 
   test("an edit keeps digits and TTL, and never overwrites a newer value", async () => {
-    await follow("doc", "main");
+    await openKey("doc");
     await click("Set TTL");
     await submit({ "Time to live": "60" }, /not a duration/);
     await submit({ "Time to live": "2h" });
@@ -183,9 +191,9 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     const binary = Uint8Array.of(0xff, 0x5c, 0x0d, 0x0a);
     await Promise.all([ask("SET", MARKUP, MARKUP), ask("SET", "..", binary)]);
     await page.getByLabel("Key prefix").fill("");
-    await follow(SHOWN_MARKUP, "main");
+    await openKey(SHOWN_MARKUP);
     await sees(SHOWN_MARKUP, "pre");
-    await follow("..", "main");
+    await openKey("..");
     await sees("ff 5c 0d 0a", "pre");
     await click("Edit");
     await submit();
@@ -198,6 +206,30 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await click("Delete");
     await submit();
     expect(await ask("EXISTS", binary)).toBe("0");
+  });
+
+  test("the command line completes, recalls and prints as the terminal does", async () => {
+    await follow("Command line");
+    const input = page.getByLabel("Command", { exact: true });
+    const enter = async (line: string, reply: string): Promise<void> => {
+      await input.fill(line);
+      await input.press("Enter");
+      await sees(reply, "[role=log]");
+    };
+    await enter("USE shop", "OK");
+    await input.fill("bucket dr");
+    await input.press("Tab");
+    await sees("BUCKET DROP <name> [FORCE]");
+    await input.press("Tab");
+    await page.locator("button:focus").waitFor();
+    await enter('ECHO "<img src=x>\\x1b"', String.raw`"<img src=x>\x1b"`);
+    await enter("MGET doc none", "2) (nil)");
+    await sees('1) "newer"');
+    await enter("BLPOP jobs 0", "BLPOP may wait");
+    await input.press("ArrowUp");
+    await input.press("ArrowUp");
+    expect(await input.inputValue()).toBe("MGET doc none");
+    await expectUsable();
   });
 
   test("charts and hot keys show the load on another node", () =>
@@ -252,7 +284,8 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await follow("Buckets");
     await click("New bucket");
     await submit({ Name: "audit", Integrity: "ledger", Batch: "25" });
-    await sees("Integrity: ledger · Batch: 25 records", row("audit"));
+    await sees("Integrity: ledger", row("audit"));
+    await sees("Batch: 25 records", row("audit"));
     expect(await page.locator(row("audit")).getByRole("button").allTextContents()).not.toContain("Empty");
     await follow("Integrity");
     await sees("This ledger has no records yet.");

@@ -9,7 +9,7 @@ import { splitCommandLine } from "../resp/request.ts";
 import { type Reply, replyText } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
-import { formatReply, rawReply } from "./reply-text.ts";
+import { formatReply } from "./reply-text.ts";
 
 const BUCKET_COMMANDS: ReadonlySet<string> = new Set(["USE", "SELECT", "DROP"]);
 
@@ -148,4 +148,24 @@ export class PromptSession {
 /** The text of an entry, or of its first item. */
 function nameOf(entry: Reply): string[] {
   return "items" in entry ? entry.items.slice(0, 1).flatMap(nameOf) : [replyText(entry) ?? ""];
+}
+
+/** Unchanged values, one per line, for other programs. */
+export function rawReply(reply: Reply): Uint8Array {
+  const pieces: Uint8Array[] = [];
+  collectRaw(reply, pieces);
+  return Buffer.concat(pieces);
+}
+
+function collectRaw(reply: Reply, pieces: Uint8Array[]): void {
+  if ("items" in reply) {
+    for (const [i, item] of reply.items.entries()) {
+      if (i > 0) pieces.push(Buffer.from("\n"));
+      collectRaw(item, pieces);
+    }
+    return;
+  }
+  if (reply.kind === "bytes" || reply.kind === "verbatim") pieces.push(reply.bytes);
+  else if (reply.kind === "error") pieces.push(Buffer.from(`${reply.code} ${reply.message}`));
+  else pieces.push(Buffer.from(replyText(reply) ?? ""));
 }

@@ -1,8 +1,7 @@
-/** Replies as text: readable, in the format of redis-cli, or raw for pipes. */
+/** Replies as readable text, in the format of redis-cli. It also runs in the console. */
 import { unreachable } from "../../core/assert.ts";
-import { utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible, visibleJson, visibleLines } from "../../core/text/visible-text.ts";
-import { type Reply, replyText } from "../resp/reply.ts";
+import type { Reply } from "../resp/reply.ts";
 import { isJson } from "../../core/text/exact-json.ts";
 
 const DECODER = new TextDecoder("utf-8", { fatal: true });
@@ -51,13 +50,6 @@ export function formatReply(reply: Reply, indent = ""): string {
   }
 }
 
-/** Unchanged values, one per line, for other programs. */
-export function rawReply(reply: Reply): Uint8Array {
-  const pieces: Uint8Array[] = [];
-  collectRaw(reply, pieces);
-  return Buffer.concat(pieces);
-}
-
 function formatItems(items: readonly Reply[], indent: string, mark: string): string {
   const width = String(items.length).length;
   const inner = indent + " ".repeat(width + 2);
@@ -93,7 +85,7 @@ function quote(bytes: Uint8Array): string {
   // Quotes would escape those of the JSON text.
   if (/^\s*[{[]/.test(text) && isJson(text)) return visibleJson(text);
   const quoted = text.replace(/["\\]/g, (letter) => NAMED_ESCAPES[letter] ?? letter);
-  return `"${escapeInvisible(quoted, (letter) => Array.from(utf8(letter), quoteByte).join(""))}"`;
+  return `"${escapeInvisible(quoted, (letter) => Array.from(new TextEncoder().encode(letter), quoteByte).join(""))}"`;
 }
 
 function quoteByte(byte: number): string {
@@ -101,17 +93,4 @@ function quoteByte(byte: number): string {
   const named = NAMED_ESCAPES[letter];
   if (named !== undefined) return named;
   return byte >= 0x20 && byte < 0x7f ? letter : `\\x${byte.toString(16).padStart(2, "0")}`;
-}
-
-function collectRaw(reply: Reply, pieces: Uint8Array[]): void {
-  if ("items" in reply) {
-    for (const [i, item] of reply.items.entries()) {
-      if (i > 0) pieces.push(Buffer.from("\n"));
-      collectRaw(item, pieces);
-    }
-    return;
-  }
-  if (reply.kind === "bytes" || reply.kind === "verbatim") pieces.push(reply.bytes);
-  else if (reply.kind === "error") pieces.push(Buffer.from(`${reply.code} ${reply.message}`));
-  else pieces.push(Buffer.from(replyText(reply) ?? ""));
 }

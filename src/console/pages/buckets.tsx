@@ -38,13 +38,13 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
   const create = (form: FormData): Promise<void> =>
     send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
-    ["Bucket", 8, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
+    ["Bucket", 7.5, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
     ["Kind", 6, ({ consistency }) => <Badge tone={consistency === "quorum" ? "accent" : "plain"}>{consistency}</Badge>],
-    ["Content", 9, ({ name }) => <Content key={revision} name={name} estimate={keysOf(name)} />, "wrap"],
-    ["Settings", 13, (bucket) => summary(false, { ...bucket }), "wrap"],
-    ["Limits", 8, (bucket) => summary(true, { ...bucket }), "wrap"],
+    ["Content", 10.5, ({ name }) => <Content key={revision} name={name} estimate={keysOf(name)} />, "wrap"],
+    ["Settings", 11, (bucket) => summary(false, { ...bucket }), "wrap"],
+    ["Limits", 7, (bucket) => summary(true, { ...bucket }), "wrap"],
     ["Shard", 4, ({ shard, consistency }) => (consistency === "quorum" ? "ring" : String(shard ?? "all"))],
-    ["Actions", 15, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
+    ["Actions", 16.5, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
   ];
   const aside = (
     <>
@@ -71,14 +71,14 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
 }
 
 /** The limits that are set, or the other settings. A limit needs no label, because its unit names it. */
-function summary(areLimits: boolean, shown: Shown): string {
+function summary(areLimits: boolean, shown: Shown): VNode {
   const texts = BUCKET_SETTINGS.filter((row) => isLimit(row) === areLimits).flatMap(({ name, label, type }) => {
     const value = shown[name] as number | string;
     return name === "consistency" || value === type.show(type.unset)
       ? []
       : `${areLimits ? "" : `${label}: `}${type.display(value)}`;
   });
-  return texts.join(" · ") || "none";
+  return <>{texts.length === 0 ? "none" : texts.map((text) => <div key={text}>{text}</div>)}</>;
 }
 
 /** An exact count walks over all keys, so it waits for a click. */

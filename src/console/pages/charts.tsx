@@ -1,9 +1,10 @@
-/** Live charts of the whole cluster and of each node, and the load by command and bucket. */
+/** Charts of the whole cluster and of each node for up to a day, and the load by command and bucket. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showBytes, showMs, showPercent, showRate } from "../../core/text/quantities.ts";
 import type { NamedLoad } from "../../overview/overview.ts";
 import type { PageProps } from "../address.ts";
+import { historyOf, useDay } from "../day.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Choice } from "../parts/forms.tsx";
 import { Card, Name } from "../parts/layout.tsx";
@@ -15,15 +16,24 @@ const COLUMNS: readonly Column<NamedLoad>[] = [
   ["Latency, p99", 7, ({ p99Ms }) => showMs(p99Ms), "number"],
 ];
 
+const PERIOD_MINUTES: Readonly<Record<string, number>> = {
+  "1 minute": 1,
+  "5 minutes": 5,
+  "1 hour": 60,
+  "6 hours": 360,
+  "24 hours": 1440,
+};
+
 export function ChartsPage({ live: { overview, history } }: PageProps): VNode {
-  const [period, setPeriod] = useState("1 minute");
-  const common = { history, minutes: Number.parseInt(period, 10) };
+  const [period, setPeriod] = useState("1 hour");
+  const minutes = PERIOD_MINUTES[period]!;
+  const common = { history: historyOf(useDay().samples, history, minutes), minutes };
   const byNode = (figure: string): Record<string, string> =>
     Object.fromEntries(overview.nodes.map(({ name }) => [name, `${figure} ${name}`]));
   return (
     <>
       <div class="toolbar">
-        <Choice label="Period" value={period} options={["1 minute", "5 minutes"]} onChange={setPeriod} />
+        <Choice label="Period" value={period} options={Object.keys(PERIOD_MINUTES)} onChange={setPeriod} />
       </div>
       <div class="columns">
         <Chart
@@ -33,8 +43,14 @@ export function ChartsPage({ live: { overview, history } }: PageProps): VNode {
           show={showRate}
         />
         <Chart {...common} title="Throughput by node" series={byNode("load")} show={showRate} />
-        <Chart {...common} title="Read latency" series={{ p50: "readP50Ms", p99: "readP99Ms" }} show={showMs} />
-        <Chart {...common} title="Write latency" series={{ p50: "writeP50Ms", p99: "writeP99Ms" }} show={showMs} />
+        <Chart {...common} title="Read latency" series={{ p50: "readP50Ms", p99: "readP99Ms" }} show={showMs} isTime />
+        <Chart
+          {...common}
+          title="Write latency"
+          series={{ p50: "writeP50Ms", p99: "writeP99Ms" }}
+          show={showMs}
+          isTime
+        />
         <Chart {...common} title="CPU, in percent of one core" series={byNode("cpu")} show={showPercent} />
         <Chart {...common} title="Memory" series={byNode("memory")} show={showBytes} isBytes />
         <Card title="By command">

@@ -1,38 +1,51 @@
-/** The first page: load, nodes, shards, and the findings of `doctor`. Findings come and go, so they are last. */
+/** The first page: the findings of `doctor`, load, nodes and shards. */
 import type { VNode } from "preact";
+import { useRef } from "preact/hooks";
 import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { diagnose } from "../../overview/diagnosis.ts";
 import { sumOf } from "../../overview/latencies.ts";
 import { isSilent, type NodeRow } from "../../overview/overview.ts";
 import type { ShardRow } from "../../overview/shard-rows.ts";
+import type { Unusual } from "../../overview/unusual.ts";
 import { link, type PageProps } from "../address.ts";
+import { historyOf, useDay } from "../day.ts";
+import type { Live } from "../live.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Badge, BoldName, Card, Findings, Name, Tiles } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 
+const CHART_MINUTES = 60;
+const JUDGED_MS = 30_000;
+
 const NODE_COLUMNS: readonly Column<NodeRow>[] = [
-  ["Node", 5, ({ name }) => <BoldName text={name} />],
-  ["State", 8, ({ state }) => <Badge tone={state === "up" ? "good" : isSilent(state) ? "bad" : "warn"}>{state}</Badge>],
-  ["Rack", 6, ({ rack }) => <Name text={rack || UNKNOWN} />],
-  ["Address", 9, ({ address }) => <Name text={address ?? UNKNOWN} />],
-  ["Leads", 6, ({ leads }) => showCount(leads, "shard"), "number"],
-  ["Lag", 7.5, ({ lagEntries }) => showCount(lagEntries, "entry", "entries"), "number"],
+  ["Node", 4.5, ({ name }) => <BoldName text={name} />],
+  [
+    "State",
+    7.75,
+    ({ state }) => <Badge tone={state === "up" ? "good" : isSilent(state) ? "bad" : "warn"}>{state}</Badge>,
+  ],
+  ["Rack", 4.5, ({ rack }) => <Name text={rack || UNKNOWN} />],
+  ["Address", 8.5, ({ address }) => <Name text={address ?? UNKNOWN} />],
+  ["Leads", 5, ({ leads }) => showCount(leads, "shard"), "number"],
+  ["Lag", 5.5, ({ lagEntries }) => showCount(lagEntries, "entry", "entries"), "number"],
   ["Load", 6.5, ({ opsPerSecond }) => showRate(opsPerSecond), "number"],
-  ["CPU", 4.5, ({ cpu }) => showPercent(cpu), "number"],
-  ["Memory", 5.5, ({ residentBytes }) => showBytes(residentBytes), "number"],
+  ["CPU", 4, ({ cpu }) => showPercent(cpu), "number"],
+  ["Memory", 5.25, ({ residentBytes }) => showBytes(residentBytes), "number"],
   ["Disk free", 5.5, ({ diskFreeBytes }) => showBytes(diskFreeBytes), "number"],
-  ["Uptime", 6, ({ uptimeMs }) => showMs(uptimeMs), "number"],
+  ["Uptime", 5.5, ({ uptimeMs }) => showMs(uptimeMs), "number"],
 ];
 
-export function ClusterPage({ live: { overview, history, earlier, figures } }: PageProps): VNode {
+export function ClusterPage({ live }: PageProps): VNode {
+  const { overview } = live;
   const { nodes, shards } = overview;
-  const checks = diagnose(earlier, figures);
-  const findings = checks.flatMap((check) => check.findings);
+  const day = useDay();
+  const history = historyOf(day.samples, live.history, CHART_MINUTES);
   const connectionCount = sumOf(nodes, ({ connections }) => connections ?? 0);
   const versions = new Set(nodes.flatMap(({ version }) => version ?? []));
   return (
     <>
+      <Checks live={live} unusual={day.unusual} />
       <Tiles
         tiles={[
           ["Throughput", showRate(overview.opsPerSecond), showCount(connectionCount, "connection")],
@@ -40,7 +53,7 @@ export function ClusterPage({ live: { overview, history, earlier, figures } }: P
           [
             "Nodes",
             `${nodes.filter(({ state }) => !isSilent(state)).length} of ${nodes.length} up`,
-            findings.length === 0 ? "all checks pass" : `${showCount(findings.length, "finding")} below`,
+            `version ${[...versions].join(", ")}`,
           ],
           ["Data", showBytes(sumOf(shards, ({ bytes }) => bytes ?? 0)), `in ${showCount(shards.length, "shard")}`],
         ]}
@@ -48,34 +61,50 @@ export function ClusterPage({ live: { overview, history, earlier, figures } }: P
       <div class="columns">
         <Chart
           title="Throughput"
+          minutes={CHART_MINUTES}
           history={history}
           series={{ Reads: "readsPerSecond", Writes: "writesPerSecond" }}
           show={showRate}
         />
         <Chart
           title="Latency, p99"
+          minutes={CHART_MINUTES}
           history={history}
           series={{ Reads: "readP99Ms", Writes: "writeP99Ms" }}
           show={showMs}
+          isTime
         />
       </div>
-      <Card title="Nodes" aside={`version ${[...versions].join(", ")}`}>
+      <Card title="Nodes">
         <Table label="Nodes" columns={NODE_COLUMNS} rows={nodes} />
       </Card>
       <Card title="Shards">
         <div class="shards">{shards.map(shardLink)}</div>
       </Card>
-      <Card title="Checks">
-        <div class="row">
-          {checks.map(({ check, status }) => (
-            <Badge key={check} tone={status === "ok" ? "good" : status === "error" ? "bad" : "warn"}>
-              {check.replace("-", " ")}
-            </Badge>
-          ))}
-        </div>
-        <Findings findings={findings} />
-      </Card>
     </>
+  );
+}
+
+/** A finding moves the page. So rates are judged over up to a minute, in which one slow second changes little. */
+function Checks({ live, unusual }: { readonly live: Live; readonly unusual: readonly Unusual[] }): VNode {
+  const { figures } = live;
+  const { current: marks } = useRef({ older: null as Live["earlier"], newer: figures });
+  if (Math.abs(figures.timeMs - marks.newer.timeMs) > JUDGED_MS)
+    Object.assign(marks, { older: marks.newer, newer: figures });
+  const checks = diagnose(marks.older ?? marks.newer, figures);
+  const findings = checks.flatMap((check) => check.findings).sort((a, b) => a.severity.localeCompare(b.severity));
+  const passed = checks.filter(({ status }) => status === "ok").map(({ check }) => check);
+  const verdict = (
+    <span title={passed.join(", ")}>
+      <Badge tone={findings.length === 0 ? "good" : "plain"}>
+        {passed.length} of {checks.length} checks pass
+      </Badge>
+    </span>
+  );
+  return (
+    <Card title={findings.length + unusual.length === 0 ? "No findings" : "Findings"} aside={verdict}>
+      <Findings findings={[...findings, ...unusual]} />
+    </Card>
   );
 }
 

@@ -72,9 +72,9 @@ function Journal<Item extends Entry>({ path, columns, wordsOf, empty }: JournalP
 }
 
 const SLOW_COLUMNS: readonly Column<SlowOperation>[] = [
-  ["Operation", 27, operationCell, "wrap"],
+  ["Operation", 25, operationCell, "wrap"],
   ["Duration", 6, ({ micros }) => <b>{showMs(micros / 1000)}</b>, "number"],
-  ["Stages", 20, stagesCell, "wrap"],
+  ["Stages", 15, stagesCell, "wrap"],
 ];
 
 function operationCell(slow: SlowOperation): VNode {
@@ -87,7 +87,8 @@ function operationCell(slow: SlowOperation): VNode {
     slow.forwarded && "forwarded",
     slow.traceId && `trace ${slow.traceId}`,
   ];
-  const command = [slow.command.toUpperCase(), ...slow.arguments].join(" ");
+  // The path of a route keeps its case.
+  const command = [slow.command.replace(/^\S+/, (word) => word.toUpperCase()), ...slow.arguments].join(" ");
   return <Noted class="key-name" text={command} note={notes.filter(Boolean).join(" · ")} />;
 }
 

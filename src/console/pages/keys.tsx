@@ -1,17 +1,16 @@
-/** The key browser: the keys of a bucket by prefix, page by page, beside the chosen key. */
+/** The key browser: the keys of a bucket as a tree, beside the chosen key. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { showCount, showMs } from "../../core/text/quantities.ts";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
-import { showCollection } from "../../overview/member-pages.ts";
 import { go, link, type PageProps } from "../address.ts";
 import { type Bucket, listBuckets } from "../api.ts";
-import { changeKey, listKeys } from "../key-api.ts";
+import { changeKey } from "../key-api.ts";
 import { Button, Choice, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
-import { Card, Empty, whenLoaded } from "../parts/layout.tsx";
+import { Empty, whenLoaded } from "../parts/layout.tsx";
 import { editedValue, ValueFields } from "../parts/value.tsx";
 import { useLoaded } from "../use-loaded.ts";
 import { KeyDetails } from "./key-details.tsx";
+import { KeyTree } from "./key-tree.tsx";
 
 const TYPING_MS = 150;
 const NO_VALUE = new Uint8Array(0);
@@ -54,7 +53,7 @@ function Browser({ live, query, buckets }: PageProps & { readonly buckets: reado
         </DialogButton>
       </div>
       <div class="browser">
-        <KeyList key={`${bucket}/${prefix}`} {...common} prefix={prefix} chosen={chosen} />
+        <KeyTree key={`${bucket}/${prefix}`} {...common} prefix={prefix} chosen={chosen} />
         <div class="stack">
           {chosen === undefined ? (
             <div class="card">
@@ -97,54 +96,4 @@ function useTyped(value: string, send: (text: string) => void): readonly [string
     return () => clearTimeout(timer);
   }, [typed]);
   return [typed, setTyped];
-}
-
-interface ListProps {
-  readonly bucket: string;
-  readonly prefix: string;
-  readonly chosen: string | undefined;
-  readonly revision: number;
-  readonly nowMs: number;
-}
-
-function KeyList({ bucket, prefix, chosen, revision, nowMs }: ListProps): VNode {
-  // The last key of each earlier page.
-  const [passed, setPassed] = useState<readonly string[]>([]);
-  const page = useLoaded(String(passed.length), () => listKeys(bucket, prefix, passed.at(-1)), { revision });
-  const { keys = [], hasMore = false } = page.data ?? {};
-  return (
-    <Card title="Keys" aside={page.data && `page ${passed.length + 1} · ${showCount(keys.length, "key")}`}>
-      <div class="key-list">
-        {whenLoaded(page, () =>
-          keys.length === 0 ? (
-            <Empty>{prefix === "" ? "This bucket has no keys." : "No key begins with this prefix."}</Empty>
-          ) : (
-            <ul aria-label="Keys">
-              {keys.map(({ name, expiresAtMs, collection }) => (
-                <li key={name}>
-                  <a href={link("keys", { bucket, prefix, key: name })} aria-current={name === chosen}>
-                    <bdi>{name.trim() === "" ? <em>“{name}”</em> : name}</bdi>
-                    {collection !== null && (
-                      <small class="collection">{showCollection(collection.type, collection.count)}</small>
-                    )}
-                    {expiresAtMs !== null && (
-                      <small>{expiresAtMs > nowMs ? `TTL ${showMs(expiresAtMs - nowMs)}` : "expired"}</small>
-                    )}
-                  </a>
-                </li>
-              ))}
-            </ul>
-          ),
-        )}
-      </div>
-      <div class="row end">
-        <Button disabled={passed.length === 0} onClick={() => setPassed(passed.slice(0, -1))}>
-          Previous
-        </Button>
-        <Button disabled={!hasMore} onClick={() => setPassed([...passed, keys.at(-1)!.name])}>
-          Next
-        </Button>
-      </div>
-    </Card>
-  );
 }

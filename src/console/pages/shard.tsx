@@ -137,6 +137,7 @@ function Replica(props: ReplicaProps): VNode {
           history={history.current}
           series={{ Sync: "sync", Commit: "commit" }}
           show={showMs}
+          isTime
         />
       </div>
     </>

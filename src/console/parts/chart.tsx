@@ -2,12 +2,14 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
+import { showMs } from "../../core/text/quantities.ts";
 import type { Sample } from "../live.ts";
 import { Card } from "./layout.tsx";
 
 const COLOR_COUNT = 6;
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const BINARY_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power);
+const DECADES = [0.001, 0.01, 0.1, 1, 10, 100, 1000, 10_000];
 
 interface ChartProps {
   readonly title: string;
@@ -17,6 +19,8 @@ interface ChartProps {
   /** Adds the unit. */
   readonly show: (value: number | null) => string;
   readonly isBytes?: boolean;
+  /** Times get a logarithmic axis, or one slow moment would flatten a whole day. */
+  readonly isTime?: boolean;
   readonly minutes?: number;
 }
 
@@ -43,14 +47,15 @@ export function Chart(props: ChartProps): VNode {
     const lines = Object.values(series).map((name) => history.map(({ values }) => values[name] ?? null));
     plot.current?.setData([history.map(({ timeMs }) => timeMs / 1000), ...lines]);
   }, [shape, history]);
+  const pointed = pointedAt === null ? undefined : history[pointedAt];
   return (
-    <Card title={title}>
-      <div class="chart" ref={box} role="img" aria-label={`${title} in the last ${minutes} min`} />
+    <Card title={title} aside={pointed && <small>{CLOCK.format(pointed.timeMs)}</small>}>
+      <div class="chart" ref={box} role="img" aria-label={`${title} in the last ${showMs(minutes * 60_000)}`} />
       <ul class="legend">
         {Object.entries(series).map(([label, name], i) => (
           <li key={name}>
             <i class={`color-${i % COLOR_COUNT}`} />
-            {label} <b>{show(history.at(pointedAt ?? -1)?.values[name] ?? null)}</b>
+            {label} <b>{show((pointed ?? history.at(-1))?.values[name] ?? null)}</b>
           </li>
         ))}
       </ul>
@@ -64,8 +69,13 @@ function lonePoints({ data }: uPlot, series: number): number[] {
   return Array.from(data[0].keys()).filter((i) => has(i) && !has(i - 1) && !has(i + 1));
 }
 
+function decadesAround(least: number, most: number): uPlot.Range.MinMax {
+  const top = DECADES.find((ms) => ms >= Math.max(1, most)) ?? DECADES.at(-1)!;
+  return [DECADES.findLast((ms) => ms <= Math.min(least || 1, top / 100)) ?? DECADES[0]!, top];
+}
+
 function optionsOf(
-  { series, show, isBytes, minutes = 1 }: ChartProps,
+  { series, show, isBytes, isTime, minutes = 1 }: ChartProps,
   element: HTMLElement,
   onPoint: (index: number | null) => void,
 ): uPlot.Options {
@@ -90,9 +100,17 @@ function optionsOf(
     cursor: { y: false, drag: { x: false } },
     hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
     scales: {
-      x: { range: ({ data }) => [(data[0]?.at(-1) ?? 0) - 60 * minutes, data[0]?.at(-1) ?? 0] },
-      // Powers of two change the axis rarely.
-      y: { range: (_, __, most) => [0, most > 0 ? 2 ** Math.ceil(Math.log2(most)) : isBytes ? 1024 : 1] },
+      // The figures of a young cluster fill the chart too.
+      x: {
+        range: ({ data: [times = []] }) => {
+          const [first = 0, last = 0] = [times[0], times[times.length - 1]];
+          return [last - Math.max(30, Math.min(last - first, 60 * minutes)), last];
+        },
+      },
+      // Powers of two or ten change the axis rarely.
+      y: isTime
+        ? { distr: 3, range: (_, least, most) => decadesAround(least, most) }
+        : { range: (_, __, most) => [0, most > 0 ? 2 ** Math.ceil(Math.log2(most)) : isBytes ? 1024 : 1] },
     },
     axes: [
       {
@@ -100,7 +118,8 @@ function optionsOf(
         size: 2.2 * fontPx,
         space: 7 * fontPx,
         grid: { show: false },
-        values: (_, ticks) => ticks.map((tick) => CLOCK.format(tick * 1000)),
+        values: (_, ticks, __, ___, seconds) =>
+          ticks.map((tick) => CLOCK.format(tick * 1000).slice(0, seconds < 60 ? 8 : 5)),
       },
       {
         ...axis,
@@ -108,6 +127,10 @@ function optionsOf(
         space: 2.6 * fontPx,
         grid: { stroke: () => style.borderTopColor, width: 1 },
         values: (_, ticks) => ticks.map((tick) => show(tick)),
+        ...(isTime && {
+          splits: (_, __, least, most) => DECADES.filter((ms) => ms >= least && ms <= most),
+          filter: (_, ticks) => ticks,
+        }),
         ...(isBytes && { incrs: BINARY_STEPS }),
       },
     ],

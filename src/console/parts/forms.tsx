@@ -10,7 +10,12 @@ type Tone = "primary" | "danger" | undefined;
 export function Button({
   tone,
   ...rest
-}: Parent & { readonly tone?: Tone; readonly disabled?: boolean; readonly onClick: () => void }): VNode {
+}: Parent & {
+  readonly tone?: Tone;
+  readonly disabled?: boolean;
+  readonly "aria-expanded"?: boolean;
+  readonly onClick: () => void;
+}): VNode {
   return <button type="button" class={tone} {...rest} />;
 }
 

@@ -129,10 +129,13 @@ export function Time({ ms }: { readonly ms: number }): VNode {
   );
 }
 
-export function Findings({ findings }: { readonly findings: readonly Finding[] }): VNode {
+/** One without a severity is a notice. */
+type ShownFinding = Pick<Finding, "message" | "advice"> & Partial<Pick<Finding, "severity">>;
+
+export function Findings({ findings }: { readonly findings: readonly ShownFinding[] }): VNode {
   return (
     <>
-      {findings.map(({ severity, message, advice }, i) => (
+      {findings.map(({ severity = "notice", message, advice }, i) => (
         <p key={i} class={`finding ${severity}`}>
           <b>{visibleText(message)}</b>
           {visibleText(advice)}

@@ -3,7 +3,8 @@ import { Random } from "../../../src/core/random.ts";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { ReplyCounter } from "../../../src/cli/resp/reply-counter.ts";
 import { ReplyReader } from "../../../src/cli/resp/reply-reader.ts";
-import { formatReply, rawReply } from "../../../src/cli/prompt/reply-text.ts";
+import { rawReply } from "../../../src/cli/prompt/prompt-session.ts";
+import { formatReply } from "../../../src/cli/prompt/reply-text.ts";
 import { newSeed } from "../../seed.ts";
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);

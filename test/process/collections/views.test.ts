@@ -31,7 +31,7 @@ test.skipIf(CHROMIUM === null)(
     const open = (key: string) => page.getByRole("link", { name: new RegExp(`^${key} `) }).click();
     const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
     await page.goto(`http://${served.address}/console/#/keys`);
-    await sees("sorted set · 1 member", ".key-list");
+    await page.getByRole("link", { name: /^top sorted set · 1 member · \d+ B$/ }).waitFor();
     for (const [key, text] of Object.entries({ seen: "ann", top: "1.5", visits: "7-1", jobs: "job 49" })) {
       await open(key);
       await sees(text);

@@ -15,6 +15,7 @@ import type { Done } from "../../admin/actor.ts";
 import type { LoginActor } from "../../admin/login-actor.ts";
 import type { ClientPort } from "../../client-port.ts";
 import { AdminCall } from "./admin-call.ts";
+import { CommandCall, type TypedCommand } from "./command-call.ts";
 import type { CookieSession } from "../login/cookie-sessions.ts";
 import type { Exchange } from "../exchange.ts";
 import { thrown } from "../http-reply.ts";
@@ -88,6 +89,13 @@ export class Caller {
   ): Promise<Value> {
     const run = (actor: LoginActor, done: Done<Value>): void => task(actor, ...args, done);
     const call = this.#begin(() => new AdminCall(this.port, this.login, this.exchange.connection.remoteAddress, run));
+    return call.value.finally(() => this.#calls.delete(call));
+  }
+
+  /** Runs a command of the client port. Its own errors are in the reply. */
+  command(command: TypedCommand): CommandCall["value"] {
+    const { remoteAddress } = this.exchange.connection;
+    const call = this.#begin(() => new CommandCall(this.port, this.#identity, remoteAddress, command));
     return call.value.finally(() => this.#calls.delete(call));
   }
 

@@ -7,6 +7,7 @@ import { hotKeys } from "../../admin/buckets.ts";
 import { z } from "zod";
 import { HttpError, HttpReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";
+import { COMMAND_LINE_ROUTES } from "./command-line.ts";
 
 const PAGE = "index.html";
 const POLICY = "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -34,6 +35,7 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     ...HIDDEN,
     handle: ({ params, headers }) => fileReply(params.file || PAGE, String(headers["accept-encoding"])),
   }),
+  ...COMMAND_LINE_ROUTES,
   route("getHotKeys", "GET /v1/buckets/{bucket}/hot-keys", {
     summary: "The hottest keys and the number of distinct keys in use; the first request starts the counting",
     access: "login",
