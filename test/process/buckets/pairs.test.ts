@@ -27,6 +27,7 @@ const rows = rowsUnder(PAGE, "feature or port").map(([title, ...cells]) => ({
 }));
 
 const scratch = temporaryDirectory();
+const created = new Set<string>();
 let cluster: TestCluster;
 let follower: number;
 let db: Cell["db"];
@@ -60,8 +61,10 @@ for (const [r, { row, cells }] of rows.entries()) {
   for (const [c, kind] of columns.entries()) {
     test(`${row}, ${kind}: ${cells[c]}`, async () => {
       const [probe, { settings, named }] = [PROBES[row]!, KINDS[kind]];
-      // The name must not help a message to name the feature or the kind.
-      using cell = await newCell(`b${r}-${c}`, settings);
+      // Creating buckets takes most of the time, so the cells that change nothing share one of each kind.
+      const isShared = cells[c] !== "yes" || probe.keepsBucket === true;
+      // The names must not help a message to name the feature or the kind.
+      using cell = await newCell(isShared ? `b${c}` : `b${c}-${r}`, `s${c}-${r}`, settings);
       if (cells[c] === "yes") return await probe.use(cell);
       const before = await everythingOf(cell);
       const refusal = await probe.use(cell).catch((cause) => cause);
@@ -73,7 +76,7 @@ for (const [r, { row, cells }] of rows.entries()) {
   }
 }
 
-async function newCell(bucket: string, settings: Cell["settings"]): Promise<Cell & Disposable> {
+async function newCell(bucket: string, spare: string, settings: Cell["settings"]): Promise<Cell & Disposable> {
   const client = await cluster.client([follower]);
   const resp = async (...words: string[]) => {
     const reply = await client.command(...words);
@@ -82,10 +85,12 @@ async function newCell(bucket: string, settings: Cell["settings"]): Promise<Cell
     const code = Object.keys(ERRORS).find((name) => ERRORS[name].word === reply.code);
     throw Object.assign(new Error(reply.message), { code });
   };
-  await resp("BUCKET", "CREATE", bucket, ...Object.entries(settings).flat());
+  const isNew = !created.has(bucket);
+  created.add(bucket);
+  if (isNew) await resp("BUCKET", "CREATE", bucket, ...Object.entries(settings).flat());
   await resp("USE", bucket);
-  await resp("SET", "first", FIRST);
-  return { bucket, settings, cluster, db, grpc, resp, rest, [Symbol.dispose]: () => client.close() };
+  if (isNew) await resp("SET", "first", FIRST);
+  return { bucket, spare, settings, cluster, db, grpc, resp, rest, [Symbol.dispose]: () => client.close() };
 }
 
 async function rest(method: string, path: string, body?: unknown): Promise<unknown> {

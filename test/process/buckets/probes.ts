@@ -17,6 +17,8 @@ import type { TestCluster } from "../test-cluster.ts";
 /** A bucket that holds the key "first" with the value FIRST. All ports but `db` lead to a node that leads no shard. */
 export interface Cell {
   readonly bucket: string;
+  /** A name that no bucket has yet. */
+  readonly spare: string;
   /** The settings that make its kind. */
   readonly settings: Record<string, string>;
   readonly cluster: TestCluster;
@@ -30,6 +32,8 @@ export interface Cell {
 interface Probe {
   /** How a refusal names the feature. */
   readonly named?: RegExp;
+  /** The probe does not change the cell's bucket. */
+  readonly keepsBucket?: true;
   use(cell: Cell): Promise<void>;
 }
 
@@ -168,11 +172,11 @@ export const PROBES: Record<string, Probe> = {
   },
   quotas: {
     named: /quota/,
-    async use({ resp, bucket, settings }) {
+    async use({ resp, bucket, spare, settings }) {
       await resp("BUCKET", "QUOTA", bucket, "KEYS", "8");
       // A changed quota reaches the leaders only after the reply, so the writes go to a bucket that always had one.
-      await resp("BUCKET", "CREATE", `${bucket}-own`, "KEYS", "8", ...Object.entries(settings).flat());
-      await resp("USE", `${bucket}-own`);
+      await resp("BUCKET", "CREATE", spare, "KEYS", "8", ...Object.entries(settings).flat());
+      await resp("USE", spare);
       let [count, code] = [-1, null];
       while (code === null && count < 20) code = await codeOf(resp("SET", `k${++count}`, "1"));
       expect([code, await resp("DBSIZE")]).toEqual(["QUOTA_EXCEEDED", String(count)]);
@@ -181,6 +185,7 @@ export const PROBES: Record<string, Probe> = {
     },
   },
   proofs: {
+    keepsBucket: true,
     named: /proof/,
     async use({ resp }) {
       const proof = JSON.parse(await resp("PROVE", "first"));
@@ -189,9 +194,10 @@ export const PROBES: Record<string, Probe> = {
     },
   },
   backup: {
+    keepsBucket: true,
     async use(cell) {
       const { cluster, bucket, db } = cell;
-      const [place, copy] = [join(cluster.directory, bucket), `${bucket}-copy`];
+      const [place, copy] = [join(cluster.directory, cell.spare), cell.spare];
       await run(cell, "backup", place, "--bucket", bucket);
       await run(cell, "restore", place, "--bucket", bucket, "--as", copy);
       expect(await contents(db, copy)).toEqual([`first=${FIRST}`]);
@@ -199,9 +205,10 @@ export const PROBES: Record<string, Probe> = {
     },
   },
   "import and export": {
+    keepsBucket: true,
     async use(cell) {
       const { cluster, bucket, db, settings } = cell;
-      const [file, copy] = [join(cluster.directory, `${bucket}.jsonl`), `${bucket}-copy`];
+      const [file, copy] = [join(cluster.directory, `${bucket}.jsonl`), cell.spare];
       await run(cell, "export", file, "--bucket", bucket);
       await db.buckets.create(copy, settings);
       await run(cell, "import", file, "--bucket", copy);
@@ -219,9 +226,10 @@ export const PROBES: Record<string, Probe> = {
     },
   },
   RESP: {
+    keepsBucket: true,
     async use(cell) {
       const { resp, settings } = cell;
-      const bucket = `${cell.bucket}-own`;
+      const bucket = cell.spare;
       await resp("BUCKET", "CREATE", bucket, ...Object.entries(settings).flat());
       await resp("USE", bucket);
       await resp("SET", "k", "1");
@@ -229,11 +237,12 @@ export const PROBES: Record<string, Probe> = {
       await expectPort(cell, bucket, await codeOf(resp("INCR", "k")));
     },
   },
-  "binary protocol": { use: (cell) => useClient(cell) },
+  "binary protocol": { keepsBucket: true, use: (cell) => useClient(cell) },
   REST: {
+    keepsBucket: true,
     async use(cell) {
       const { rest, settings } = cell;
-      const bucket = `${cell.bucket}-own`;
+      const bucket = cell.spare;
       await rest("PUT", bucket, settings);
       await rest("PUT", `${bucket}/keys/k`, 1);
       expect(await rest("GET", `${bucket}/keys/k`)).toBe(1);
@@ -242,9 +251,10 @@ export const PROBES: Record<string, Probe> = {
     },
   },
   gRPC: {
+    keepsBucket: true,
     async use(cell) {
       const { grpc, settings } = cell;
-      const [bucket, key, value] = [`${cell.bucket}-own`, Buffer.from("k"), Buffer.from("1")];
+      const [bucket, key, value] = [cell.spare, Buffer.from("k"), Buffer.from("1")];
       const more = Object.entries(settings).map(([name, value]) => ({ name, value }));
       expect(await grpc.call("CreateBucket", { bucket, more })).toEqual({});
       await grpc.call("Put", { bucket, key, value });
@@ -255,8 +265,9 @@ export const PROBES: Record<string, Probe> = {
     },
   },
   embedded: {
+    keepsBucket: true,
     async use(cell) {
-      await using db = await open({ path: join(cell.cluster.directory, cell.bucket), shards: 2 });
+      await using db = await open({ path: join(cell.cluster.directory, cell.spare), shards: 2 });
       await useClient({ ...cell, db });
     },
   },
@@ -296,7 +307,7 @@ function filesWith(directory: string, text: string): string[] {
 }
 
 async function useClient(cell: Cell): Promise<void> {
-  const name = `${cell.bucket}-own`;
+  const name = cell.spare;
   await cell.db.buckets.create(name, cell.settings);
   const bucket = cell.db.bucket(name);
   await bucket.put("k", 1);
