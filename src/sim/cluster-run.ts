@@ -1,3 +1,28 @@
+/** Clients count each kind of work when it has succeeded. Zero means that a check has seen nothing. */
+export const WORK = [
+  "transfers",
+  "backups",
+  "scripts",
+  "moments",
+  "loads",
+  "ledger records",
+  "ledger proofs",
+  "state proofs",
+  "quorum writes",
+  "quorum reads",
+  "queries",
+  "vector searches",
+  "indexed hashes",
+  "collection calls",
+  "blocking pops",
+  "watched events",
+] as const;
+export type Work = Record<(typeof WORK)[number], number>;
+
+export function noWork(): Work {
+  return Object.fromEntries(WORK.map((kind) => [kind, 0])) as Work;
+}
+
 /** The outcome of one run of a simulated cluster. */
 export interface ClusterRun {
   readonly seed: number;
@@ -23,6 +48,7 @@ export interface ClusterRun {
   readonly stateCount: number;
   /** Number of transactions that shared their commit with others. */
   readonly mergedCount: number;
+  readonly work: Readonly<Work>;
   /** The last lines of the trace. */
   readonly tail: readonly string[];
 }

@@ -22,28 +22,20 @@
  * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
  */
 
-import { hasCommitRecords, openBank } from "./bank/bank.ts";
-import { openBranch } from "./bank/branch.ts";
+import { hasCommitRecords } from "./bank/bank.ts";
+import { castOf, type Players, startCast } from "./cast.ts";
 import type { ClusterRun } from "./cluster-run.ts";
-import { CollectionClients } from "./collections/collection-clients.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
-import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { Divergence } from "./faults/divergence.ts";
-import { Auditor } from "./clients/auditor.ts";
-import { IndexClients } from "./clients/index-clients.ts";
 import { wrongEntry } from "./checks/replica-entries.ts";
-import { LedgerClients } from "./clients/ledger-clients.ts";
-import { StateClients } from "./clients/state-clients.ts";
 import { Witness } from "./checks/witness.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
 import { Hunt } from "./faults/hunt.ts";
 import { judgeLifetimes } from "./checks/lifetimes.ts";
-import { load } from "./clients/loader.ts";
 import { Misfortunes, type Stage } from "./faults/misfortunes.ts";
 import { Nemesis } from "./faults/nemesis.ts";
-import { Chronicle } from "./clients/chronicle.ts";
-import { QuorumClients } from "./clients/quorum-clients.ts";
+import type { QuorumClients } from "./clients/quorum-clients.ts";
 import { QuorumEnd } from "./quorum-end.ts";
 import { RaftRules } from "./checks/raft-rules.ts";
 import { holds, isAtRest, isBuilding } from "./faults/rest.ts";
@@ -53,17 +45,15 @@ import {
   areClocksSet,
   clientCountOf,
   clientOf,
-  hasProofs,
   hasTurnover,
   isHunted,
-  quorumClientCountOf,
-  SCENARIOS,
   type Scenario,
   scenarioOf,
   shapeInWeather,
   shapeOf,
   syncDelayOf,
-  tellerCountOf,
+  type Terms,
+  termsOf,
   wireOf,
   workloadOf,
 } from "./faults/scenario.ts";
@@ -115,9 +105,7 @@ class ClusterSim {
   readonly #watch: NodeChecker;
   readonly #watchClients: WatchClients;
   readonly #tasks: Tasks;
-  readonly #books: { readonly mergedCount: number };
-  readonly #quorum: QuorumClients | null;
-  readonly #collections: CollectionClients | null = null;
+  readonly #players: Players;
   readonly #scenario: Scenario;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
@@ -134,9 +122,10 @@ class ClusterSim {
     this.#divergence = new Divergence(this.#trace, this.#states);
     const { random } = this.#scheduler;
     const scenario = scenarioOf(weather, random);
-    this.#troubledMs = Math.min(SCENARIOS[scenario].troubledMs, shortening.troubledMsMax);
-    const quorumClientCount = quorumClientCountOf(seed, scenario);
-    const shape = shapeOf(random, scenario, quorumClientCount > 0);
+    const terms = termsOf(weather, scenario);
+    this.#troubledMs = Math.min(terms.troubledMs, shortening.troubledMsMax);
+    const cast = castOf(seed, weather, scenario);
+    const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, terms);
     this.#shape = shapeInWeather(shape, weather, scenario, seed);
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
     const syncDelayMs = syncDelayOf(random, scenario);
@@ -152,48 +141,32 @@ class ClusterSim {
     this.#nodes = this.#shape.memberNames.map((name) => new SimNode(name, world));
     this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
     for (const node of this.#nodes) node.start();
-    const usedCount = SCENARIOS[scenario].usedNodeCount;
+    const usedCount = terms.usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(weather, usedNodes, shortening.clientsMax);
-    this.#tasks = new Tasks(this.#scheduler, this.#nodes);
-    this.#books = openBank(this.#tasks, this.#scheduler, tellerCountOf(seed, scenario), SCENARIOS[scenario].thinkMsMax);
-    this.#startTasks(this.#tasks, scenario);
-    this.#quorum = quorumClientCount === 0 ? null : new QuorumClients(this.#tasks, this.#nodes, quorumClientCount);
+    this.#tasks = new Tasks(this.#scheduler, this.#nodes, cast.isCrowded);
     this.witness = new Witness(hasTurnover(scenario) ? 1 : this.#nodes.length);
-    if (weather === "indexes") this.#tasks.start([new IndexClients(new Auditor(this.#tasks, this.witness)).setUp()]);
-    if (weather === "scripts") openBranch(this.#tasks, this.#scheduler);
-    if (weather === "collections") this.#collections = new CollectionClients(this.#tasks, this.#scheduler, this.#nodes);
-    if (hasProofs(seed, weather)) this.#startProofs();
-    else if (scenario === "divergence")
-      this.#tasks.start([this.#divergence.inPlainBucket(this.#tasks, random.pick(this.#nodes))]);
+    this.#players = startCast(cast, scenario, {
+      scheduler: this.#scheduler,
+      nodes: this.#nodes,
+      tasks: this.#tasks,
+      witness: this.witness,
+      divergence: this.#divergence,
+      acknowledged: () => this.#nemesis.acknowledged(),
+    });
     const { watched } = this.#rules.writes;
-    this.#watchClients = new WatchClients(seed, areClocksSet(scenario), this.#scheduler, this.#nodes, watched);
+    this.#watchClients = new WatchClients(areClocksSet(scenario), this.#scheduler, this.#nodes, watched);
+    if (cast.hasWatches) this.#watchClients.start();
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
     this.#observers.push(this.#divergence);
     this.#misfortunes = new Misfortunes(seed, shortening);
-    this.#nemesis = this.#newNemesis(scenario, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
+    this.#nemesis = this.#newNemesis(terms, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 
-  /**
-   * A chronicle reads a little ahead of the present, which moves the time of its shards and so lets keys expire early.
-   */
-  #startTasks(tasks: Tasks, scenario: Scenario): void {
-    if (scenario === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
-    else if (this.#seed % 5 === 4) tasks.start(new Chronicle(tasks).tasks());
-    if (this.#seed % 5 === 1) tasks.start([load(tasks)]);
-  }
-
-  #startProofs(): void {
-    const auditor = new Auditor(this.#tasks, this.witness);
-    const tasks = [...new LedgerClients(auditor).tasks(), ...new StateClients(auditor).tasks()];
-    if (this.#scenario === "divergence")
-      tasks.push(this.#divergence.inStateBucket(auditor, this.#tasks.random.pick(this.#nodes)));
-    this.#tasks.start(tasks, auditor.pace);
-  }
-
-  #newNemesis(scenario: Scenario, stage: Stage): Nemesis {
-    const nemesis = new Nemesis(this.#seed, stage, scenario, (name) => {
+  #newNemesis(terms: Terms, stage: Stage): Nemesis {
+    const scenario = this.#scenario;
+    const nemesis = new Nemesis(this.#seed, stage, scenario, terms, (name) => {
       const node = new SimNode(name, stage);
       this.#nodes.push(node);
       return node;
@@ -211,13 +184,14 @@ class ClusterSim {
     const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };
     const keys = new KeySpace();
     return Array.from({ length: Math.min(countMax, clientCountOf(random, weather)) }, (_, i) => {
-      const options = clientOf(random, scenario);
+      const options = clientOf(random, scenario, termsOf(weather, scenario));
       const workload = new Workload(`c${i}`, random, keys, ofWorkload);
       return new SimClient(`c${i}`, world, workload, options);
     });
   }
 
   run(): ClusterRun {
+    const { books, quorum, collections } = this.#players;
     this.#scheduler.schedule(this.#troubledMs, null, () => {
       this.#tasks.isClosing = true;
       this.#nemesis.end();
@@ -231,17 +205,17 @@ class ClusterSim {
     this.#violations.push(...wrong);
     this.#violations.push(...this.#rules.writes.judge(this.#history.keys()));
     this.#violations.push(...this.#rules.writes.findLost(this.#history.keys()));
-    if (this.#violations.length === 0) this.#collections?.judgePages(this.#pass);
+    if (this.#violations.length === 0) collections?.judgePages(this.#pass);
     this.#gatherViolations();
     if (this.#scenario === "clocks" && this.#violations.length === 0)
       this.#violations.push(...judgeLifetimes(this.#staying, this.#scheduler.random, this.#advance.bind(this)));
-    if (this.#quorum !== null && this.#violations.length === 0) this.#judgeQuorum(this.#quorum);
+    if (quorum !== null && this.#violations.length === 0) this.#judgeQuorum(quorum);
     return {
       seed: this.#seed,
       violations: this.#violations,
       fingerprint: this.#trace.fingerprint,
-      callCount: this.#history.callCount + (this.#quorum?.callCount ?? 0) + (this.#collections?.rounds.callCount ?? 0),
-      undecidedCount: undecidedCount + (this.#collections?.rounds.undecidedCount ?? 0),
+      callCount: this.#history.callCount + (quorum?.callCount ?? 0) + (collections?.rounds.callCount ?? 0),
+      undecidedCount: undecidedCount + (collections?.rounds.undecidedCount ?? 0),
       renewalCount: this.#history.renewalCount,
       restartCount: this.#nodes.reduce((sum, node) => sum + node.lifeCount - 1, 0),
       misfortuneCount: this.#misfortunes.count,
@@ -250,7 +224,8 @@ class ClusterSim {
       simulatedMs: this.#scheduler.nowMs,
       restMs,
       stateCount: this.#states.comparedCount,
-      mergedCount: this.#books.mergedCount,
+      mergedCount: books.mergedCount,
+      work: { ...this.#tasks.work, "watched events": this.#watchClients.eventCount },
       tail: this.#trace.tail(100),
     };
   }

@@ -2,7 +2,7 @@
  * Campaigns: one weather, many seeds, for the command `sim` and for tests. Each seed runs independently, so the result
  * does not depend on the number of threads (src/cli/sim/sim-pool.ts).
  */
-import type { ClusterRun } from "./cluster-run.ts";
+import { type ClusterRun, noWork, WORK } from "./cluster-run.ts";
 import { runClusterSim } from "./cluster-sim.ts";
 import type { Shortening } from "./faults/shortening.ts";
 import { type Least, shrink } from "./faults/shrink.ts";
@@ -46,6 +46,7 @@ export class Tally {
   stateCount = 0;
   /** Number of transactions that shared their commit with others. */
   mergedCount = 0;
+  readonly work = noWork();
   /** Keys whose history was too long to check. */
   undecidedCount = 0;
   simulatedMs = 0;
@@ -62,6 +63,7 @@ export class Tally {
     this.misfortuneCount += run.misfortuneCount;
     this.stateCount += run.stateCount;
     this.mergedCount += run.mergedCount;
+    for (const kind of WORK) this.work[kind] += run.work[kind];
     this.undecidedCount += run.undecidedCount;
     this.simulatedMs += run.simulatedMs;
     this.restMsMax = Math.max(this.restMsMax, run.restMs);

@@ -32,7 +32,7 @@ import { addressOf, CLUSTER, COMPARE_BYTES_PER_SECOND, INDEX_VISITS, settingsOf 
 import { openSimShard, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { Trace } from "./world/trace.ts";
 import type { SimClusterShape } from "./weathers.ts";
-import { diskOfRun } from "./world/sim-encryption.ts";
+import { encrypted } from "./world/sim-encryption.ts";
 
 const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
@@ -101,7 +101,7 @@ export class SimNode {
     const sync = { scheduler, delayMs: syncDelayMs };
     const seed = random.u32();
     this.disk = new SimDisk(seed, { capacityBytes: CAPACITY_BYTES, sync, copiesOnWrite: seed % 3 === 0 });
-    this.files = diskOfRun(this.disk, scheduler.seed, seed);
+    this.files = shape.isEncrypted === true ? encrypted(this.disk, seed) : this.disk;
   }
 
   get isUp(): boolean {
@@ -110,7 +110,7 @@ export class SimNode {
 
   /** Whether it considers itself the leader of shard 0. */
   get isLeader(): boolean {
-    return this.coordinator?.status.shards()[0]?.role === "leader";
+    return this.lanes[0]?.group.role === "leader";
   }
 
   get hasLostData(): boolean {
@@ -133,6 +133,11 @@ export class SimNode {
     return this.#life?.node?.coordinator ?? null;
   }
 
+  /** Much cheaper than the status of the shards. */
+  get lanes(): ClusterNode["lanes"] {
+    return this.#life?.node?.lanes ?? [];
+  }
+
   get quorum(): NodeQuorum | null {
     return this.#life?.node?.quorum ?? null;
   }
@@ -145,11 +150,6 @@ export class SimNode {
   /** The version of that list; −1 without one. */
   get membersVersion(): number {
     return this.#life?.node?.members.version ?? -1;
-  }
-
-  /** The voters of each shard by its log, whether the node is running or not. */
-  get votersKnown(): readonly (readonly string[])[] {
-    return Array.from({ length: this.#world.shape.shardCount }, (_, shard) => this.logOf(shard).voters);
   }
 
   get memberAdmin(): MemberAdmin | null {

@@ -2,10 +2,12 @@
 import type { Moment, Moments } from "../cluster/moments/moments.ts";
 import type { Random } from "../core/random.ts";
 import { errorResult, NIL, OK, type Result } from "../record/result.ts";
+import { noWork } from "./cluster-run.ts";
 import type { Scheduler } from "./world/scheduler.ts";
 import type { SimNode } from "./sim-node.ts";
 import { type Request, submit } from "./requests.ts";
 
+const CROWDED_THINK_MS_MAX = 30;
 const NO_ANSWER = errorResult("UNKNOWN_OUTCOME", "the client has given up");
 
 /** Yields requests, and gets their results. */
@@ -22,14 +24,18 @@ export interface Pace {
 
 export class Tasks {
   readonly violations: string[] = [];
+  readonly work = noWork();
   readonly random: Random;
+  /** All kinds of client share the run. So each kind has fewer tasks, thinks longer, and does less after the faults. */
+  readonly isCrowded: boolean;
   /** The faults have ended, and the tasks should finish. */
   isClosing = false;
   readonly #scheduler: Scheduler;
   readonly #nodes: readonly SimNode[];
   #workingCount = 0;
 
-  constructor(scheduler: Scheduler, nodes: readonly SimNode[]) {
+  constructor(scheduler: Scheduler, nodes: readonly SimNode[], isCrowded: boolean) {
+    this.isCrowded = isCrowded;
     this.#scheduler = scheduler;
     this.#nodes = nodes;
     this.random = scheduler.random;
@@ -72,7 +78,8 @@ export class Tasks {
       end(result);
     };
     const node = this.random.pickIfAny(this.#nodes.filter((one) => one.coordinator !== null && !one.isRetired));
-    const delayMs = pace.delayMs(node, previous);
+    const extraMs = this.isCrowded && !this.isClosing ? this.random.fraction() * CROWDED_THINK_MS_MAX : 0;
+    const delayMs = pace.delayMs(node, previous) + extraMs;
     if (node !== undefined)
       this.#scheduler.schedule(delayMs, node.process, () => submit(step.value, node.coordinator!, answered));
     this.#scheduler.schedule(this.isClosing ? 10 * pace.giveUpMs : pace.giveUpMs, null, () => end(NO_ANSWER));

@@ -24,6 +24,7 @@
  *   indexes    indexes are built, queried and dropped while documents are written, under the faults of other weathers
  *   scripts    scripts run at the leader of a bucket in one shard (bank/branch.ts), under the faults of other weathers
  *   collections  all five types, queues with blocking consumers, and garbage (collections/), under the same faults
+ *   everything all these clients and all kinds of bucket in one encrypted cluster, in short runs with dense faults
  */
 import type { QuorumLimits } from "../core/levels.ts";
 
@@ -46,6 +47,7 @@ export const WEATHERS = [
   "indexes",
   "scripts",
   "collections",
+  "everything",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 
@@ -56,6 +58,7 @@ export interface SimClusterShape {
   readonly replicationFactor: number;
   /** Otherwise each node's clock has an error of its own, in time and in rate. */
   readonly hasExactClocks?: boolean;
+  readonly isEncrypted?: boolean;
   /** With the default, clients that write much make snapshots overtake the repairs of ranges. */
   readonly logRetainBytes?: number;
   /** Only runs with quorum buckets have these two. */

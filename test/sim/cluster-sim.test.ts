@@ -46,6 +46,17 @@ test("collections agree with their model, and their queues lose nothing", async 
   expect(run.callCount).toBeGreaterThan(100);
 });
 
+test("all kinds of client do work in one encrypted cluster, and it breaks no promise", async () => {
+  // A slow network and the faults leave some clients of a run without an answer.
+  let idle = ["all"];
+  for (let seed = 7; seed < 13 && idle.length > 0; seed++) {
+    const { violations, work } = await runClusterSim(seed, "everything");
+    expect({ seed, violations }).toEqual({ seed, violations: [] });
+    idle = Object.keys(work).filter((kind) => work[kind] === 0);
+  }
+  expect(idle).toEqual([]);
+});
+
 test("a bucket that is emptied again and again while leaders change keeps the order of every connection", async () => {
   const result = await runSeeds("renewals", RENEWALS_SEED_COUNT);
   expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);

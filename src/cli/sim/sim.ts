@@ -96,12 +96,14 @@ class Campaign {
     const failureCount = tally.failures.length + this.#lostCount;
     const undecided = tally.undecidedCount === 0 ? "" : `, ${tally.undecidedCount} histories undecided`;
     const simulatedSeconds = tally.simulatedMs / 1000;
+    const work = Object.entries(tally.work).map(([kind, count]) => `${count} ${kind}`);
     process.stdout.write(
       `${this.#doneCount} runs (${weather}) from seed ${seed} in ${seconds.toFixed(1)} s: ${tally.callCount} calls, ` +
         `${tally.misfortuneCount} misfortunes, ${tally.restartCount} restarts, ${tally.stateCount} states compared, ` +
         `${tally.mergedCount} transactions merged, ${failureCount} failures${undecided}\n` +
         `${simulatedSeconds.toFixed(0)} simulated seconds, ${(simulatedSeconds / seconds).toFixed(1)} a second; ` +
-        `at rest ${tally.restMsMax.toFixed(0)} simulated ms after the last misfortune at the latest\n`,
+        `at rest ${tally.restMsMax.toFixed(0)} simulated ms after the last misfortune at the latest\n` +
+        `checked: ${work.join(", ")}\n`,
     );
     return failureCount === 0 ? 0 : 1;
   }

@@ -3,25 +3,32 @@
  * After the last fault every teller must complete an audit, and no lock may be left.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
+import { OK } from "../../record/result.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Books } from "./books.ts";
 import { BURST_TASKS } from "./bursts.ts";
-import { audit, type Teller, TELLER_TASKS } from "./teller.ts";
+import { audit, backUp, type Teller, TELLER_TASKS, transferAndDoubt } from "./teller.ts";
 import { startScripts } from "./script-requests.ts";
 
 const GIVE_UP_MS = 700;
+const DOUBT_MS = 150;
 const TASKS = [...TELLER_TASKS, ...BURST_TASKS];
 
 export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number, thinkMsMax: number): Books {
   const { random } = scheduler;
-  const books = new Books(tasks.violations);
-  function* work(teller: Teller): Task {
-    while (!tasks.isClosing) yield* random.pick(TASKS)(teller);
+  const books = new Books(tasks);
+  function* work(teller: Teller, choices: typeof TASKS): Task {
+    while (!tasks.isClosing) yield* random.pick(choices)(teller);
     while (!(yield* audit(teller)));
   }
-  const newTeller = (): Task => work({ books, random, nowMs: () => scheduler.nowMs, once: null });
+  // In a crowded run, tellers do too few tasks to be sure of a backup.
+  const newTeller = (_: unknown, place: number): Task =>
+    work(
+      { books, random, nowMs: () => scheduler.nowMs, once: null },
+      tasks.isCrowded && place === 0 ? [backUp] : TASKS,
+    );
   tasks.start(Array.from({ length: tellerCount }, newTeller), {
     giveUpMs: GIVE_UP_MS,
     delayMs: (node) => {
@@ -35,6 +42,21 @@ export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number
     },
   });
   return books;
+}
+
+/**
+ * A teller that reads its transfers back at once. A commit usually reaches all shards before such a read does, so
+ * `acknowledged` delays it.
+ */
+export function openDoubter(tasks: Tasks, books: Books, acknowledged: () => void): void {
+  function* work(): Task {
+    const teller = { books, random: tasks.random };
+    while (!tasks.isClosing) {
+      yield* transferAndDoubt(teller, acknowledged);
+      for (const endMs = tasks.nowMs + DOUBT_MS; tasks.nowMs < endMs; ) yield (_, waiter) => waiter.resolve(0, OK);
+    }
+  }
+  tasks.start([work()]);
 }
 
 /** Whether a node still has a lock or a decision of a transaction. */

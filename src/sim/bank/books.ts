@@ -3,6 +3,8 @@
  * postings `id:amount;`. A transfer posts to two accounts, and its amounts add up to zero. So a read shows exactly
  * which transfers took effect.
  */
+import type { Work } from "../cluster-run.ts";
+import type { Tasks } from "../tasks.ts";
 
 interface Transfer {
   readonly accounts: readonly number[];
@@ -14,6 +16,7 @@ interface Transfer {
 
 export class Books {
   readonly violations: string[];
+  readonly work: Work;
   /** The transactions that nodes have committed together with others. */
   mergedCount = 0;
   readonly #mergedBy = new WeakMap<object, number>();
@@ -21,7 +24,8 @@ export class Books {
   readonly #takenRounds = new Set<number>();
   #event = 0;
 
-  constructor(violations: string[]) {
+  constructor({ violations, work }: Tasks) {
+    this.work = work;
     this.violations = violations;
   }
 

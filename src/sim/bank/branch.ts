@@ -16,7 +16,6 @@ import { pipeline, type ScriptCall, startScripts } from "./script-requests.ts";
 import { noteOutcome } from "./teller.ts";
 
 const BUCKET = "branch";
-const TELLER_COUNT = 8;
 const ACCOUNTS = Array.from({ length: 24 }, (_, i) => `branch/${i}`);
 const BUSY_COUNT = 3;
 /** Short, so that a lane that has scattered is soon shared again. */
@@ -34,9 +33,9 @@ const READ = `
   for i, key in ipairs(ARGV) do journals[i] = redis.call('get', key) or '' end
   return table.concat(journals, '|')`;
 
-export function openBranch(tasks: Tasks, scheduler: Scheduler): void {
+export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: number): void {
   const { random } = scheduler;
-  const books = new Books(tasks.violations);
+  const books = new Books(tasks);
   function* work(): Task {
     for (let isOpen = false; !isOpen; ) {
       const result = yield (node, waiter) => node.buckets.create(BUCKET, { placement: "single" }, waiter, 0);
@@ -46,7 +45,7 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler): void {
       yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly])(books, random);
     while (!(yield* transfer(books, random, true)));
   }
-  tasks.start(Array.from({ length: TELLER_COUNT }, work), {
+  tasks.start(Array.from({ length: tellerCount }, work), {
     giveUpMs: 700,
     delayMs: (node) => {
       if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process, BRANCH_STALL_MS);
@@ -90,6 +89,7 @@ function* transfer(books: Books, random: Random, isAudited = random.chance(0.3))
   const journals = journalsIn(answer.results[ids.length]);
   if (journals === null) return false;
   books.checkTotal(journals, askedAt, "a script of the branch");
+  books.work.scripts += 1;
   if (ids.some((id, i) => answer.results[i]!.kind !== "error" && !`;${journals.join("")}`.includes(`;${id}:`)))
     books.violations.push("a script of the branch does not see the one before it in its pipeline");
   return true;
@@ -101,7 +101,9 @@ function* readByScript(books: Books, random: Random): Task {
   const askedAt = books.now();
   const answer = yield pipeline([call(READ, [ACCOUNTS[account]!])]);
   const journals = journalsIn(answer.kind === "results" ? answer.results[0] : undefined);
-  if (journals !== null) books.checkAccount(account, journals[0]!, askedAt);
+  if (journals === null) return;
+  books.checkAccount(account, journals[0]!, askedAt);
+  books.work.scripts += 1;
 }
 
 function* usePlainly(books: Books, random: Random): Task {

@@ -1,4 +1,5 @@
 /** The operations of a teller. Each is a generator that yields a request to its node and gets the result. */
+import type { ReadMode } from "../../cluster/api/request.ts";
 import type { LockedWork } from "../../cluster/commit/job.ts";
 import type { Moment } from "../../cluster/moments/moments.ts";
 import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
@@ -81,7 +82,20 @@ export const TELLER_TASKS: readonly ((teller: Teller) => Task<unknown>)[] = [
 
 function* transfer(teller: Teller): Task {
   const { id, operations } = newTransfer(teller);
-  noteOutcome(teller, id, yield transact(BUCKETS[0], { conditions: [], operations }));
+  const result = yield transact(BUCKETS[0], { conditions: [], operations });
+  if (result.kind !== "error") teller.books.work.transfers += 1;
+  noteOutcome(teller, id, result);
+}
+
+/** Reads both accounts of a transfer from followers, which may have applied its lock and not yet its writes. */
+export function* transferAndDoubt(teller: Pick<Teller, "books" | "random">, acknowledged: () => void): Task {
+  const { id, accounts, operations } = newTransfer(teller);
+  const result = yield transact(BUCKETS[0], { conditions: [], operations });
+  noteOutcome(teller, id, result);
+  if (result.kind === "error") return;
+  teller.books.work.transfers += 1;
+  acknowledged();
+  for (const account of accounts.toReversed()) yield* readAccount(teller, account, "follower");
 }
 
 /** Repeats a transfer whose outcome is unknown. */
@@ -188,11 +202,16 @@ function* postAlone(teller: Teller): Task {
   noteOutcome(teller, id, yield write(posting.bucket, posting));
 }
 
-function* readAccount({ books, random }: Teller): Task {
-  const account = random.below(ACCOUNT_COUNT);
+function* readAccount(
+  { books, random }: Pick<Teller, "books" | "random">,
+  account = random.below(ACCOUNT_COUNT),
+  mode?: ReadMode,
+): Task {
   const { bucket, key } = ACCOUNTS[account]!;
   const askedAt = books.now();
-  const found = yield atNode(() => readAtOnce(bucket, key, random.chance(0.5) ? "follower" : "linearizable", false));
+  const found = yield atNode(() =>
+    readAtOnce(bucket, key, mode ?? (random.chance(0.5) ? "follower" : "linearizable"), false),
+  );
   if (found.kind !== "error") books.checkAccount(account, textOf(found), askedAt);
 }
 
@@ -227,7 +246,7 @@ function* scanMoment({ books }: Teller): Task {
 }
 
 /** Takes a whole backup of the accounts and then an incremental one. Each must restore a total of zero. */
-function* backUp({ books }: Teller): Task {
+export function* backUp({ books }: Teller): Task {
   const journals = new Map<string, string>();
   const pins: Moment[] = [];
   for (const how of ["a backup", "an incremental backup"]) {
@@ -241,6 +260,7 @@ function* backUp({ books }: Teller): Task {
     // The versions of a key come newest first.
     for (const { key, value } of rows.toReversed()) journals.set(text(key), text(value ?? EMPTY_BYTES));
     books.checkTotal(accountsIn(journals), askedAt, how);
+    books.work.backups += 1;
   }
   for (const pin of pins) yield ({ moments }, waiter) => moments.release(pin, (result) => waiter.resolve(0, result));
 }
@@ -320,9 +340,9 @@ function namesOf({ bucket, key }: Place): string[] {
   return [bucket, text(key)];
 }
 
-export function newTransfer({ books, random }: Teller): {
+export function newTransfer({ books, random }: Pick<Teller, "books" | "random">): {
   readonly id: number;
-  readonly from: number;
+  readonly accounts: readonly number[];
   readonly operations: readonly Writing[];
 } {
   const from = random.below(ACCOUNT_COUNT);
@@ -331,7 +351,7 @@ export function newTransfer({ books, random }: Teller): {
   const amount = random.between(1, 99);
   const debit = writingTo(ACCOUNTS[from]!, CommandType.append, `${id}:${-amount};`);
   const credit = writingTo(ACCOUNTS[to]!, CommandType.append, `${id}:${amount};`);
-  return { id, from, operations: [debit, credit] };
+  return { id, accounts: [from, to], operations: [debit, credit] };
 }
 
 export function noteOutcome({ books }: Pick<Teller, "books">, id: number, result: Result): void {

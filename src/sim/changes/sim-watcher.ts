@@ -16,6 +16,7 @@ interface Visit {
 }
 
 export class SimWatcher {
+  eventCount = 0;
   /** Null until the watch has begun. */
   #token: string | null = null;
   readonly #scheduler: Scheduler;
@@ -97,6 +98,7 @@ export class SimWatcher {
       const events = this.#events.getOrInsert(text(key), []);
       events.push(eventText(type, previous && text(previous), value && text(value), version));
       this.#token = token;
+      this.eventCount += 1;
       // The program restarts in the middle of a page.
       if (this.#scheduler.random.chance(0.01)) return this.#leave();
     }

@@ -7,11 +7,13 @@
  *   - a node's term never falls
  *   - a node that restarted with an empty disk learns no term and leads no shard
  */
-import type { ShardStatus } from "../../cluster/health/status.ts";
+import type { ShardStatus as WholeStatus } from "../../cluster/health/status.ts";
 import type { RaftRules } from "./raft-rules.ts";
 import type { SimProcess } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { StateWatch } from "./state-watch.ts";
+
+type ShardStatus = Pick<WholeStatus, "shard" | "role" | "term" | "commitIndex" | "appliedIndex">;
 
 interface Progress {
   life: number;
@@ -20,6 +22,8 @@ interface Progress {
   /** Number of configurations in the log so far. */
   changes: number;
   term: number;
+  /** The last term in which it was seen to lead. */
+  ledTerm: number;
   commit: number;
   applied: number;
   /** The term of its leadership if its log must still be compared with the committed entries; otherwise 0. */
@@ -58,7 +62,10 @@ export class NodeChecker {
       const { process } = node;
       if (process === null || (process !== running && process === this.#lives.get(node))) continue;
       this.#lives.set(node, process);
-      for (const status of node.coordinator?.status.shards() ?? []) this.#lookAt(node, status);
+      for (const { group } of node.lanes) {
+        const { shard, role, term, commitIndex, appliedIndex } = group;
+        this.#lookAt(node, { shard, role, term, commitIndex, appliedIndex });
+      }
     }
   }
 
@@ -66,33 +73,34 @@ export class NodeChecker {
     const { shard, role, term, commitIndex, appliedIndex } = status;
     const key = `${node.name}/${shard}`;
     const last = this.#progressOf(node, shard);
-    const { emptiedCount } = node.logOf(shard);
+    const log = node.logOf(shard);
+    const { emptiedCount, changeCount } = log;
     const isSameLife = last.life === node.lifeCount && last.emptied === emptiedCount;
     if (isSameLife && (commitIndex < last.commit || appliedIndex < last.applied)) {
       this.violations.push(`${key} fell from ${JSON.stringify(last)} to ${JSON.stringify(status)}`);
     }
     if (isSameLife && term < last.term) this.violations.push(`${key} fell from term ${last.term} to ${term}`);
     // A single voter applies an entry before it is reported as committed.
-    const deciding = node.logOf(shard).votersAt(appliedIndex);
-    if (appliedIndex > commitIndex && !(deciding.length === 1 && deciding[0] === node.name)) {
+    if (appliedIndex > commitIndex && log.votersAt(appliedIndex).join() !== node.name) {
       this.violations.push(`${key} applied more than is committed: ${JSON.stringify(status)}`);
     }
     if (node.isWiped && (role === "leader" || term > 0)) {
       this.violations.push(`${key} came back with an empty disk and was let in: ${JSON.stringify(status)}`);
     }
     if (role === "leader") {
-      if (this.#rules.elected(shard, term, node.name)) {
+      if (term !== last.ledTerm && this.#rules.elected(shard, term, node.name)) {
         last.checksLogOf = term;
         this.hunt?.elected(node.name);
       }
+      last.ledTerm = term;
       if (commitIndex > (isSameLife ? last.commit : 0)) this.hunt?.committed(node.name);
-      if (node.logOf(shard).changeCount > last.changes) this.hunt?.changed(node.name);
+      if (changeCount > last.changes) this.hunt?.changed(node.name);
     }
     this.#checkLeader(node, status, last);
     if (!isSameLife || appliedIndex > last.applied) this.#states.look(node, shard);
     last.life = node.lifeCount;
     last.emptied = emptiedCount;
-    last.changes = node.logOf(shard).changeCount;
+    last.changes = changeCount;
     last.term = term;
     last.commit = commitIndex;
     last.applied = appliedIndex;
@@ -100,7 +108,7 @@ export class NodeChecker {
 
   #progressOf(node: SimNode, shard: number): Progress {
     const ofNode = this.#progress.getOrInsert(node, []);
-    ofNode[shard] ??= { life: 0, emptied: 0, changes: 0, term: 0, commit: 0, applied: 0, checksLogOf: 0 };
+    ofNode[shard] ??= { life: 0, emptied: 0, changes: 0, term: 0, ledTerm: 0, commit: 0, applied: 0, checksLogOf: 0 };
     return ofNode[shard];
   }
 

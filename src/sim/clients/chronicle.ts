@@ -22,9 +22,8 @@ import { OK, type Result } from "../../record/result.ts";
 import { takeMoment, type Task, type Tasks } from "../tasks.ts";
 import { write, writing } from "../requests.ts";
 
-const PLAIN = { name: "12" };
 const KEPT = { name: "13" };
-const KEYS = Array.from({ length: 8 }, (_, i) => ({ bucket: i % 2 === 0 ? PLAIN : KEPT, key: utf8(`chronicle${i}`) }));
+const KEYS = Array.from({ length: 8 }, (_, i) => utf8(`chronicle${i}`));
 const KEPT_PLACES = [1, 3, 5, 7];
 /** Longer than any jump of a clock. */
 const LONG_MS = 100 * 86_400_000;
@@ -46,11 +45,14 @@ interface Seen {
 
 export class Chronicle {
   readonly #tasks: Tasks;
+  /** The keys alternate between them. */
+  readonly #buckets: readonly { readonly name: string }[];
   #doneCount = 0;
   readonly #seen: Seen[] = [];
 
-  constructor(tasks: Tasks) {
+  constructor(tasks: Tasks, plainBucket: string) {
     this.#tasks = tasks;
+    this.#buckets = [{ name: plainBucket }, KEPT];
   }
 
   tasks(): readonly Task[] {
@@ -59,7 +61,7 @@ export class Chronicle {
 
   *#write(): Task {
     while (!this.#tasks.isClosing) {
-      const { bucket, key } = KEYS[this.#doneCount % KEYS.length]!;
+      const [bucket, key] = [this.#buckets[this.#doneCount % 2]!, KEYS[this.#doneCount % KEYS.length]!];
       const bit = encodeBit(Math.floor(this.#doneCount / KEYS.length), 1);
       const result = yield write(bucket.name, writing(CommandType.setBit, key, bit));
       if (result.kind !== "error") this.#doneCount += 1;
@@ -104,13 +106,14 @@ export class Chronicle {
       this.#wrong(moment.stamp, `shows a step without an earlier one: ${counts}`);
     if (stepCount < leastCount || stepCount > mostCount)
       this.#wrong(moment.stamp, `shows ${stepCount} steps, not ${leastCount} to ${mostCount}`);
+    this.#tasks.work.moments += 1;
     return { moment, isDurable, stepCount };
   }
 
   *#scanAgain({ moment, isDurable, stepCount }: Seen): Task {
     let shardCount = 1;
     let found = 0;
-    for (const bucket of [PLAIN, KEPT]) {
+    for (const bucket of this.#buckets) {
       for (let shard = 0; shard < shardCount; shard++) {
         const result = yield (node, waiter) => {
           shardCount = node.status.shardCount;
@@ -144,7 +147,7 @@ export class Chronicle {
   }
 
   *#readVersions(): Task {
-    const { key } = KEYS[this.#tasks.random.pick(KEPT_PLACES)]!;
+    const key = KEYS[this.#tasks.random.pick(KEPT_PLACES)]!;
     const result = yield (node, waiter) =>
       node.moments.versions(KEPT, key, { before: null, entriesMax: 100 }, waiter, 0);
     this.#mustBeKept(result);
@@ -163,8 +166,7 @@ export class Chronicle {
           counts[i] = bitCount(result.kind === "stamped" ? result.value : EMPTY_BYTES);
           done(result);
         };
-        const { bucket, key } = KEYS[places[i]!]!;
-        view(node).get(bucket, key, false, { resolve }, 0);
+        view(node).get(this.#buckets[places[i]! % 2]!, KEYS[places[i]!]!, false, { resolve }, 0);
       };
       gather(places.length, get, (results) => waiter.resolve(0, worstOf(results)));
     };

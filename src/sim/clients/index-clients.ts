@@ -40,9 +40,9 @@ import {
 } from "./random-documents.ts";
 
 const [GOODS, PEOPLE] = ["goods", "people"];
-const [WRITER_COUNT, READER_COUNT] = [4, 2];
 const INDEXES_MAX = 4;
-const FINAL_QUERY_COUNT = 10;
+const ALONE = { writerCount: 4, readerCount: 2, finalQueryCount: 10 };
+const CROWDED = { writerCount: 2, readerCount: 1, finalQueryCount: 3 };
 
 interface UniqueIndex {
   readonly field: string;
@@ -64,10 +64,12 @@ export class IndexClients {
     ["email", { field: "email", isInForce: true, goneAt: Infinity, isAnswered: true }],
   ]);
   readonly #violations: string[];
+  readonly #size: typeof ALONE;
 
   constructor(auditor: Auditor) {
     this.#auditor = auditor;
     this.#violations = auditor.tasks.violations;
+    this.#size = auditor.tasks.isCrowded ? CROWDED : ALONE;
   }
 
   /** Creates the buckets, and then starts the clients. */
@@ -80,8 +82,8 @@ export class IndexClients {
     const writer = (): Task =>
       new DocumentWriter(auditor, this.#histories).task((...answered) => this.#judge(...answered));
     const tasks = [
-      ...Array.from({ length: WRITER_COUNT }, writer),
-      ...Array.from({ length: READER_COUNT }, () => this.#read()),
+      ...Array.from({ length: this.#size.writerCount }, writer),
+      ...Array.from({ length: this.#size.readerCount }, () => this.#read()),
       this.#search(),
     ];
     tasks.push(this.#administer(GOODS), this.#administer(PEOPLE));
@@ -186,13 +188,14 @@ export class IndexClients {
   *#read(): Task {
     const { tasks } = this.#auditor;
     const { random } = tasks;
-    for (let left = FINAL_QUERY_COUNT; left > 0; left -= Number(tasks.isClosing)) {
+    for (let left = this.#size.finalQueryCount; left > 0; left -= Number(tasks.isClosing)) {
       const [bucket, history] = random.pick([...this.#histories]);
       const query = randomQuery(random);
       const options = { ...query, scan: random.chance(0.5), limit: random.pick([2, 5, 100, 100]) };
       const from = this.#auditor.tick();
       const found = random.chance(0.2) ? yield* counted(bucket, options) : yield* allHits(bucket, options);
       if (found === null) continue;
+      tasks.work.queries += 1;
       const to = this.#auditor.tick();
       const possible = new Map(history.keys.keys().map((key) => [key, history.possible(key, from, to)]));
       const fault = typeof found === "number" ? wrongCount(query, possible, found) : wrongHits(query, possible, found);
@@ -204,7 +207,10 @@ export class IndexClients {
   *#search(): Task {
     const { tasks } = this.#auditor;
     const { random } = tasks;
-    for (let left = FINAL_QUERY_COUNT; left > 0; left -= Number(tasks.isClosing)) {
+    // A crowded run creates too few indexes to be sure of one with vectors.
+    if (tasks.isCrowded)
+      yield* call<IndexStatus>(GOODS, (asker, done) => createIndex(asker, "near", { fields: FIELD_SETS[6] }, done));
+    for (let left = this.#size.finalQueryCount; left > 0; left -= Number(tasks.isClosing)) {
       const [bucket, history] = random.pick([...this.#histories]);
       const indexes = yield* call<readonly IndexStatus[]>(bucket, listIndexes);
       const withPoint = isError(indexes)
@@ -219,6 +225,7 @@ export class IndexClients {
         nearest(asker, { ...search, field: "point", index: index.name }, done),
       );
       if (isError(found)) continue;
+      tasks.work["vector searches"] += 1;
       const to = this.#auditor.tick();
       const possible = new Map(history.keys.keys().map((key) => [key, history.possible(key, from, to)]));
       const fault = wrongNearest(search, possible, found);
@@ -296,7 +303,10 @@ function* allHits(bucket: string, options: object): Task<readonly Hit[] | null> 
 }
 
 /** Calls a function of server/find/ as a port does. */
-function call<Value>(bucket: string, work: (asker: Asker, done: Done<Value>) => void): Task<Value | ErrorResult> {
+export function call<Value>(
+  bucket: string,
+  work: (asker: Asker, done: Done<Value>) => void,
+): Task<Value | ErrorResult> {
   return asked<Value>((node, done) =>
     work({ actor: actorAt(node), bucket, isAbandoned: () => false }, (outcome) =>
       done(outcome instanceof EnvelopeError ? errorResult(outcome.code, outcome.message) : outcome),

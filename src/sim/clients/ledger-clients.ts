@@ -84,6 +84,7 @@ export class LedgerClients {
         : transact(LEDGER, { conditions: [], operations }, options);
     let result = yield request;
     for (let tries = 1; once !== undefined && tries < ONCE_TRIES && isUnknown(result); tries++) result = yield request;
+    if (result.kind !== "error") this.#auditor.tasks.work["ledger records"] += keys.length;
     this.#additions.push({ keys, value, isTwoPhase: how === "twoPhase", result, answeredAt: this.#auditor.tick() });
   }
 
@@ -113,6 +114,7 @@ export class LedgerClients {
     if (!isError(found)) this.#heads.push({ head: readCheckpoint(found.note), askedAt });
     else if (found.code === "NO_KEY" && addition?.result.kind !== "error")
       violations.push(`the ledger denies the acknowledged record of ${key}`);
+    if (!isError(found)) this.#auditor.tasks.work["ledger proofs"] += 1;
     return !isError(found);
   }
 

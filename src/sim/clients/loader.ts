@@ -28,6 +28,7 @@ export function* load(tasks: Tasks): Task {
     // The copy that was held up.
     yield attempt;
     const found = yield transact(BUCKET, { conditions: [], operations: keys.map((key) => reading(key)) });
+    if (found.kind === "results") tasks.work.loads += 1;
     for (const one of found.kind === "results" ? found.results : []) {
       if (one.kind === "nil" || (one.kind === "version" && !text(one.value).startsWith("newer")))
         violations.push(`a late request of a tool has undone a newer write of load/${round}`);

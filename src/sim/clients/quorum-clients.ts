@@ -65,7 +65,7 @@ export class QuorumClients {
     const { random } = tasks;
     this.#tasks = tasks;
     this.#nodes = nodes;
-    this.#foundingWaitCount = random.chance(0.8) ? FOUNDING_WAITS : 0;
+    this.#foundingWaitCount = random.chance(0.8) ? FOUNDING_WAITS / (tasks.isCrowded ? 2 : 1) : 0;
     this.buckets = [3, random.pick(OTHER_REPLICAS)].map((replicas, place) => ({
       name: `quorum${place}`,
       replicas,
@@ -179,6 +179,7 @@ export class QuorumClients {
     }
     const stamp = stampNumber({ high: result.stampHigh, low: result.stampLow });
     call.stored = this.#storedAt(bucket, history, stamp);
+    this.#tasks.work[result.kind === "written" ? "quorum writes" : "quorum reads"] += 1;
     if (result.kind === "written") return history.judgeWrite(call, stamp);
     return history.judgeRead(call, { value: valueText(result.value), stamp });
   }

@@ -88,6 +88,7 @@ export class StateClients {
     const askedAt = this.#auditor.tick();
     const proof = yield* this.#auditor.prove(STATE, key);
     if (isError(proof) || !("expiryMs" in proof)) return;
+    this.#auditor.tasks.work["state proofs"] += 1;
     const value = proof.value === null ? null : text(Uint8Array.fromBase64(proof.value));
     const isShown = (change: Change): boolean =>
       change.expires ? value === null || (change.value === value && proof.expiryMs > 0) : change.value === value;

@@ -1,7 +1,4 @@
-/**
- * In a fifth of the runs of every weather, a writer changes keys, and three watches must report exactly what the log
- * has.
- */
+/** A writer changes keys, and three watches must report exactly what the log has. */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../record/command-format.ts";
@@ -27,19 +24,26 @@ export class WatchClients {
   isClosing = false;
   readonly #scheduler: Scheduler;
   readonly #nodes: readonly SimNode[];
-  readonly #watchers: readonly SimWatcher[];
+  #watchers: readonly SimWatcher[] = [];
   /** Where clocks are set, a key may expire only after the run. */
   readonly #expiryChance: number;
   readonly #log: WatchedLog;
   #writeCount = 0;
 
-  constructor(seed: number, areClocksSet: boolean, scheduler: Scheduler, nodes: readonly SimNode[], log: WatchedLog) {
+  constructor(areClocksSet: boolean, scheduler: Scheduler, nodes: readonly SimNode[], log: WatchedLog) {
     this.#log = log;
     this.#scheduler = scheduler;
     this.#nodes = nodes;
     this.#expiryChance = areClocksSet ? 0 : 0.3;
-    this.#watchers = seed % 5 === 2 ? PREFIXES.map((prefix) => new SimWatcher(scheduler, prefix, this.violations)) : [];
-    if (this.#watchers.length > 0) this.#step();
+  }
+
+  get eventCount(): number {
+    return this.#watchers.reduce((sum, { eventCount }) => sum + eventCount, 0);
+  }
+
+  start(): void {
+    this.#watchers = PREFIXES.map((prefix) => new SimWatcher(this.#scheduler, prefix, this.violations));
+    this.#step();
   }
 
   /** Whether every watch has got all events. Call it when the cluster is at rest. */

@@ -15,6 +15,7 @@ import type { SimNode } from "../sim-node.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import { CommandSender } from "./calls.ts";
+import { changeHashes, verifyHashes } from "./indexed-hashes.ts";
 import { Queues } from "./queues.ts";
 import { type Survey, surveyPages } from "./replica-pages.ts";
 import { SharedCollections } from "./rounds.ts";
@@ -22,9 +23,10 @@ import { SharedCollections } from "./rounds.ts";
 /** divergence.ts changes a value in the spread bucket, and its repair replaces all pages while they are in use. */
 const [SPREAD, SINGLE] = ["9", "heap"];
 const BUCKETS = [SPREAD, SINGLE];
-const TEAMS = [0, 1];
-const PRODUCER_COUNT = 3;
+const ALONE = { teams: [0, 1], producerCount: 3, calmQueueCount: 8 };
+const CROWDED = { teams: [0], producerCount: 2, calmQueueCount: 1 };
 const SURVEY_MS = 300;
+const VERIFY_MS = 100;
 const COLLECTION_MS = 15_000;
 const LITTER_PADDING = "~".repeat(900);
 
@@ -54,13 +56,20 @@ export class CollectionClients {
     tasks.start([this.#setUp()]);
   }
 
+  /** Adds hashes with an index to the spread bucket. */
+  indexHashes(): void {
+    this.#tasks.start([changeHashes(this.#tasks, SPREAD)], this.#pace);
+    this.#tasks.start([verifyHashes(this.#tasks, SPREAD)], { ...this.#pace, delayMs: () => VERIFY_MS });
+  }
+
   *#setUp(): Task {
     for (let isOpen = false; !isOpen; ) {
       const result = yield (node, waiter) => node.buckets.create(SINGLE, { placement: "single" }, waiter, 0);
       isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
     }
-    const players = TEAMS.flatMap((team) => [false, false, true].map((isReader) => this.rounds.client(team, isReader)));
-    const producers = Array.from({ length: PRODUCER_COUNT }, () => this.#queues.producer());
+    const { teams, producerCount, calmQueueCount } = this.#tasks.isCrowded ? CROWDED : ALONE;
+    const players = teams.flatMap((team) => [false, false, true].map((isReader) => this.rounds.client(team, isReader)));
+    const producers = Array.from({ length: producerCount }, () => this.#queues.producer(calmQueueCount));
     const tasks = [...thenOnce(players, this.rounds.judge()), ...thenOnce(producers, this.#queues.judge())];
     this.#tasks.start([...tasks, this.#litter()], this.#pace);
     this.#tasks.start([this.#inspect()], { ...this.#pace, delayMs: () => SURVEY_MS });

@@ -19,8 +19,6 @@ import type { Command } from "./model.ts";
 const PATIENCE_MS = 5000;
 /** A task pauses after an error. */
 const PAUSE = errorResult("UNAVAILABLE", "the waiters need time");
-/** Each producer uses so many queues after the faults, where no election wakes their waiters. */
-const CALM_QUEUE_COUNT = 8;
 
 /** In these commands K is the key, E the element, N a number that rises, W the waiter, and T and M its timeout. */
 interface QueueType {
@@ -76,10 +74,11 @@ export class Queues {
     this.#isRunning = isRunning;
   }
 
-  *producer(): Task {
+  /** It uses `calmQueueCount` queues after the faults, where no election wakes their waiters. */
+  *producer(calmQueueCount: number): Task {
     const { random } = this.#tasks;
     const sender = new CommandSender(this.#tasks);
-    for (let left = CALM_QUEUE_COUNT; left > 0; left -= Number(this.#tasks.isClosing)) {
+    for (let left = calmQueueCount; left > 0; left -= Number(this.#tasks.isClosing)) {
       const [bucket, type, padding] = [
         random.pick(this.#buckets),
         random.pick(TYPES),
@@ -135,6 +134,7 @@ export class Queues {
       const ended = (result: Result): void => {
         if (waiter.result !== null) this.#tasks.violations.push(`${args.join(" ")} has ended twice`);
         waiter.result = result;
+        if (result.kind === "reply" && result.reply !== null) this.#tasks.work["blocking pops"] += 1;
       };
       if (call !== null) queue.waiters.push(waiter);
       call?.start({ blocked: () => undefined, ended });

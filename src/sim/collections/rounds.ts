@@ -123,6 +123,7 @@ export class SharedCollections {
     const output = yield* sender.send(bucket, input, padding, isScript);
     if (typeof output !== "string") calls.push({ input, calledAt, outcome: { output, returnedAt: ++this.#ticks } });
     else if (output === "unknown" && !MODEL.isRead(input)) calls.push({ input, calledAt, outcome: null });
+    if (typeof output !== "string" && !this.#tasks.isClosing) this.#tasks.work["collection calls"] += 1;
     return typeof output !== "string";
   }
 

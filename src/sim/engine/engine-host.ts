@@ -19,7 +19,7 @@ import { SimDisk, SimulatedCrash } from "../world/sim-disk.ts";
 import type { Survival } from "../world/sim-inode.ts";
 import type { Trace } from "../world/trace.ts";
 import type { Disk } from "../../env/disk.ts";
-import { diskOfRun } from "../world/sim-encryption.ts";
+import { encrypted, isEncryptedSeed } from "../world/sim-encryption.ts";
 
 export const DIRECTORY = "/shard-0000";
 const CAPACITY_BYTES = 1 << 28;
@@ -79,7 +79,7 @@ export class EngineHost {
     const sync = random.chance(0.8) ? { scheduler, delayMs } : null;
     const seed = random.u32();
     this.disk = new SimDisk(seed, { capacityBytes: CAPACITY_BYTES, sync, copiesOnWrite: seed % 3 === 0 });
-    this.#files = diskOfRun(this.disk, scheduler.seed);
+    this.#files = isEncryptedSeed(scheduler.seed) ? encrypted(this.disk, scheduler.seed) : this.disk;
     const tableIo = random.chance(READING_DIRECTLY) ? "direct" : "mmap";
     this.#options = { ...shape, tree: { ...shape.tree, tableIo } };
   }

@@ -11,13 +11,15 @@ import { Calendar, DAY_MS } from "./calendar.ts";
 import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
 import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
-import { isStruck, type Scenario, SCENARIOS } from "./scenario.ts";
+import { isStruck, type Scenario, type Terms } from "./scenario.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Turnover } from "./turnover.ts";
 
 const EMPTYING_LOST_CHANCE = 0.1;
 /** About the time to give a bucket a new id and to fence the old one. */
 const EMPTYING_MS: Range = { min: 1, max: 15 };
+/** Long enough for some reads, and mostly shorter than an election. */
+const UNFINISHED_MS: Range = { min: 20, max: 50 };
 
 const DOWN_MS: Range = { min: 20, max: 600 };
 /** Longer than the fencing of an emptied bucket: the node does not know the name's new id but serves clients. */
@@ -58,6 +60,7 @@ export class Nemesis {
   /** Draws the consequences of faults, and the time between them. */
   readonly #random: Random;
   readonly #scenario: Scenario;
+  readonly #terms: Terms;
   readonly #turnover: Turnover;
   #spoiled: SimNode | null = null;
   /** Only the local shard of that node is damaged. The node stays, because the other owners must restore it. */
@@ -65,10 +68,11 @@ export class Nemesis {
   /** True when there are no more faults. */
   isOver = false;
 
-  constructor(seed: number, stage: Stage, scenario: Scenario, recruit: (name: string) => SimNode) {
+  constructor(seed: number, stage: Stage, scenario: Scenario, terms: Terms, recruit: (name: string) => SimNode) {
     this.#stage = stage;
     this.#random = chanceOf(seed, 0);
     this.#scenario = scenario;
+    this.#terms = terms;
     this.calendar = new Calendar(stage);
     this.#turnover = new Turnover(stage, (name) => {
       const node = this.#watched(recruit(name));
@@ -76,7 +80,7 @@ export class Nemesis {
       return node;
     });
     for (const node of stage.nodes) this.#watched(node);
-    if (isStruck(scenario)) this.#strikeLater(SCENARIOS[scenario].calmMs);
+    if (isStruck(scenario)) this.#strikeLater(terms.calmMs);
   }
 
   /**
@@ -94,6 +98,14 @@ export class Nemesis {
     this.#stage.scheduler.schedule(drawn(random, EMPTYING_MS), null, () => {
       if (!this.isOver && node.process === process) this.#kill(node, random);
     });
+  }
+
+  /** Call this when the running node has acknowledged a commit. It stops before it tells the other shards. */
+  acknowledged(): void {
+    const { scheduler, misfortunes, nodes } = this.#stage;
+    const random = this.isOver ? undefined : misfortunes.next()?.random;
+    if (random !== undefined)
+      nodes.find((one) => one.process === scheduler.running)?.pause(drawn(random, UNFINISHED_MS));
   }
 
   /** Repairs everything and starts all undamaged nodes. Paused nodes continue by themselves soon. */
@@ -139,7 +151,7 @@ export class Nemesis {
   }
 
   #strikeLater(calmMs = 0): void {
-    this.#stage.scheduler.schedule(calmMs + drawn(this.#random, SCENARIOS[this.#scenario].betweenMs), null, () => {
+    this.#stage.scheduler.schedule(calmMs + drawn(this.#random, this.#terms.betweenMs), null, () => {
       if (this.isOver) return;
       const misfortune = this.#stage.misfortunes.next();
       if (misfortune !== null) this.#strike(misfortune.number, misfortune.random);

@@ -7,11 +7,13 @@ import type { Random } from "../../core/random.ts";
 import { FrameReader, FrameType } from "../../wire/peer-frame-format.ts";
 import type { Range } from "../world/scheduler.ts";
 import type { ClientOptions } from "../clients/sim-client.ts";
+import { isEncryptedSeed } from "../world/sim-encryption.ts";
 import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
-export type Scenario = "ordinary" | Exclude<Weather, "mixed" | "proofs" | "indexes" | "scripts" | "collections">;
+type Borrowing = "mixed" | "proofs" | "indexes" | "scripts" | "collections" | "everything";
+export type Scenario = "ordinary" | Exclude<Weather, Borrowing>;
 
 /** Shares of the runs in mixed weather. */
 const SHARES: readonly (readonly [number, Scenario])[] = [
@@ -44,6 +46,27 @@ const SCRIPT_SHARES: typeof SHARES = [[0.5, "leases"], [0.3, "transfers"], ...SH
 
 /** The weather `collections` has more runs with three shards, and with repairs. */
 const COLLECTION_SHARES: typeof SHARES = [[0.5, "transfers"], [0.4, "rot"], [0.1, "divergence"], ...SHARES];
+
+/** The weather `everything` leaves out the scenarios that need a special cluster, or a long end. */
+const EVERYTHING_SHARES: typeof SHARES = [
+  [0.3, "transfers"],
+  [0.15, "members"],
+  [0.15, "moves"],
+  [0.15, "quorum"],
+  [0.15, "rot"],
+  [0.05, "divergence"],
+  [0.05, "leases"],
+];
+
+/** The weathers that take the faults of others. */
+const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
+  mixed: SHARES,
+  proofs: PROOF_SHARES,
+  indexes: INDEX_SHARES,
+  scripts: SCRIPT_SHARES,
+  collections: COLLECTION_SHARES,
+  everything: EVERYTHING_SHARES,
+};
 
 const PADDING_BYTES = 6000;
 /** Chance that a client opens sessions. */
@@ -125,10 +148,25 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
 
 /** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
 export function scenarioOf(weather: Weather, random: Random): Scenario {
-  if (weather === "scripts") return random.weighted(SCRIPT_SHARES);
-  if (weather === "collections") return random.weighted(COLLECTION_SHARES);
-  const scenario = random.weighted(weather === "proofs" ? PROOF_SHARES : weather === "indexes" ? INDEX_SHARES : SHARES);
-  return weather === "mixed" || weather === "proofs" || weather === "indexes" ? scenario : weather;
+  if (weather in SHARES_OF) return random.weighted(SHARES_OF[weather as Borrowing]);
+  random.weighted(SHARES);
+  return weather as Scenario;
+}
+
+export type Terms = Readonly<typeof ORDINARY>;
+
+/** So many clients make a simulated second expensive. Most of them have their buckets before the first fault. */
+const SHORT_AND_DENSE = {
+  nodeCounts: [3, 3, 3, 3, 3, 3, 4, 5],
+  thinkMsMax: 80,
+  troubledMs: 2000,
+  calmMs: 300,
+  betweenMs: { min: 30, max: 400 },
+  timings: { heartbeatMs: 30, electionMs: 90, requestTimeoutMs: 600 },
+};
+
+export function termsOf(weather: Weather, scenario: Scenario): Terms {
+  return { ...SCENARIOS[scenario], ...(weather === "everything" && SHORT_AND_DENSE) };
 }
 
 /** Whether faults occur at random times. Otherwise they follow from other events. */
@@ -151,12 +189,6 @@ export function areClocksSet(scenario: Scenario): boolean {
   return scenario === "clocks" || scenario === "quorum" || scenario === "moves";
 }
 
-/** The other weathers have a few clients of quorum buckets in every 29th run. */
-export function quorumClientCountOf(seed: number, scenario: Scenario): number {
-  if (scenario === "quorum" || scenario === "moves") return 6;
-  return seed % 29 === 0 ? 2 : 0;
-}
-
 /** Moves are slow enough for other faults to meet them, and some runs have little or no room for hints. */
 function quorumShapeOf(random: Random): Pick<SimClusterShape, "quorumLimits" | "rackCount"> {
   const quorumLimits = {
@@ -168,15 +200,20 @@ function quorumShapeOf(random: Random): Pick<SimClusterShape, "quorumLimits" | "
   return { quorumLimits, rackCount: random.pick([1, 1, 2, 3]) };
 }
 
-export function shapeOf(random: Random, scenario: Scenario, hasQuorumBuckets: boolean): SimClusterShape {
-  const counts = SCENARIOS[scenario].nodeCounts;
+export function shapeOf(
+  random: Random,
+  scenario: Scenario,
+  hasQuorumBuckets: boolean,
+  terms: Terms = SCENARIOS[scenario],
+): SimClusterShape {
+  const counts = terms.nodeCounts;
   const nodeCount = counts.length === 1 ? counts[0]! : random.pick(counts);
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
     shardCount: isHunted(scenario) ? 1 : scenario === "transfers" || scenario === "expiries" ? 3 : random.between(1, 2),
     replicationFactor: hasTurnover(scenario) ? PLACED_REPLICAS : nodeCount,
     hasExactClocks: scenario === "expiries",
-    ...SCENARIOS[scenario].timings,
+    ...terms.timings,
     ...(hasQuorumBuckets ? quorumShapeOf(random) : {}),
   };
 }
@@ -188,10 +225,16 @@ export function shapeInWeather(
   scenario: Scenario,
   seed: number,
 ): SimClusterShape {
-  if (weather === "scripts") return { ...shape, hasExactClocks: true };
-  if (weather !== "collections") return shape;
+  const isEverything = weather === "everything";
+  const hasCollections = isEverything || weather === "collections";
   const isRepaired = scenario === "rot" || scenario === "divergence";
-  return { ...shape, ...(seed % 2 === 0 && { hasExactClocks: true }), ...(isRepaired && { logRetainBytes: 1 << 24 }) };
+  return {
+    ...shape,
+    isEncrypted: isEverything || isEncryptedSeed(seed),
+    ...(isEverything && { shardCount: shape.memberNames.length > 3 ? 2 : Math.max(2, shape.shardCount) }),
+    ...((weather === "scripts" || (hasCollections && seed % 2 === 0)) && { hasExactClocks: true }),
+    ...(hasCollections && isRepaired && { logRetainBytes: 1 << 24 }),
+  };
 }
 
 /** A vote may be requested in one election timeout and arrive in the next. */
@@ -237,20 +280,9 @@ function isRaftOnly(chunk: Uint8Array): boolean {
   return isRaft;
 }
 
-/** The bank is open in a third of the runs of every weather. */
-export function tellerCountOf(seed: number, scenario: Scenario): number {
-  if (scenario === "transfers") return 8;
-  return seed % 3 === 0 ? 4 : 0;
-}
-
-/** A ledger and a state bucket are used in every eleventh run of every weather. */
-export function hasProofs(seed: number, weather: Weather): boolean {
-  return weather === "proofs" || seed % 11 === 0;
-}
-
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
-  return ["proofs", "quorum", "moves", "indexes", "scripts", "collections"].includes(weather)
+  return ["proofs", "quorum", "moves", "indexes", "scripts", "collections", "everything"].includes(weather)
     ? 1
     : random.between(3, 6);
 }
@@ -279,13 +311,13 @@ export function workloadOf(random: Random, scenario: Scenario, shardCount: numbe
   };
 }
 
-export function clientOf(random: Random, scenario: Scenario): ClientOptions {
+export function clientOf(random: Random, scenario: Scenario, terms: Terms = SCENARIOS[scenario]): ClientOptions {
   const isCrowded = scenario === "renewals";
   const isPipelining = isCrowded || random.chance(0.4);
   return {
     depthMax: isPipelining ? random.between(2, 8) : 1,
-    thinkMs: { min: 0, max: SCENARIOS[scenario].thinkMsMax * (isPipelining ? 2 : 1) },
-    giveUpMs: SCENARIOS[scenario].giveUpMs,
+    thinkMs: { min: 0, max: terms.thinkMsMax * (isPipelining ? 2 : 1) },
+    giveUpMs: terms.giveUpMs,
     leaderChance: isHunted(scenario) ? 0.8 : scenario === "leases" ? 0.5 : 0.2,
     leaseChance: scenario === "leases" ? 0.4 : 0,
     sessionTtlMs: random.chance(SESSION_CHANCE) ? sessionTtlOf(random) : 0,

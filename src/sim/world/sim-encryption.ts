@@ -6,9 +6,12 @@ import { newDataKey } from "../../env/encryption/keyring-format.ts";
 
 const FIRST_ENCRYPTED_SEED = 4_000_000_000;
 
+export function isEncryptedSeed(runSeed: number): boolean {
+  return runSeed >= FIRST_ENCRYPTED_SEED;
+}
+
 /** The disk that the production code gets. Faults hit the stored bytes below it. */
-export function diskOfRun(disk: Disk, runSeed: number, keySeed = runSeed): Disk {
-  if (runSeed < FIRST_ENCRYPTED_SEED) return disk;
+export function encrypted(disk: Disk, keySeed: number): Disk {
   const random = new Random(keySeed);
   const bytes = (length: number) => Uint8Array.from({ length }, () => random.below(256));
   return withDataKey(disk, newDataKey(bytes), bytes);

@@ -11,6 +11,16 @@ setDefaultTimeout(300_000);
 
 const SEEDS_MAX = 200;
 
+const FOUND_IN_EVERYTHING = [
+  "an index keeps an entry after an overwrite",
+  "a head is issued without a majority",
+  "a read repairs with the older value",
+];
+
+test.each(FOUND_IN_EVERYTHING)("the weather `everything` finds: %s", async (bug) => {
+  expect((await runPlanted(bug, "everything")).caught).not.toBeNull();
+});
+
 for (const [bug, { seedCount }] of Object.entries(PLANTED_BUGS)) {
   if (seedCount > SEEDS_MAX) continue;
   test(`the simulator finds: ${bug}`, async () => {

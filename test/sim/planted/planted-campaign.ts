@@ -9,15 +9,15 @@ export interface PlantedOutcome {
   readonly simulatedSeconds: number;
 }
 
-/** Rejects unless every change of the mistake was planted once. */
-export async function runPlanted(bug: string): Promise<PlantedOutcome> {
+/** Rejects unless every change of the mistake was planted once. `otherWeather` replaces its own. */
+export async function runPlanted(bug: string, otherWeather?: string): Promise<PlantedOutcome> {
   const planted = PLANTED_BUGS[bug];
   if (planted === undefined) throw new Error(`no mistake is called ${bug}`);
   const { changes, seedCount, weather } = planted;
-  const script = [join(import.meta.dir, "campaign-until-caught.ts"), String(seedCount), weather];
+  const script = [join(import.meta.dir, "campaign-until-caught.ts"), String(seedCount), otherWeather ?? weather];
   const child = Bun.spawn([process.execPath, "--preload", join(import.meta.dir, "plant-bug.ts"), ...script], {
     cwd: ROOT,
-    env: { ...process.env, PLANTED_BUG: bug },
+    env: { ...process.env, PLANTED_BUG: bug, BUN_JSC_useWasmFastMemory: "0" },
     stdout: "pipe",
     stderr: "pipe",
   });

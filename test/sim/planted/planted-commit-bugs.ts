@@ -81,9 +81,8 @@ export const PLANTED_COMMIT_BUGS = {
     "words.ends[at]!, id) | 0",
     "words.ends[at]!, 0) | 0",
   ),
-  "a follower reads a locked key": bug(
-    "cluster/group/group-state",
-    "this.locks.any && this.locks.blocksRead(bucket, key, 0)",
-    "false",
-  ),
+  "a follower reads a locked key": {
+    ...bug("cluster/group/group-state", "this.locks.any && this.locks.blocksRead(bucket, key, 0)", "false"),
+    seedCount: 20,
+  },
 };
