@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { connect, type Database, text } from "../../src/client.ts";
 import { TestCluster } from "../process/test-cluster.ts";
-import { tool } from "./ports.ts";
+import { patientTool, tool } from "./ports.ts";
 import { PATIENCE_MS, type Run } from "./run.ts";
 import { ACCOUNTS, sumOf } from "./workloads/bank.ts";
 import { EXPIRING_PREFIX } from "./workloads/expiry.ts";
@@ -11,7 +11,8 @@ import { EXPIRING_PREFIX } from "./workloads/expiry.ts";
 async function withRestored(run: Run, compare: (copy: Database) => Promise<void>): Promise<void> {
   const location = [join(run.directory, "backups"), "--key-file", join(run.directory, "master.key")];
   const patience = ["--give-up-after", `${PATIENCE_MS / 1000}s`];
-  await tool("backup", ...location, ...patience, "--keep", "2", "--target", run.cluster.targets);
+  // A backup begins with a write to every shard.
+  await patientTool(run, /DISKFULL|disk is full/, "backup", ...location, ...patience, "--keep", "2");
   const node = await TestCluster.start({ nodes: 1, shards: 2, workers: 0 });
   try {
     await tool("restore", ...location, ...patience, "--target", node.targets);

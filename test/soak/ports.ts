@@ -124,3 +124,12 @@ export async function tool(...args: string[]): Promise<string> {
   if (code !== 0) throw new Error(`envelopedb ${args.join(" ")} exited with ${code}:\n${out}${err}`);
   return out;
 }
+
+/** Runs a subcommand against the cluster, again and again while it fails with a message that `mayPass`. */
+export async function patientTool(run: Run, mayPass: RegExp, ...args: string[]): Promise<void> {
+  await run.insist(args.join(" "), () =>
+    tool(...args, "--target", run.cluster.targets).catch((cause: Error) => {
+      throw mayPass.test(cause.message) ? new Refusal("TRYAGAIN", cause.message) : cause;
+    }),
+  );
+}

@@ -1,5 +1,5 @@
 /** What the nodes use over time, from /proc and their directories, and the rule that says whether it is flat. */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 export interface Usage {
@@ -7,6 +7,8 @@ export interface Usage {
   /** Anonymous resident memory. It leaves out the program, mapped files and the small disks. */
   readonly memoryMib: number;
   readonly descriptors: number;
+  /** Without one for each open file of the directory, because those follow the amount of data. */
+  readonly otherDescriptors: number;
   readonly files: number;
   readonly diskMib: number;
 }
@@ -15,7 +17,7 @@ const MIB = 1024 * 1024;
 /** In a shorter run, the runtime is still compiling and the caches are still filling in the second half. */
 export const JUDGED_SECONDS_MIN = 600;
 const GROWTH_SHARE_MAX = 0.1;
-/** A node has few descriptors, and each connection and table is one. */
+/** A node has few descriptors, and each connection is one. */
 const GROWTH_ALWAYS_ALLOWED = 8;
 
 export const RULE =
@@ -28,16 +30,29 @@ export function usageOf(pid: number, directory: string, seconds: number): Usage 
     const memory = /RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
     if (memory === null) return null;
     const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-    const blocks = files.map(({ parentPath, name }) => statSync(join(parentPath, name), { throwIfNoEntry: false }));
+    const paths = new Set(files.map(({ parentPath, name }) => join(parentPath, name)));
+    const blocks = [...paths].map((path) => statSync(path, { throwIfNoEntry: false }));
+    const opened = readdirSync(`/proc/${pid}/fd`).flatMap((fd) => targetOf(`/proc/${pid}/fd/${fd}`));
     return {
       seconds,
       memoryMib: Number(memory[1]) / 1024,
-      descriptors: readdirSync(`/proc/${pid}/fd`).length,
+      descriptors: opened.length,
+      otherDescriptors: opened.length - paths.intersection(new Set(opened)).size,
       files: files.length,
       diskMib: blocks.reduce((sum, stat) => sum + (stat?.blocks ?? 0) * 512, 0) / MIB,
     };
   } catch (cause) {
     if (["ENOENT", "ESRCH", "EACCES"].includes((cause as NodeJS.ErrnoException).code ?? "")) return null;
+    throw cause;
+  }
+}
+
+/** Nothing if the descriptor has been closed meanwhile. */
+function targetOf(link: string): string[] {
+  try {
+    return [readlinkSync(link)];
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw cause;
   }
 }
@@ -50,7 +65,7 @@ export function describeUsage(usage: Usage | null): string {
 }
 
 /** Medians ignore the saw teeth of the garbage collector and the peaks of faults. */
-export function growthOf(samples: readonly Usage[], figure: "memoryMib" | "descriptors") {
+export function growthOf(samples: readonly Usage[], figure: "memoryMib" | "otherDescriptors") {
   const endSeconds = samples.at(-1)!.seconds;
   const [before, after] = [2, 3].map((quarter) => {
     const within = samples.filter(({ seconds }) => Math.min(3, Math.floor((4 * seconds) / endSeconds)) === quarter);

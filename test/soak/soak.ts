@@ -7,7 +7,7 @@ import { MIB, SmallDisk, whyNoSmallDisk } from "../process/faults/small-disk.ts"
 import { TestCluster } from "../process/test-cluster.ts";
 import { backUpAtRest, backUpUnderLoad } from "./backups.ts";
 import { injectFaults, STEADY } from "./faults.ts";
-import { tool } from "./ports.ts";
+import { patientTool, tool } from "./ports.ts";
 import { describeUsage, growthOf, JUDGED_SECONDS_MIN, RULE, type Usage, usageOf } from "./resources.ts";
 import { Run } from "./run.ts";
 import { BUCKET_NAMES, upgradeUnderLoad } from "./upgrade.ts";
@@ -37,7 +37,7 @@ const SAMPLE_MS = 2_000;
 const USAGE_LINES = 30;
 const BACKUP_SECONDS = 180;
 /** The errors that a node may log while its disk is full. */
-const OF_FULL_DISK = /DISKFULL|ENOSPC|no space left/i;
+const OF_FULL_DISK = /DISKFULL|ENOSPC|no space left|no room|disk is full/i;
 
 /** Returns the broken promises. If there are any, the data and the logs are kept. */
 export async function soak(options: SoakOptions): Promise<readonly string[]> {
@@ -136,8 +136,8 @@ async function play(
 
   run.say("the last checks");
   await Promise.all(workloads.map((workload) => run.guard("a last check", () => workload.finish())));
-  await tool("cluster", "repair", "--target", cluster.targets);
-  await tool("cluster", "check", "--target", cluster.targets);
+  // The exit code 4 says that a member was behind.
+  for (const action of ["repair", "check"]) await patientTool(run, /exited with 4/, "cluster", action);
   await backUpAtRest(run, BUCKET_NAMES);
   await Promise.all(NODES.map((node) => cluster.end(node, "SIGTERM")));
   await Promise.all(NODES.map((node) => tool("verify", cluster.dataOf(node), ...key)));
@@ -154,9 +154,13 @@ function report(run: Run, faultCounts: ReadonlyMap<string, number>, samples: rea
   print(
     isJudged ? RULE : `Memory and descriptors are judged only in runs of ${JUDGED_SECONDS_MIN / 60} minutes or more.`,
   );
-  for (const figure of ["memoryMib", "descriptors"] as const) {
+  const figures = [
+    ["memoryMib", "MiB of memory"],
+    ["otherDescriptors", "descriptors beside its data files"],
+  ] as const;
+  for (const [figure, title] of figures) {
     const { before, after, isFlat } = growthOf(samples, figure);
-    const line = `${figure} of n${STEADY + 1}: ${before.toFixed(0)} in the third quarter, ${after.toFixed(0)} in the last`;
+    const line = `n${STEADY + 1} has ${before.toFixed(0)} ${title} in the third quarter, and ${after.toFixed(0)} in the last`;
     print(isJudged && isFlat ? `${line}: flat` : line);
     run.check(isFlat || !isJudged, `${line}: not flat`);
   }

@@ -2,8 +2,9 @@
  * Tellers move money between accounts in every kind of transaction, and the sum never changes. Each transfer also counts
  * itself, so a lost one, a repeated one and a refused one that took effect all show.
  */
+import { HistoryGoneError } from "../../../src/client.ts";
 import { Resp, rest } from "../ports.ts";
-import type { Run, Step, Workload } from "../run.ts";
+import { Refusal, type Run, type Step, type Workload } from "../run.ts";
 
 /** With fewer, MULTI and scripts, which wait for no lock, starve the interactive teller on a slow machine. */
 export const ACCOUNTS = Array.from({ length: 40 }, (_, i) => `account:${i}`);
@@ -66,10 +67,20 @@ export function bank(run: Run, bucket: string): Workload {
 
   const byMget = async () => (await reader.ask("MGET", ...ACCOUNTS)) as unknown[];
   const byTransaction = () => db.transaction((transaction) => transaction.bucket(bucket).getMany(ACCOUNTS));
+  const bySnapshot = async () => {
+    await using snapshot = await db.snapshot();
+    return await snapshot
+      .bucket(bucket)
+      .getMany(ACCOUNTS)
+      .catch((cause: Error) => {
+        // A snapshot may end when a replica that was restarted becomes the leader.
+        throw cause instanceof HistoryGoneError ? new Refusal("TRYAGAIN", cause.message) : cause;
+      });
+  };
   const judgeSum = (balances: readonly unknown[]): void =>
     run.check(sumOf(balances) === 0, `${bucket} bank: the balances ${balances} have the sum ${sumOf(balances)}, not 0`);
   const audit: Step = async () => {
-    const outcome = await run.attempt(`${bucket} bank/audit`, random.chance(0.7) ? byMget : byTransaction);
+    const outcome = await run.attempt(`${bucket} bank/audit`, random.pick([byMget, byTransaction, bySnapshot]));
     if (outcome.fate === "done") judgeSum(outcome.value);
     return outcome.fate === "done";
   };

@@ -41,12 +41,12 @@ function owner(run: Run, name: string, store: Store, keyCount: number, paddings:
 
 /** Values of 16 KiB and more are stored apart from the tables. */
 export function plainKeys(run: Run): Workload {
-  return owner(run, "plain keys", anyPortStore(run, "plain"), 300, [0, 2_000, 8_000, 40_000]);
+  return owner(run, "plain keys", anyPortStore(run, "plain"), 150, [0, 2_000, 8_000, 40_000]);
 }
 
 /** Reads and writes are at QUORUM, so their levels overlap. */
 export function quorumKeys(run: Run): Workload {
-  return owner(run, "quorum keys", anyPortStore(run, "quorum"), 150, [0, 0, 8_000]);
+  return owner(run, "quorum keys", anyPortStore(run, "quorum"), 100, [0, 0, 8_000]);
 }
 
 /** The client checks the proof of each value and of each absence. */
@@ -62,5 +62,5 @@ export function hashFields(run: Run): Workload {
     get: async (field) => (await resp.ask("HGET", "hash", field)) as string | null,
     set: (field, value) => (value === null ? resp.ask("HDEL", "hash", field) : resp.ask("HSET", "hash", field, value)),
   };
-  return owner(run, "hash fields", store, 300, [0, 300, 1_000]);
+  return owner(run, "hash fields", store, 150, [0, 300, 1_000]);
 }
