@@ -33,7 +33,8 @@ for (const node of nodes.cluster.nodes) {
   const { ms, bytes } = await firstView(page, await originOf(node));
   const begunMs = performance.now();
   await page.getByRole("link", { name: "Keys", exact: true }).click();
-  await page.getByText("key:{0}:0").waitFor();
+  for (const name of [/^key:/, /^\{0\}:/]) await page.getByRole("button", { name }).click();
+  await page.getByTitle("key:{0}:0").waitFor();
   printView(`n${node + 1}`, ms, bytes / 1000, performance.now() - begunMs);
 }
 

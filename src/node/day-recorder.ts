@@ -7,8 +7,9 @@ import { addLatencies, NO_LATENCIES } from "../core/reports/histogram.ts";
 import { type DayFigures, type DayReport, type Latencies, MINUTE_MS } from "../core/reports/node-figures.ts";
 import type { Timer } from "../env/clock.ts";
 import { readInBackground, writeInBackground } from "../env/disk/background-file.ts";
+import { modeOfNewFile } from "../env/disk/private-files.ts";
 import type { Environment } from "../env/environment.ts";
-import { nullIfMissing, reasonOf } from "../env/system-error.ts";
+import { nullIfMissing, nullOn, reasonOf } from "../env/system-error.ts";
 import { perSecond, quantileMs, sumOf } from "../overview/latencies.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
@@ -44,6 +45,7 @@ export function readingOf({ node, shards }: NodeCore, port: ClientPort): Reading
 export class DayRecorder {
   readonly #environment: Pick<Environment, "clock" | "log">;
   readonly #path: string;
+  readonly #mode: number;
   readonly #read: () => Reading;
   #ring = new Uint8Array(DAY_BYTES);
   #timer: Timer | null = null;
@@ -55,6 +57,7 @@ export class DayRecorder {
   constructor(environment: Pick<Environment, "clock" | "log">, directory: string, read: () => Reading) {
     this.#environment = environment;
     this.#path = `${directory}/${DAY_FILE}`;
+    this.#mode = nullOn("any", () => modeOfNewFile(directory)) ?? 0o600;
     this.#read = read;
     this.#begin(async () => {
       const stored = new Uint8Array(DAY_BYTES);
@@ -90,7 +93,7 @@ export class DayRecorder {
       const figures = figuresBetween(before, now, (clock.monotonicMs() - beganMs) / 1000);
       const record = putMinute(this.#ring, Math.max(0, lastMinuteAt(clock.wallMs())), figures);
       this.#report = null;
-      this.#begin(() => writeInBackground(this.#path, record, record.byteOffset));
+      this.#begin(() => writeInBackground(this.#path, record, record.byteOffset, this.#mode));
       this.#awaitMinute(now);
     });
   }

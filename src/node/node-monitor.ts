@@ -6,6 +6,7 @@ import { assert } from "../core/assert.ts";
 import { decodeDay } from "../core/reports/day-format.ts";
 import type { ClusterReport, Reports } from "../core/reports/node-figures.ts";
 import type { Timer } from "../env/clock.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { postJson } from "../env/network/post-json.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import { SpanExport } from "../server/monitor/span-export.ts";
@@ -52,7 +53,8 @@ export class NodeMonitor implements NodeReports {
       core.node.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;
       core.node.quorum.limits = settings;
     });
-    if (!core.isEmbedded)
+    // The node of the warm-up has its files in memory.
+    if (!core.isEmbedded && !(core.environment.disk instanceof MemoryDisk))
       this.#day = new DayRecorder(core.environment, core.settings.data, () => readingOf(core, port));
     this.#sources = {
       figures: () => ownFigures(core, port, state()),

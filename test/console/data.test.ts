@@ -16,7 +16,7 @@ test(`the pages of a level have each key or group once, and skip large groups (s
       ...Array.from({ length: 1500 }, some),
       ...Array.from({ length: 5000 }, (_, i) => `big:${i % 20}:${i}`),
     ];
-    const keys = [...new Set(names)].filter((key) => key.startsWith(prefix)).sort();
+    const keys = [...new Set([...names, "big;", "big:1;"])].filter((key) => key.startsWith(prefix)).sort();
     const groups = Map.groupBy(keys, (key) => key.slice(0, key.indexOf(":", prefix.length) + 1 || undefined));
     let readCount = 0;
     const scan = async (start: Uint8Array, limit: number) => {

@@ -52,7 +52,8 @@ test("minutes survive without a stop, a pause stays a gap, and old minutes give 
   const third = await started(1558 + 1560, first.directory);
   await third.run(2);
   expect(third.minutes()).toEqual([1560, 1600, 3118, 3119]);
-  expect([statSync(first.file).size, first.warnings]).toEqual([DAY_BYTES, []]);
+  const { size, mode } = statSync(first.file);
+  expect([size, mode & 0o777, first.warnings]).toEqual([DAY_BYTES, 0o600, []]);
 });
 
 test("jumps of the clock distort no rate and leave no minute in the future", async () => {

@@ -4,16 +4,19 @@
  */
 import { constants, open } from "node:fs/promises";
 
-const MODE = 0o600;
-
 /** Fills `into` from the start of the file, as far as the file reaches. Rejects with the error of the system. */
 export async function readInBackground(path: string, into: Uint8Array): Promise<void> {
   await using file = await open(path, "r");
   await file.read(into, 0, into.length, 0);
 }
 
-/** Creates the file if it is missing. Rejects with the error of the system. */
-export async function writeInBackground(path: string, bytes: Uint8Array, position: number): Promise<void> {
-  await using file = await open(path, constants.O_WRONLY | constants.O_CREAT, MODE);
+/** Creates the file with this mode if it is missing. Rejects with the error of the system. */
+export async function writeInBackground(
+  path: string,
+  bytes: Uint8Array,
+  position: number,
+  mode: number,
+): Promise<void> {
+  await using file = await open(path, constants.O_WRONLY | constants.O_CREAT, mode);
   await file.write(bytes, 0, bytes.length, position);
 }

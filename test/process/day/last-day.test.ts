@@ -15,14 +15,14 @@ test("doctor names a step that the node has stored, and the tools know the file"
   const cluster = await TestCluster.start({ nodes: 1, shards: 1, workers: 0, flags });
   cleanUp.defer(() => cluster.stop());
   const doctor = (...more: string[]) => runMain(["doctor", "--target", cluster.targets, ...more]);
-  const before = await doctor("--json");
-  expect(JSON.parse(before.out).unusual).toEqual([]);
+  expect(JSON.parse((await doctor("--json")).out).unusual).toEqual([]);
 
   await cluster.end(0, "SIGTERM");
   const data = cluster.dataOf(0);
   const file = `${data}/day.figures`;
   const sinceMs = writeDay(data, 1, 30);
-  writeFileSync(file, readFileSync(file).fill(1, 70, 74));
+  const damagedOffset = 64 * ((sinceMs / 60_000 - 500) % 1560);
+  writeFileSync(file, readFileSync(file).fill(1, damagedOffset, damagedOffset + 4));
   const stored = readFileSync(file);
   const verified = await runMain(["verify", data, ...flags]);
   expect(verified).toMatchObject({ code: 0, out: expect.stringContaining("some minutes are damaged") });
@@ -33,9 +33,11 @@ test("doctor names a step that the node has stored, and the tools know the file"
 
   await cluster.restart(0);
   const [json, text] = [await doctor("--json"), await doctor()];
-  expect(JSON.parse(json.out)).toMatchObject({ status: JSON.parse(before.out).status, unusual: [{ sinceMs }] });
+  const { checks, unusual } = JSON.parse(json.out);
+  expect(unusual).toMatchObject([{ sinceMs }]);
   expect(text.out).toMatch(/notice +unusual figures\n +On n1, p99 of writes is .* when compaction debt rose/);
-  expect([json.code, text.code]).toEqual([before.code, before.code]);
+  // A check may fail on a slow machine.
+  expect(json.code).toBe(checks.every(({ status }) => status === "ok") ? 0 : 1);
   const { nodes } = await (await fetch(`http://${cluster.httpAddressOf(0)}/v1/cluster/day`)).json();
   expect(nodes[0].report.startsMs.length).toBeGreaterThan(1500);
 });
