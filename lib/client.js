@@ -6859,9 +6859,11 @@ class KeyCalls {
       byteCount += bytesOf(operation);
     const { bucket, isQuorum } = this;
     const level = this.#levelOf(options);
+    const kind = isAtomic || first.type === "put" ? "write" : "read";
     const call = {
-      kind: isAtomic || first.type === "put" ? "write" : "read",
+      kind,
       isQuorum,
+      ...kind === "read" && !isQuorum && { failsAsWhole: true },
       byteCount,
       leader: () => this.leaderOf(first.key),
       request: (deadlineMs, once) => {
