@@ -1,5 +1,5 @@
 /** One soak from start to end: the cluster, the upgrade, the load under faults, the last checks and the report. */
-import { appendFileSync, cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../src/client.ts";
@@ -83,11 +83,17 @@ export async function soak(options: SoakOptions): Promise<readonly string[]> {
     await running.guard("the soak", () => play(running, disks, options, key));
     await running.stopClients();
     return running.violations;
+  } catch (cause) {
+    print(`The soak could not run: ${cause}`);
+    run?.check(false, String(cause));
+    return [String(cause)];
   } finally {
     await Promise.all(NODES.filter((node) => cluster.pid(node) !== 0).map((node) => cluster.kill(node)));
     if (run?.hasFailed === false) rmSync(directory, { recursive: true });
     else {
-      for (const node of NODES) cpSync(cluster.dataOf(node), join(directory, `n${node + 1}`), { recursive: true });
+      for (const node of NODES.filter((one) => existsSync(cluster.dataOf(one)))) {
+        cpSync(cluster.dataOf(node), join(directory, `n${node + 1}`), { recursive: true });
+      }
       print(`FAILED with seed ${options.seed}. The data, its key and the logs are in ${directory}`);
     }
     await cluster.stop();
