@@ -20,7 +20,7 @@ export class BenchMemtable {
 
   constructor(keyCount: number) {
     const arena = new SharedArrayBuffer(Math.ceil((keyCount * ARENA_BYTES_PER_KEY) / MIB) * MIB);
-    this.writer = new MemtableWriter(arena, "reuse");
+    this.writer = new MemtableWriter(arena);
     this.reader = new MemtableReader(arena);
   }
 

@@ -9,6 +9,7 @@ import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
 import { compareUserKeys, type VersionCursor, VersionKind } from "../../src/record/version.ts";
+import { MAX_STAMP } from "../../src/core/stamp.ts";
 
 interface Version {
   readonly bucket: number;
@@ -68,7 +69,9 @@ function version(key: string, stampLow: number, value = "", more: Partial<Versio
 
 function fresh(arenaBytes = 1 << 20): { writer: MemtableWriter; reader: MemtableReader } {
   const arena = new SharedArrayBuffer(arenaBytes);
-  return { writer: new MemtableWriter(arena, "keep"), reader: new MemtableReader(arena) };
+  const writer = new MemtableWriter(arena);
+  writer.keepThrough(MAX_STAMP);
+  return { writer, reader: new MemtableReader(arena) };
 }
 
 /** Keys that share prefixes, are prefixes of each other, hold zeros and high bytes, and are empty. */
@@ -256,7 +259,7 @@ test("a value that fills the arena to its last word is found", () => {
 
 test("the space of an overwritten version is used again, but not before a turn of the reader has gone by", () => {
   const arena = new SharedArrayBuffer(64 << 10);
-  const writer = new MemtableWriter(arena, "reuse");
+  const writer = new MemtableWriter(arena);
   const reader = new MemtableReader(arena);
   const key = utf8("counter");
   const put = (stamp: number): boolean => {
@@ -290,7 +293,7 @@ test("the space of an overwritten version is used again, but not before a turn o
 
 test("a long value that is overwritten again and again takes the space of a few versions", () => {
   const valueBytes = 20 * 1024;
-  const writer = new MemtableWriter(new SharedArrayBuffer(256 * 1024), "reuse");
+  const writer = new MemtableWriter(new SharedArrayBuffer(256 * 1024));
   for (let turn = 1; turn < 100; turn++) {
     writer.observe(turn);
     const value = new Uint8Array(valueBytes).fill(turn);
@@ -306,7 +309,7 @@ test("a long value that is overwritten again and again takes the space of a few 
 
 test("an older version behind the newest does not make the newest seem larger than it is when it is overwritten", () => {
   const arena = new SharedArrayBuffer(64 * 1024);
-  const writer = new MemtableWriter(arena, "reuse");
+  const writer = new MemtableWriter(arena);
   const reader = new MemtableReader(arena);
   const version = (key: string, stampLow: number, byteCount: number): Version => ({
     bucket: 1,

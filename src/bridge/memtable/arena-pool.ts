@@ -26,7 +26,7 @@ export class ArenaPool {
     this.#arenas = arenas;
     this.#newest = firstArena;
     this.#unreturned = firstArena;
-    this.#writers = arenas.map((arena) => new MemtableWriter(arena, "reuse"));
+    this.#writers = arenas.map((arena) => new MemtableWriter(arena));
     if (firstArena > 1) for (const writer of this.#writers) writer.reset();
     this.#free = [...arenas.keys()].reverse();
     state.publishArena(this.#newest, this.#free.pop()!);

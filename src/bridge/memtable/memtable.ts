@@ -82,13 +82,10 @@ export class MemtableWriter {
   #keepHigh = 0;
   #keepLow = 0;
   #keptBuckets: ReadonlySet<number> | null = null;
-  /** Null if overwritten versions stay in place. */
-  readonly #blocks: VersionBlocks | null;
+  readonly #blocks = new VersionBlocks();
   readonly #waypoints: Waypoints;
 
-  /** `overwritten`: whether older versions of a key stay readable, or their memory is reused. */
-  constructor(arena: SharedArrayBuffer, overwritten: "keep" | "reuse") {
-    this.#blocks = overwritten === "reuse" ? new VersionBlocks() : null;
+  constructor(arena: SharedArrayBuffer) {
     this.#words = new Int32Array(arena, 0, arena.byteLength >>> 2);
     this.#bytes = new Uint8Array(arena);
     this.#waypoints = Waypoints.of(arena);
@@ -107,14 +104,14 @@ export class MemtableWriter {
     this.#random = HEIGHT_SEED;
     this.#list.reset();
     this.#waypoints.clear();
-    this.#blocks?.reset();
+    this.#blocks.reset();
     this.#newestHigh = 0;
     this.#newestLow = 0;
   }
 
   /** Main's current turn (SharedState.readerTurn). Memory that main cannot be reading any more may then be reused. */
   observe(readerTurn: number): void {
-    this.#blocks?.observe(readerTurn);
+    this.#blocks.observe(readerTurn);
   }
 
   /**
@@ -164,14 +161,14 @@ export class MemtableWriter {
       if (version === 0) return false;
       const replaced = words[link]!;
       const isNewest = link === known + NODE_VERSIONS;
-      const isOverwrite = isNewest && this.#blocks !== null && !this.#isKept(replaced, bucket);
+      const isOverwrite = isNewest && !this.#isKept(replaced, bucket);
       // Versions older than the overwritten one exist only for snapshots.
       const keepsRest = isOverwrite && (this.#keepHigh | this.#keepLow) !== 0;
       const older = !isOverwrite ? replaced : keepsRest ? words[replaced + VERSION_OLDER]! : 0;
       this.#write(version, older, added);
       Atomics.store(words, link, version);
       // Only readers that have already found the overwritten version can still see it.
-      if (keepsRest) this.#blocks?.retire(replaced, versionWords(words[replaced + VERSION_VALUE_BYTES]!));
+      if (keepsRest) this.#blocks.retire(replaced, versionWords(words[replaced + VERSION_VALUE_BYTES]!));
       else if (isOverwrite) this.#retire(replaced, words[known + NODE_ALONE]!);
       if (older === 0 && isNewest) this.#waypoints.dropped(known);
       else if (isNewest && !isOverwrite) this.#waypoints.kept(known, replaced);
@@ -213,7 +210,7 @@ export class MemtableWriter {
       const node = (words[DIRECTORY + (hashes[i]! & slotMask)]! & nodeMask) << 1;
       sum ^= words[node]! ^ words[node + WARM_WORDS]!;
     }
-    if (this.#blocks !== null) sum ^= this.#blocks.warm(words, versionWords(keys.valueBytes), count);
+    sum ^= this.#blocks.warm(words, versionWords(keys.valueBytes), count);
     this.#warmth[0] = sum;
   }
 
@@ -277,7 +274,7 @@ export class MemtableWriter {
 
   /** Allocates words; 0 if there is no room. */
   #allocate(words: number): number {
-    const again = this.#blocks === null ? 0 : this.#blocks.take(words);
+    const again = this.#blocks.take(words);
     if (again !== 0) return again;
     const block = this.#end;
     if (block + words > this.#shape.wordCount) return 0;
@@ -288,12 +285,12 @@ export class MemtableWriter {
   /** Frees a version and the older ones. `alone`: its length in words if there are no older ones. */
   #retire(version: number, alone: number): void {
     if (alone !== 0) {
-      this.#blocks?.retire(version, alone);
+      this.#blocks.retire(version, alone);
       return;
     }
     const words = this.#words;
     for (let block = version; block !== 0; block = words[block + VERSION_OLDER]!) {
-      this.#blocks?.retire(block, versionWords(words[block + VERSION_VALUE_BYTES]!));
+      this.#blocks.retire(block, versionWords(words[block + VERSION_VALUE_BYTES]!));
     }
   }
 

@@ -11,6 +11,7 @@ import { compareBytes, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { Random } from "../../../src/core/random.ts";
 import { FIRST_SEED } from "../../seed.ts";
+import { MAX_STAMP } from "../../../src/core/stamp.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 
@@ -33,7 +34,8 @@ function insert(writer: MemtableWriter, { bucket, key }: Put, stamp: number): vo
 /** `linkEvery`: number of inserts between two calls of `link`, in addition to those of the writer. */
 function arenaOf(puts: readonly Put[], linkEvery: number, budget = Infinity): SharedArrayBuffer {
   const arena = new SharedArrayBuffer(ARENA_BYTES);
-  const writer = new MemtableWriter(arena, "keep");
+  const writer = new MemtableWriter(arena);
+  writer.keepThrough(MAX_STAMP);
   for (const [i, put] of puts.entries()) {
     insert(writer, put, i + 1);
     if ((i + 1) % linkEvery === 0) writer.link(budget);
@@ -111,7 +113,7 @@ test("warming a span loads each of its nodes once", () => {
 
 test("a key is found before its node is linked, and a walk that begins behind `link` visits it", () => {
   const arena = new SharedArrayBuffer(ARENA_BYTES);
-  const writer = new MemtableWriter(arena, "keep");
+  const writer = new MemtableWriter(arena);
   const reader = new MemtableReader(arena);
   const keys = Array.from({ length: 255 }, (_, i) => utf8(`k${(i * 37) % 255}`));
   for (const [i, key] of keys.entries()) {
@@ -126,11 +128,11 @@ test("a key is found before its node is linked, and a walk that begins behind `l
 });
 
 test("nodes that wait are forgotten by a reset", () => {
-  const writer = new MemtableWriter(new SharedArrayBuffer(ARENA_BYTES), "keep");
+  const writer = new MemtableWriter(new SharedArrayBuffer(ARENA_BYTES));
   for (let i = 0; i < 40; i++) insert(writer, { bucket: 1, key: utf8(`old ${i}`) }, i + 1);
   writer.reset();
   const arena = new SharedArrayBuffer(ARENA_BYTES);
-  const fresh = new MemtableWriter(arena, "keep");
+  const fresh = new MemtableWriter(arena);
   for (const one of [writer, fresh]) {
     for (let i = 0; i < 300; i++) insert(one, { bucket: 1, key: utf8(`new ${(i * 7) % 300}`) }, i + 1);
     one.link();
@@ -141,7 +143,7 @@ test("nodes that wait are forgotten by a reset", () => {
 
 test("inserts link nodes themselves when too many wait", () => {
   const arena = new SharedArrayBuffer(64 * 1024 * 1024);
-  const writer = new MemtableWriter(arena, "keep");
+  const writer = new MemtableWriter(arena);
   const key = Buffer.alloc(4);
   const version = new NewVersion();
   for (let i = 0; i < WAITING_NODES_MAX + 2000; i++) {
