@@ -7,7 +7,7 @@
  *        1  number of the newest arena; 0 before the first
  *        2  1: there have been tables
  *        3  1: the log has room for writes
- *        4  fences applied, counted modulo 2^32
+ *        4  unused
  *        5  turns of main's loop, counted modulo 2^32: the only word that main writes
  *        6  microseconds by which each MiB of writes is delayed, because compaction is behind
  *        7  MiB that compaction still has to rewrite
@@ -27,7 +27,7 @@
  * Words 0 to 15, 32 and 33 are stored and loaded by Atomics, which have one total order in JavaScript's memory model.
  * The shard publishes in this order, on which all of main's reads rely:
  *
- *     versions into the arena · newest arena · tables · fence count · THEN the applied index
+ *     versions into the arena · newest arena · tables · THEN the applied index
  *
  * So a thread that loads an applied index and reads the other words after it finds everything up to that index.
  */
@@ -38,7 +38,6 @@ const APPLIED = 0;
 const NEWEST_ARENA = 1;
 const HAD_TABLES = 2;
 const WRITABLE = 3;
-const FENCES = 4;
 const READER_TURN = 5;
 const WRITE_DELAY = 6;
 const DEBT_MIB = 7;
@@ -134,10 +133,6 @@ export class SharedState {
    */
   get isCatchingUp(): boolean {
     return Atomics.load(this.#words, CATCHING_UP) === 1;
-  }
-
-  get fenceCount(): number {
-    return Atomics.load(this.#words, FENCES) >>> 0;
   }
 
   /** Microseconds by which each MiB of writes is delayed. */
@@ -245,9 +240,5 @@ export class SharedState {
 
   get readerTurn(): number {
     return Atomics.load(this.#words, READER_TURN);
-  }
-
-  countFence(): void {
-    Atomics.add(this.#words, FENCES, 1);
   }
 }

@@ -85,8 +85,8 @@ export function expiryIn(bytes: Uint8Array, start = 0): number {
 }
 
 /** 0 if the version has no purge time. */
-export function purgeTimeIn(bytes: Uint8Array, start = 0): number {
-  return bytes[start + KIND_OFFSET] === Kind.dueTombstone ? readTime(bytes, start + TIMES_OFFSET) : 0;
+export function purgeTimeIn(version: Uint8Array): number {
+  return version[KIND_OFFSET] === Kind.dueTombstone ? readTime(version, TIMES_OFFSET) : 0;
 }
 
 /** Whether the version has a value that has not expired at this time. */

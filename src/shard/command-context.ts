@@ -56,7 +56,6 @@ export class CommandContext implements KeyContext {
     this.valueBytesMax = valueBytesMax;
     this.hasCatalog = hasCatalog;
     store.observe(SYSTEM_BUCKET, {
-      needsPrevious: false,
       written: (version) => this.system.push({ key: version.key().slice(), value: version.copyValue() }),
     });
   }

@@ -92,8 +92,6 @@ export interface Moments {
   at(stamp: Stamp, owner?: string): PastView;
   /** Reads a key of shard 0's system bucket at a held moment, or now if `stamp` is null. Result: stamped or nil. */
   catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void;
-  /** As `scan` of that view, for a bucket given by its id. */
-  scanId(stamp: Stamp, bucket: number, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
   /** Reads buckets with the setting `history`. */
   history(when: When): PastView;
   /** Scans the keys that differ between two moments of a history: entries as of `to`, with their `change`. */

@@ -9,7 +9,7 @@ import type { Timer } from "../../env/clock.ts";
 import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
 import { type Done, errorResult, type ErrorResult, OK, type Result } from "../../record/result.ts";
 import { CallType } from "../api/operation.ts";
-import type { ShardScan, Waiter } from "../api/request.ts";
+import type { Waiter } from "../api/request.ts";
 import { type Dispatcher, PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -163,11 +163,6 @@ export class NodeMoments implements Moments {
 
   catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void {
     this.#routes.catalogEntry(key, stamp, done);
-  }
-
-  scanId(stamp: Stamp, bucket: number, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
-    const read: ViewTerms["read"] = (_name, _target, query, done) => this.#routes.send(bucket, shard, query, done);
-    new RoutedView({ ...this.#terms(stamp, true), read }).scan({ name: "" }, shard, scan, waiter, tag);
   }
 
   history(when: When): PastView {

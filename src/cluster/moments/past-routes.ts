@@ -65,7 +65,7 @@ export class PastRoutes {
     const { stamp } = query;
     this.#resolve(name, stamp, (place) => {
       if ("kind" in place) return done(place);
-      const send = (): void => this.send(place.id, this.#shardOf(place, target), query, done);
+      const send = (): void => this.#send(place.id, this.#shardOf(place, target), query, done);
       if (owner === "" || this.guard === null) return send();
       const key = "key" in query ? query.key : query.prefix;
       this.guard.check({ owner, stamp, name, id: place.id, key }, (verdict) =>
@@ -77,10 +77,10 @@ export class PastRoutes {
   catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void {
     if (stamp === null)
       this.#submit(0, { type: "stamped", bucket: SYSTEM_BUCKET, key, metadataOnly: false, isWatched: false }, done);
-    else this.send(SYSTEM_BUCKET, 0, { kind: "get", stamp, isPinned: true, key, metadataOnly: false }, done);
+    else this.#send(SYSTEM_BUCKET, 0, { kind: "get", stamp, isPinned: true, key, metadataOnly: false }, done);
   }
 
-  send(bucket: number, shard: number, query: PastQuery, done: Done): void {
+  #send(bucket: number, shard: number, query: PastQuery, done: Done): void {
     if (!this.#node.features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
     this.#submit(shard, { type: "past", bucket, query }, done);
   }
@@ -133,10 +133,11 @@ export class PastRoutes {
     const shard = this.#shardOf(bucket, target);
     const answered: Done = (result) =>
       result.kind === "error" && result.code === "FENCED" ? lookUp(result) : done(result);
-    if (query.kind === "versions" || this.#hasReached(shard, query.stamp)) return this.send(id, shard, query, answered);
-    this.send(id, shard, { kind: "reach", stamp: query.stamp }, (reached) =>
+    if (query.kind === "versions" || this.#hasReached(shard, query.stamp))
+      return this.#send(id, shard, query, answered);
+    this.#send(id, shard, { kind: "reach", stamp: query.stamp }, (reached) =>
       this.#pass(shard, query.stamp, reached, (passed) =>
-        passed.kind === "error" ? answered(passed) : this.send(id, shard, query, answered),
+        passed.kind === "error" ? answered(passed) : this.#send(id, shard, query, answered),
       ),
     );
   }

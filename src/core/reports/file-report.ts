@@ -30,9 +30,9 @@ const SHOWN_BYTES_MAX = 64;
 
 const NAMED: Readonly<Record<number, string>> = { 9: "\\t", 10: "\\n", 13: "\\r", 34: '\\"', 92: "\\\\" };
 
-/** Bytes as quoted text: printable ASCII unchanged, the rest escaped. Bytes beyond `bytesMax` are only counted. */
-export function escapeBytes(bytes: Uint8Array, bytesMax = SHOWN_BYTES_MAX): string {
-  const shownBytes = Math.min(bytes.length, bytesMax);
+/** Bytes as quoted text: printable ASCII unchanged, the rest escaped. Bytes beyond the limit are only counted. */
+export function escapeBytes(bytes: Uint8Array): string {
+  const shownBytes = Math.min(bytes.length, SHOWN_BYTES_MAX);
   let shown = "";
   for (let i = 0; i < shownBytes; i++) {
     const byte = bytes[i]!;

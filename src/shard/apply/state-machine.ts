@@ -37,7 +37,6 @@ export class StateMachine {
   #appliedTerm: Term;
   /** The applier has begun the next entry and found no room for the rest. */
   #isInsideEntry = false;
-  #fenceCount: number;
 
   /** `pendingBytesMax`: entries that are kept in memory. */
   constructor(
@@ -56,7 +55,6 @@ export class StateMachine {
     this.#applyThrough = parts.commitIndex;
     this.#appliedIndex = parts.appliedIndex;
     this.#appliedTerm = parts.appliedTerm;
-    this.#fenceCount = parts.context.fences.size;
   }
 
   /** The last entry of which everything is applied. */
@@ -135,9 +133,8 @@ export class StateMachine {
 
   /** Tells the other thread, fences before the index that has applied them. */
   publish(): void {
-    const { state, context, applier } = this.#parts;
+    const { state, applier } = this.#parts;
     applier.integrity.states.publishRoom();
-    for (; this.#fenceCount < context.fences.size; this.#fenceCount++) state.countFence();
     state.publishApplied(this.#appliedIndex);
   }
 

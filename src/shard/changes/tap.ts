@@ -5,7 +5,6 @@
 import type { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import { isCollectionWrite } from "../../keys/collections/writes.ts";
 import { writeRow } from "../../keys/command-table.ts";
@@ -29,9 +28,9 @@ import {
   SETS_EXPIRY,
   Want,
 } from "../../record/notice-format.ts";
-import { isVisible, VersionKind } from "../../record/version.ts";
+import { VersionKind } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { PreviousVersion, WriteObserver } from "../store/write-observer.ts";
+import type { WriteObserver } from "../store/write-observer.ts";
 import { ExpirySchedule } from "./expiry-schedule.ts";
 
 const BATCH_BYTES = 32 * 1024;
@@ -39,7 +38,7 @@ const BATCH_BYTES = 32 * 1024;
 const FULL_BATCHES_MAX = 128;
 
 export class Tap implements WriteObserver {
-  needsPrevious = false;
+  needsIsNew = false;
   schedule: ExpirySchedule | null = null;
   readonly #context: CommandContext;
   readonly #batch = new ByteWriter();
@@ -60,7 +59,7 @@ export class Tap implements WriteObserver {
     const { store, fences } = this.#context;
     this.#isOpen = !isEmptyInterest(interest);
     this.#filters = Map.groupBy(interest.feeds, ({ bucket }) => bucket);
-    this.needsPrevious = (interest.wants & Want.newKeys) !== 0;
+    this.needsIsNew = (interest.wants & Want.newKeys) !== 0;
     store.observeAll(interest.wants === 0 ? null : this);
     if ((interest.wants & Want.expiry) === 0) this.schedule = null;
     else {
@@ -70,17 +69,14 @@ export class Tap implements WriteObserver {
     }
   }
 
-  written(version: NewVersion, previous: PreviousVersion | EnvelopeError | null): void {
+  written(version: NewVersion, wasAbsent: boolean): void {
     const { command } = this.#context;
     // The version of a two-phase commit is older than the command that writes it.
     const nowMs = stampMilliseconds(version.stampHigh, version.stampLow);
     this.schedule?.written(version, nowMs);
     const events = eventsOf(version);
     const event = events.at(-1)!;
-    const wasPresent =
-      previous instanceof EnvelopeError ||
-      (previous !== null && isVisible(VersionKind.value, previous.expiryMs, nowMs));
-    const isNew = this.needsPrevious && !wasPresent && version.kind !== VersionKind.tombstone;
+    const isNew = wasAbsent && version.kind !== VersionKind.tombstone;
     const keepsExpiry = command.type === CommandType.conditionalPut && (command.flags & FLAG_EXPIRY) === 0;
     const setsExpiry = event === "set" && version.expiryMs !== 0 && !keepsExpiry;
     const lastFlags = (setsExpiry ? SETS_EXPIRY : 0) | flagsOf(version, event);

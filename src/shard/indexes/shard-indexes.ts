@@ -47,7 +47,6 @@ export class ShardIndexes {
     this.#entries = new EntryWriter(context, writes);
     writes.add(this.#entries);
     context.store.observe(SYSTEM_BUCKET, {
-      needsPrevious: false,
       written: (version) => {
         if (bucketOfKey(version.key()) !== null) this.learn({ key: version.key(), value: version.copyValue() });
       },

@@ -169,7 +169,6 @@ export class ShardStates {
     this.#buckets.set(id, bucket);
     this.#behind.add(bucket);
     this.#context.store.observe(id, {
-      needsPrevious: false,
       written: (version) => {
         bucket.written(version, this.#nowMs);
         this.#keepWithinLimit(bucket);

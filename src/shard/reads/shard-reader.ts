@@ -1,6 +1,6 @@
 /**
- * Reads of a shard for callers on its own thread, without requests, replies and rings. They see everything applied now,
- * or at a moment of the past that is still kept. Between two calls the shard may do anything; results are copies. Shard
+ * Lets the simulator and tests look into a shard, without requests and replies. The reads see everything applied now,
+ * or a moment of the past that is still kept. Between two calls the shard may do anything; results are copies. Shard
  * thread.
  */
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -40,14 +40,6 @@ export class ShardReader {
   /** The stamp of the last applied version. */
   get lastStamp(): Stamp {
     return this.#store.lastStamp;
-  }
-
-  /**
-   * Keeps every moment from this stamp on readable, as far as it is after what was applied at the first call; null ends
-   * that.
-   */
-  retainFrom(stamp: Stamp | null): void {
-    this.#store.readPoints.retainFrom(stamp, this.#store.lastStamp);
   }
 
   /** The moment of a stamp, with expiry as of then. Throws HISTORY_GONE if it is not kept any more. */

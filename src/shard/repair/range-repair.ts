@@ -225,7 +225,7 @@ export class RangeRepair {
     const { ranges, parts, index, endRequest } = repair;
     const { quarantine, store } = parts;
     this.#repair = null;
-    store.readPoints.forgetPast(store.lastStamp);
+    store.readPoints.forgetPast();
     store.pins.keepOnlyDurable();
     store.pages.noteTables(store.tree);
     if (coversRange(ranges, SESSION_RANGE)) quarantine.sessionsRepaired();

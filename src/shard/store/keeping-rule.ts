@@ -1,5 +1,5 @@
 /** The rule of a flush or compaction: it keeps what read points, pins and histories may read. Shard thread. */
-import { compareStamps, isAbove, stampMilliseconds, stampMs } from "../../core/stamp.ts";
+import { compareStamps, stampMilliseconds, stampMs } from "../../core/stamp.ts";
 import type { FrozenRule } from "../../storage/compaction/job.ts";
 import type { VersionStore } from "./version-store.ts";
 
@@ -7,14 +7,14 @@ import type { VersionStore } from "./version-store.ts";
 export function keepingRule(store: VersionStore, atMs: number, fences: ReadonlySet<number>): FrozenRule {
   const { readPoints, pins, settings, tree } = store;
   pins.removeExpired(stampMs(store.lastStamp), stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
-  const local = readPoints.retention();
+  const local = readPoints.keptStamps();
   const { stamps, from } = pins;
   return {
     fences: new Set([...fences].filter((bucket) => !pins.holdsFenced(bucket))),
     expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
     retention: {
-      readPoints: [...local.readPoints, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),
-      from: from === null || (local.from !== null && isAbove(from, local.from)) ? local.from : from,
+      readPoints: [...local, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),
+      from,
       histories: new Map([...settings.withHistory].map((bucket) => [bucket, settings.historyStart(bucket, atMs)!])),
     },
   };

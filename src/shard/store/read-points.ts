@@ -11,10 +11,9 @@
  * refused. They are in memory only, so a restart ends them. Shard thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { compareStamps, isAbove, type Stamp, stampMilliseconds, stampNumber, stampOfNumber } from "../../core/stamp.ts";
+import { isAbove, type Stamp, stampMs, stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type ByteRange, bytesIn } from "../../record/command-format.ts";
-import type { Retention } from "../../storage/table/retention.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 
 export interface ReadPointLimits {
@@ -49,8 +48,6 @@ export class ReadPoints {
   readonly #changed: () => void;
   /** In the order of their creation, which is that of their stamps. */
   readonly #live: Taken[] = [];
-  /** Every moment from this one on stays readable. */
-  #from: Stamp | null = null;
   #isEnded = false;
 
   /** `changed` is called when the newest stamp to keep changes. */
@@ -77,10 +74,6 @@ export class ReadPoints {
     return this.#live.at(-1)?.stamp ?? null;
   }
 
-  get keepsEverything(): boolean {
-    return this.#from !== null;
-  }
-
   /**
    * A read point at the last applied stamp. `late` is filled while it lasts. Throws OVERLOADED if there are too many.
    */
@@ -92,22 +85,11 @@ export class ReadPoints {
         `there are ${this.#live.length} snapshots, as many as snapshotsMax allows: release one and try again`,
       );
     }
-    const nowMs = Math.max(this.#clock.wallMs(), stampMilliseconds(stamp.high, stamp.low));
+    const nowMs = Math.max(this.#clock.wallMs(), stampMs(stamp));
     const taken: Taken = { stamp, nowMs, takenMs: this.#clock.monotonicMs(), late };
     this.#live.push(taken);
     this.#changed();
     return { stamp, nowMs, release: () => this.#release(taken) };
-  }
-
-  /**
-   * From now on every moment from `stamp` on stays readable, except those before `lastStamp`, the last applied one.
-   * Null ends this.
-   */
-  retainFrom(stamp: Stamp | null, lastStamp: Stamp): void {
-    const floor = this.#from ?? lastStamp;
-    this.#from =
-      stamp === null ? null : compareStamps(stamp.high, stamp.low, floor.high, floor.low) > 0 ? stamp : floor;
-    this.#changed();
   }
 
   /** A two-phase commit writes this key. */
@@ -118,23 +100,19 @@ export class ReadPoints {
   /** The data have been replaced, so no earlier moment is readable any more. */
   end(): void {
     this.#isEnded = true;
-    this.#from = null;
     this.#live.length = 0;
   }
 
   /** Ends all read points, because only the present state of some keys is known after a repair. */
-  forgetPast(lastStamp: Stamp): void {
+  forgetPast(): void {
     this.#live.length = 0;
-    if (this.#from !== null) this.#from = lastStamp;
     this.#changed();
   }
 
   /** Throws HISTORY_GONE unless everything that was visible at the stamp is still there. */
   check(stamp: Stamp, lastStamp: Stamp): void {
     this.#endOld();
-    if (!this.#isEnded && compareStamps(stamp.high, stamp.low, lastStamp.high, lastStamp.low) >= 0) return;
-    const from = this.#from;
-    if (from !== null && compareStamps(stamp.high, stamp.low, from.high, from.low) >= 0) return;
+    if (!this.#isEnded && !isAbove(lastStamp, stamp)) return;
     for (const { stamp: live } of this.#live) if (live.high === stamp.high && live.low === stamp.low) return;
     throw new EnvelopeError(
       "HISTORY_GONE",
@@ -142,18 +120,15 @@ export class ReadPoints {
     );
   }
 
-  /** The versions that a job beginning now has to keep. */
-  retention(): Retention {
+  /** The moments whose versions a job beginning now has to keep, in no order. */
+  keptStamps(): readonly Stamp[] {
     this.#endOld();
-    const stamps = this.#live.flatMap(({ stamp, late }) => [stamp, ...(late?.stamps ?? [])]);
-    return { readPoints: stamps.sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)), from: this.#from };
+    return this.#live.flatMap(({ stamp, late }) => [stamp, ...(late?.stamps ?? [])]);
   }
 
   /** Keys that expired at or before this moment are invisible to all readers of the past. */
   get oldestMoment(): number {
-    let oldest = this.#from === null ? Number.POSITIVE_INFINITY : stampMilliseconds(this.#from.high, this.#from.low);
-    for (const { nowMs } of this.#live) oldest = Math.min(oldest, nowMs);
-    return oldest;
+    return this.#live.reduce((oldest, { nowMs }) => Math.min(oldest, nowMs), Number.POSITIVE_INFINITY);
   }
 
   #release(taken: Taken): void {

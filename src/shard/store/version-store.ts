@@ -14,10 +14,10 @@ import type { SharedState } from "../../bridge/shared-state.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { assert } from "../../core/assert.ts";
 import { isUserBucket } from "../../core/companions.ts";
-import { EnvelopeError } from "../../core/errors.ts";
-import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { caught } from "../../core/errors.ts";
+import { compareStamps, MAX_STAMP, type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
-import { type FoundVersion, VersionKind } from "../../record/version.ts";
+import { type FoundVersion, isVisible, VersionKind } from "../../record/version.ts";
 import type { KeyPrefix } from "../../storage/table/key-prefix.ts";
 import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import type { Tree } from "../../storage/tree.ts";
@@ -30,7 +30,7 @@ import { Pins } from "./pins.ts";
 import { type HeldReadPoint, type ReadPointLimits, ReadPoints } from "./read-points.ts";
 import { UndecidedKeys } from "./undecided-keys.ts";
 import type { ValuePlaces } from "./value-places.ts";
-import type { PreviousVersion, WriteObserver } from "./write-observer.ts";
+import type { WriteObserver } from "./write-observer.ts";
 
 /** Most bytes of a node and its version besides key and value: 6 + 12 + 7 words, and padding. */
 const VERSION_OVERHEAD_BYTES = 116;
@@ -219,28 +219,24 @@ export class VersionStore implements FoundValue {
 
   /** An observed version never stays open, because the next command would change its value in place. */
   #writeObserved(version: ShardVersion, observers: readonly WriteObserver[]): boolean {
-    const previous = observers.some(({ needsPrevious }) => needsPrevious) ? this.#previous(version) : null;
+    const isNew =
+      observers.some(({ needsIsNew }) => needsIsNew) && caught(() => this.#replacesValue(version)) === false;
     if (!this.#active.insert(version)) return false;
-    for (const observer of observers) observer.written(version, previous);
+    for (const observer of observers) observer.written(version, isNew);
     return true;
   }
 
-  #previous({ bucket, keyBytes, keyStart, keyEnd, keyHash }: ShardVersion): PreviousVersion | EnvelopeError | null {
-    try {
-      if (!this.find(bucket, keyBytes, keyStart, keyEnd, keyHash) || this.kind === VersionKind.tombstone) return null;
-      const { stampHigh, stampLow, expiryMs } = this;
-      return { stampHigh, stampLow, expiryMs, value: this.valueBytes.slice(this.valueStart, this.valueEnd) };
-    } catch (cause) {
-      if (cause instanceof EnvelopeError) return cause;
-      throw cause;
-    }
+  /** Expiry is judged by the version's own stamp, which in a two-phase commit is older than that of the command. */
+  #replacesValue({ bucket, keyBytes, keyStart, keyEnd, keyHash, stampHigh, stampLow }: ShardVersion): boolean {
+    const isFound = this.find(bucket, keyBytes, keyStart, keyEnd, keyHash);
+    return isFound && isVisible(this.kind, this.expiryMs, stampMilliseconds(stampHigh, stampLow));
   }
 
   /** Defers a long version until `writeOpen`. False if it has to be inserted now. */
   #keepOpen(version: ShardVersion): boolean {
     if (
       version.valueEnd < this.longBytes ||
-      this.#keepsEverything ||
+      this.pins.from !== null ||
       this.settings.withHistory.has(version.bucket) ||
       !this.#open.add(version)
     )
@@ -335,12 +331,8 @@ export class VersionStore implements FoundValue {
   /** Tells the memtable what overwritten versions to keep. */
   #keep(): void {
     const newest = later(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
-    this.#active.keepThrough(this.#keepsEverything ? MAX_STAMP : newest);
+    this.#active.keepThrough(this.pins.from === null ? newest : MAX_STAMP);
     this.#active.keepBuckets(this.settings.withHistory);
-  }
-
-  get #keepsEverything(): boolean {
-    return this.readPoints.keepsEverything || this.pins.from !== null;
   }
 
   state(): StoreState {

@@ -6,23 +6,13 @@
  * Shard thread.
  */
 import type { NewVersion } from "../../bridge/memtable/new-version.ts";
-import type { EnvelopeError } from "../../core/errors.ts";
-
-/** A copy of the version that a write has replaced. It may have expired. */
-export interface PreviousVersion {
-  readonly stampHigh: number;
-  readonly stampLow: number;
-  readonly expiryMs: number;
-  readonly value: Uint8Array;
-}
 
 export interface WriteObserver {
-  /** Whether it needs the previous version, which costs a look-up and a copy for each write. */
-  readonly needsPrevious: boolean;
+  /** Whether it needs `isNew`, which costs a look-up for each write. */
+  readonly needsIsNew?: boolean;
   /**
-   * Called after the write; `version` is valid during the call. `previous` is null if the key had no value or no
-   * observer needs it. It is an error if it could not be read: damage on one replica must not change which writes
-   * succeed.
+   * Called after the write; `version` is valid during the call. `isNew`: the key was absent or had expired. It is false
+   * if no observer needs it, and if damage hides the old version. Damage on one replica must not make a write fail.
    */
-  written(version: NewVersion, previous: PreviousVersion | EnvelopeError | null): void;
+  written(version: NewVersion, isNew: boolean): void;
 }

@@ -196,7 +196,6 @@ export class ShardVectors {
   }
 
   readonly #observer = {
-    needsPrevious: false,
     written: (version: NewVersion): void => {
       const { bucket, keyBytes, keyStart, keyEnd, expiryMs } = version;
       const graph = this.#graphs.get(owningBucket(bucket) + byteString(keyBytes, keyStart, keyStart + HEAD_BYTES));

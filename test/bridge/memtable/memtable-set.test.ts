@@ -149,11 +149,10 @@ test("the applied index compares right where its low word wraps", () => {
 
 test("the flags of a shard start closed and say what was published", () => {
   const { state } = shard();
-  expect([state.writable, state.missIsFinal, state.fenceCount, state.newestArena]).toEqual([false, true, 0, 1]);
+  expect([state.writable, state.missIsFinal, state.newestArena]).toEqual([false, true, 1]);
   state.setWritable(true);
   state.noteTables();
-  state.countFence();
-  expect([state.writable, state.missIsFinal, state.fenceCount]).toEqual([true, false, 1]);
+  expect([state.writable, state.missIsFinal]).toEqual([true, false]);
   state.setWritable(false);
   expect(state.writable).toBe(false);
 });

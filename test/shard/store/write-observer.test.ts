@@ -1,4 +1,4 @@
-/** An observer of a bucket sees every kind of write once, with the version that it replaces. */
+/** An observer of a bucket sees every kind of write once, and learns whether the key is new. */
 import { expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { createShardMemory } from "../../../src/bridge/shard-memory.ts";
@@ -23,7 +23,7 @@ import {
 } from "../shard-harness.ts";
 
 /** A store whose tables contain old=1, with an observer of BUCKET. */
-function observed(needsPrevious = true) {
+function observed(needsIsNew = true) {
   const harness = new ShardHarness();
   harness.run(put("old", "1"));
   harness.maintain("flush");
@@ -32,11 +32,10 @@ function observed(needsPrevious = true) {
   const parts = recover(env, testOptions(join(harness.directory, "shard-0000")), createShardMemory(64 * KIB, 3));
   const seen = [];
   parts.store.observe(BUCKET, {
-    needsPrevious,
-    written(version, previous) {
+    needsIsNew,
+    written(version, isNew) {
       const value = version.copyValue();
-      const before = previous instanceof EnvelopeError ? previous.code : previous && text(previous.value);
-      seen.push([text(version.key()), before, value && text(value)]);
+      seen.push([text(version.key()), isNew, value && text(value)]);
     },
   });
   return {
@@ -73,14 +72,14 @@ test("puts, computed values, expiries, deletes and transactions are observed", (
     command(CommandType.transaction, "old", { value: encodeTransaction({ conditions: [], operations }) }),
   );
   expect(shard.seen).toEqual([
-    ["old", "1", "2"],
-    ["old", "2", "7"],
-    ["old", "7", "7"],
-    ["old", "7", null],
-    ["long", null, long],
-    ["long", long, long + long],
-    ["old", null, "t"],
-    ["new", null, "u"],
+    ["old", false, "2"],
+    ["old", false, "7"],
+    ["old", false, "7"],
+    ["old", false, null],
+    ["long", true, long],
+    ["long", false, long + long],
+    ["old", true, "t"],
+    ["new", true, "u"],
   ]);
 });
 
@@ -93,20 +92,26 @@ test("a write that finds no room is observed only when it is repeated", () => {
   expect(shard.seen.map(([key]) => key)).toEqual(keys);
 });
 
+test("a key that has expired is new again", () => {
+  using shard = observed();
+  shard.apply(put("old", "2", { expiryMs: 1 }), put("old", "3"));
+  expect(shard.seen.map(([, isNew]) => isNew)).toEqual([false, true]);
+});
+
 test("a put succeeds although its previous version is damaged", () => {
   using shard = observed();
   shard.tree.quarantine(shard.tree.liveTables[0], new EnvelopeError("CORRUPTION", "damaged"));
   shard.apply(put("old", "2"), put("old", "3"));
   expect(shard.seen).toEqual([
-    ["old", "CORRUPTION", "2"],
-    ["old", "2", "3"],
+    ["old", false, "2"],
+    ["old", false, "3"],
   ]);
 });
 
-test.each([true, false])("only an observer that needs the previous version causes a look-up: %p", (needsPrevious) => {
-  using shard = observed(needsPrevious);
+test.each([true, false])("only an observer that asks for new keys causes a look-up: %p", (needsIsNew) => {
+  using shard = observed(needsIsNew);
   const find = spyOn(shard.store, "find");
   shard.apply(put("k", "v", { bucket: BUCKET + 1 }), put("k", "v", { bucket: BUCKET + 32 }), put("k", "v"));
   expect(shard.seen).toHaveLength(1);
-  expect(find).toHaveBeenCalledTimes(needsPrevious ? 1 : 0);
+  expect(find).toHaveBeenCalledTimes(needsIsNew ? 1 : 0);
 });
