@@ -1,4 +1,4 @@
-/** The types that database.ts shares with the interface of queries (find/find-types.ts). */
+/** The types that database.ts shares with the interfaces in the subfolders. */
 import type { Tuple } from "../wire/tuple-format.ts";
 import type { CollectionType } from "../core/key-types.ts";
 

@@ -1,4 +1,4 @@
-/** Implements `Ledger` (database.ts). */
+/** Implements `Ledger` (integrity-types.ts). */
 import { EnvelopeError } from "../../core/errors.ts";
 import { toBase64 } from "../../proofs/note-format.ts";
 import type { BinaryReply, LedgerReplyBlock } from "../../wire/binary-reply-format.ts";
