@@ -14,15 +14,8 @@ import {
 } from "../core/bucket-settings.ts";
 import { durabilityText } from "../core/durability.ts";
 import type { Trust, VerifiedHead } from "../proofs/proof.ts";
-import type { BinaryReply } from "../wire/binary-reply-format.ts";
 import { TypedBucket } from "./bucket.ts";
-import {
-  type CallKind,
-  type PlainRequest,
-  plainCall,
-  type ReplyOf,
-  type RetryingCaller,
-} from "./transport/retrying-caller.ts";
+import { type PlainRequest, plainCall, type RetryingCaller } from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import type {
   AlterOptions,
@@ -39,7 +32,7 @@ import type {
 } from "./database.ts";
 import { BucketExistsError, InvalidArgumentError, ProtocolError } from "./errors.ts";
 import { fetchTrust } from "./integrity/proof-calls.ts";
-import { KeyCalls } from "./key-calls.ts";
+import { ask, KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
 import { HeldSnapshot } from "./past/held-snapshot.ts";
 import { Transactions } from "./transaction/transactions.ts";
@@ -197,16 +190,4 @@ function settingRequest(bucket: string, creates: boolean, settings: Partial<Buck
   const durability = level === undefined ? "" : durabilityText(level);
   if (creates && historyMs === null && changesMs === null) return { type: "createBucket", bucket, durability };
   return { type: "configureBucket", bucket, durability: creates ? durability : null, historyMs, changesMs };
-}
-
-/** Sends a call that any node can answer. */
-async function ask<Type extends BinaryReply["type"]>(
-  caller: RetryingCaller,
-  kind: CallKind,
-  request: PlainRequest,
-  options: CallOptions,
-  type: Type,
-): Promise<ReplyOf<Type>> {
-  checkOptions("call", options);
-  return caller.perform(plainCall(kind, request), options, [type]);
 }

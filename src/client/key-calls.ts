@@ -8,10 +8,11 @@ import type { ScanRequest } from "../wire/binary-request-format.ts";
 import { errorFrom } from "./transport/retry-policy.ts";
 import {
   type Call,
-  type PlainRequest,
+  type CallKind,
   plainCall,
-  type RetryingCaller,
+  type PlainRequest,
   type ReplyOf,
+  type RetryingCaller,
 } from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
@@ -28,6 +29,7 @@ import type {
 import { InvalidArgumentError } from "./errors.ts";
 import { keyBytes, wireMode } from "./keys.ts";
 import { wireScan } from "./scan.ts";
+import { checkOptions } from "./known-options.ts";
 
 export type HandleDefaults = Pick<BucketOptions<unknown>, "read" | "level">;
 
@@ -175,6 +177,18 @@ export class KeyCalls {
   #levelOf({ level }: KeyOptions): Level | undefined {
     return level === undefined ? this.level : checked({ level }).level;
   }
+}
+
+/** Sends a call that any node can answer, and that has only the options of every call. */
+export async function ask<Type extends BinaryReply["type"]>(
+  caller: RetryingCaller,
+  kind: CallKind,
+  request: PlainRequest,
+  options: CallOptions,
+  type: Type,
+): Promise<ReplyOf<Type>> {
+  checkOptions("call", options);
+  return caller.perform(plainCall(kind, request), options, [type]);
 }
 
 function checked<Options extends ScanOptions>(options: Options): Options {

@@ -15,11 +15,20 @@ import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
 import { joinRows } from "../../backup/parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
-import { checkInterrupt, outcomeOf } from "../../env/retries.ts";
+import { checkInterrupt } from "../../env/retries.ts";
 import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, isQuorum, type SavedBucket, seedOfSchemaRow } from "../../backup/saved-buckets.ts";
-import { addSchemas, applySettings, hasKeys, isLedger, kindOfPresent, makeEmpty } from "./saved-catalog.ts";
+import {
+  addSchemas,
+  applySettings,
+  bucketNames,
+  hasKeys,
+  isAccepted,
+  isLedger,
+  kindOfPresent,
+  makeEmpty,
+} from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 import { toolCaller } from "../load/session-writer.ts";
@@ -86,9 +95,8 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
 async function planQuorumBuckets({ link }: Run, { backup }: RestorePoint, saved: readonly SavedBucket[]) {
   const notes: string[] = [];
   if (!saved.some(isQuorum)) return { buckets: saved, notes };
-  const present = new Set(textsOf(await link.command("BUCKET", "LIST")));
-  const probe = await outcomeOf(link.command("WRITE", "LEVEL"));
-  if (probe instanceof EnvelopeError && probe.code !== "IO") throw probe;
+  const present = await bucketNames(link);
+  const hasQuorumBuckets = await isAccepted(link.command("WRITE", "LEVEL"));
   const buckets = saved.flatMap((bucket) => {
     if (!isQuorum(bucket)) return [bucket];
     const isSaved = backup.buckets.some(({ id }) => id === bucket.id);
@@ -98,7 +106,7 @@ async function planQuorumBuckets({ link }: Run, { backup }: RestorePoint, saved:
       : `${isLeft ? "was left as it is" : "is empty"}: it was created or emptied after the backup, and the log has none of its writes`;
     notes.push(`quorum bucket ${bucket.name} ${content}`);
     if (isLeft) return [];
-    if (!(probe instanceof EnvelopeError)) return [bucket];
+    if (hasQuorumBuckets) return [bucket];
     notes.push(`${bucket.name} is a Raft bucket now, because this server is too old for quorum buckets`);
     return [{ ...bucket, profile: settingsWhere(bucket.profile, ({ feature }) => feature !== QUORUM_FEATURE) }];
   });
@@ -146,7 +154,7 @@ async function requireCollections({ link }: Run): Promise<void> {
 
 async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], request: RestoreRequest): Promise<void> {
   if (request.replace && request.force === true) return;
-  const present = new Set(textsOf(await link.command("BUCKET", "LIST")));
+  const present = await bucketNames(link);
   for (const { name } of buckets) {
     if (!present.has(name) || !(await hasKeys(link, name))) continue;
     const isKept = await isLedger(link, name);
@@ -159,7 +167,7 @@ async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], requ
 
 /** A user may have prepared an empty bucket of some kind, and must learn that the kind of the backup replaces it. */
 async function changedKinds({ link }: Run, buckets: readonly SavedBucket[]): Promise<string[]> {
-  const present = new Set(textsOf(await link.command("BUCKET", "LIST")));
+  const present = await bucketNames(link);
   const notes: string[] = [];
   for (const { name, profile } of buckets) {
     if (!present.has(name) || NUMBERED_BUCKETS.includes(name)) continue;

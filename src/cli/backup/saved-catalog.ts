@@ -19,16 +19,25 @@ import { outcomeOf } from "../../env/retries.ts";
 import { textsOf } from "../resp/reply.ts";
 import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 
+export async function bucketNames(link: ClusterLink): Promise<ReadonlySet<string>> {
+  return new Set(textsOf(await link.command("BUCKET", "LIST")));
+}
+
+/** False if the server refuses the command, as an older one does with what it lacks. Other failures are thrown. */
+export async function isAccepted(command: Promise<unknown>): Promise<boolean> {
+  const outcome = await outcomeOf(command);
+  if (outcome instanceof EnvelopeError && outcome.code !== "IO") throw outcome;
+  return !(outcome instanceof EnvelopeError);
+}
+
 /** The bucket must exist. */
 export async function hasKeys(link: ClusterLink, name: string): Promise<boolean> {
   return (await link.commandIn(name, "RANDOMKEY")).kind !== "null";
 }
 
 /** The bucket must exist. An older server, which has no ledgers, refuses the command too. */
-export async function isLedger(link: ClusterLink, name: string): Promise<boolean> {
-  const info = await outcomeOf(link.commandIn(name, "LEDGER", "BLOCK", "0"));
-  if (info instanceof EnvelopeError && info.code !== "IO") throw info;
-  return !(info instanceof EnvelopeError);
+export function isLedger(link: ClusterLink, name: string): Promise<boolean> {
+  return isAccepted(link.commandIn(name, "LEDGER", "BLOCK", "0"));
 }
 
 /** The bucket must exist, and should be empty, because the server counts its keys. */
@@ -44,7 +53,7 @@ export async function kindOfPresent(link: ClusterLink, name: string): Promise<st
  */
 export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
   if (NUMBERED_BUCKETS.includes(name)) return resetNumbered(link, name);
-  const exists = async (): Promise<boolean> => textsOf(await link.command("BUCKET", "LIST")).includes(name);
+  const exists = async (): Promise<boolean> => (await bucketNames(link)).has(name);
   if (await exists()) {
     const force = (await isLedger(link, name)) ? ["FORCE"] : [];
     await link.change(null, ["BUCKET", "DROP", name, ...force], async () => !(await exists()));
@@ -53,9 +62,7 @@ export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucke
   const create = (settings: Partial<BucketSettings>) =>
     link.change(null, ["BUCKET", "CREATE", name, ...optionWords(settings)], exists);
   // The server's default integrity must not apply. An older server has none, and refuses the option.
-  const outcome = await outcomeOf(create({ integrity: "none", ...fixed }));
-  if (outcome instanceof EnvelopeError && outcome.code === "IO") await create(fixed);
-  else if (outcome instanceof EnvelopeError) throw outcome;
+  if (!(await isAccepted(create({ integrity: "none", ...fixed })))) await create(fixed);
 }
 
 export function applySettings(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
@@ -80,9 +87,8 @@ export async function addSchemas(link: ClusterLink, bucket: SavedBucket, catalog
 async function resetNumbered(link: ClusterLink, name: string): Promise<void> {
   if (await hasKeys(link, name)) await link.change(name, ["FLUSHDB"], async () => !(await hasKeys(link, name)));
   // An older server, which has no schemas, refuses the question.
-  const schema = await outcomeOf(link.command("BUCKET", "SCHEMA", "GET", name));
-  if (schema instanceof EnvelopeError && schema.code !== "IO") throw schema;
-  if (!(schema instanceof EnvelopeError)) await link.change(null, ["BUCKET", "SCHEMA", "PURGE", name]);
+  if (await isAccepted(link.command("BUCKET", "SCHEMA", "GET", name)))
+    await link.change(null, ["BUCKET", "SCHEMA", "PURGE", name]);
   const info = textsOf(await link.command("BUCKET", "INFO", name));
   const differing = settingsWhere(UNSET, ({ field, type }, unset) => {
     const at = info.indexOf(infoName(field));

@@ -99,8 +99,7 @@ export class SessionWriter {
   /** Null if the bucket does not exist. */
   async bucketId(): Promise<number | null> {
     const { caller, bucket } = this.#calls;
-    const request = (deadlineMs: number) => ({ type: "describeBucket", deadlineMs, bucket, countKeys: false }) as const;
-    const call = { kind: "read", byteCount: 0, leader: () => null, request } as const;
+    const call = plainCall("read", { type: "describeBucket", bucket, countKeys: false });
     const reply = await outcomeOf(caller.perform(call, this.#call, ["buckets"]));
     if (!(reply instanceof EnvelopeError)) return reply.buckets[0]?.id ?? null;
     if (reply.code === "NO_BUCKET") return null;

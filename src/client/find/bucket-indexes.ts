@@ -7,6 +7,7 @@ import { checkOptions } from "../known-options.ts";
 import { plainCall, type RetryingCaller } from "../transport/retrying-caller.ts";
 import type { Indexes, IndexInfo, IndexOptions, IndexReport } from "./find-types.ts";
 import { checkedObject, wireOptions } from "./query-json.ts";
+import { ask } from "../key-calls.ts";
 
 const POLL_MS_MAX = 500;
 const VERIFY_MS = 3_600_000;
@@ -55,9 +56,8 @@ export class BucketIndexes<T> implements Indexes<T> {
   }
 
   async drop(name: string, options: CallOptions = {}): Promise<void> {
-    checkOptions("call", options);
-    const call = plainCall("admin", { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) });
-    await this.#caller.perform(call, options, ["done"]);
+    const request = { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) } as const;
+    await ask(this.#caller, "admin", request, options, "done");
   }
 
   async verify(name: string, options: CallOptions = {}): Promise<IndexReport> {

@@ -10,7 +10,7 @@ import type {
   SchemaViolation,
 } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
-import type { KeyCalls } from "../key-calls.ts";
+import { ask, type KeyCalls } from "../key-calls.ts";
 import { checkOptions } from "../known-options.ts";
 import { plainCall } from "../transport/retrying-caller.ts";
 import type { Values } from "../values.ts";
@@ -25,10 +25,15 @@ export class BucketSchemas<T> implements Schemas {
   }
 
   async add(schema: JsonSchema, options: CallOptions = {}): Promise<number> {
-    checkOptions("call", options);
     const { bucket, caller } = this.#calls;
-    const call = plainCall("admin", { type: "addSchema", bucket, json: textOf(schema) });
-    return Number((await caller.perform(call, options, ["integer"])).value);
+    const { value } = await ask(
+      caller,
+      "admin",
+      { type: "addSchema", bucket, json: textOf(schema) },
+      options,
+      "integer",
+    );
+    return Number(value);
   }
 
   list(options: CallOptions = {}): Promise<SchemaVersion[]> {
@@ -40,9 +45,8 @@ export class BucketSchemas<T> implements Schemas {
   }
 
   async disable(options: CallOptions = {}): Promise<void> {
-    checkOptions("call", options);
     const { bucket, caller } = this.#calls;
-    await caller.perform(plainCall("admin", { type: "disableSchema", bucket }), options, ["done"]);
+    await ask(caller, "admin", { type: "disableSchema", bucket }, options, "done");
   }
 
   async *check(options: SchemaCheckOptions = {}): AsyncGenerator<SchemaViolation, void, undefined> {
@@ -60,16 +64,9 @@ export class BucketSchemas<T> implements Schemas {
   }
 
   async #list(version: number | null, options: CallOptions): Promise<SchemaVersion[]> {
-    checkOptions("call", options);
     const { bucket, caller } = this.#calls;
-    const reply = await caller.perform(plainCall("read", { type: "listSchemas", bucket, version }), options, [
-      "schemas",
-    ]);
-    return reply.versions.map((one) => ({
-      version: one.version,
-      schema: JSON.parse(one.json),
-      enforced: one.isEnforced,
-    }));
+    const { versions } = await ask(caller, "read", { type: "listSchemas", bucket, version }, options, "schemas");
+    return versions.map((one) => ({ version: one.version, schema: JSON.parse(one.json), enforced: one.isEnforced }));
   }
 }
 

@@ -2,7 +2,7 @@
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import { type Args, keyPositions } from "../../keys/collections/command.ts";
-import { COLLECTION_COMMANDS, isWrite, nameOf } from "../../keys/collections/commands.ts";
+import { COLLECTION_ROWS, isWrite } from "../../keys/collections/commands.ts";
 import { readWithoutCollection } from "../../keys/collections/reading.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
 import { finishQuery } from "../../keys/query.ts";
@@ -14,7 +14,6 @@ import { type BucketRef, type Ordering, waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import type { Coordinator } from "../coordinator.ts";
 
-const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
 /** A command that finds no collection reads and writes nothing, so no limit matters. */
 const ANY_BYTES = 2 ** 30;
 
@@ -51,7 +50,7 @@ export class WaiterCalls {
   #submit(args: Args, done: Done): void {
     const [ordering, bucket] = [this.#ordering, this.#bucket];
     const keys = this.#coordinator.keysOf(bucket);
-    const row = ROWS.get(args[0]!)!;
+    const row = COLLECTION_ROWS.get(args[0]!)!;
     const positions = keyPositions(row, args);
     const [key, call] = [bytesOfString(args[positions[0]!]!), encodeArgs(row.number, args)];
     const type = isWrite(row) ? logTypeOf(row, positions.length) : null;
@@ -73,7 +72,7 @@ export class WaiterCalls {
 
 /** The result of a command whose keys are all absent, or have this string. */
 export function runWithout(args: Args, value: Uint8Array | null = null): Result {
-  return readWithoutCollection(value, { row: ROWS.get(args[0]!)!, args }, ANY_BYTES);
+  return readWithoutCollection(value, { row: COLLECTION_ROWS.get(args[0]!)!, args }, ANY_BYTES);
 }
 
 /** Whether a blocking command has found nothing. */

@@ -53,6 +53,11 @@ const NO_CALL = invalid("the bytes are no command on collections");
 const BY_NUMBER = new Map(COLLECTION_COMMANDS.map((row) => [row.number, { row, name: nameOf(row) }]));
 assert(BY_NUMBER.size === COLLECTION_COMMANDS.length, "a number has one row");
 
+/** By names like "hget" and "xinfo|groups". */
+export const COLLECTION_ROWS: ReadonlyMap<string, CollectionCommand> = new Map(
+  COLLECTION_COMMANDS.map((row) => [nameOf(row), row]),
+);
+
 export function nameOf({ syntax }: CollectionCommand): string {
   return syntax.slice(0, syntax.indexOf(" "));
 }

@@ -19,6 +19,8 @@ export interface Audit {
   readonly namesBucket?: boolean;
 }
 
+/** ACL rules for passwords begin with <, > or #, and a misplaced one must not reach the audit log as a name. */
+export const HARMLESS_NAME = /^[^<>#]/;
 /** Modifiers of ACL SETUSER that hold no secret. */
 const PLAIN_RULE =
   /^(?:on|off|reset|resetpass|allkeys|resetkeys|allcommands|nocommands|[+-]@[a-z]+|~.*|bucket=.*|nobucket)$/i;

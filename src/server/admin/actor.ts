@@ -74,6 +74,11 @@ export function operatorQuery(command: string): Task {
   return { command, permits: isOperator, isAct: false };
 }
 
+/** A question that needs any right in a bucket. */
+export function bucketQuery(command: string, bucket: string): Task {
+  return { command, permits: (principal) => principal.sees(bucket), isAct: false };
+}
+
 export function isOperator(principal: Principal): boolean {
   return principal.mayEverywhere(Right.cluster);
 }
@@ -105,6 +110,11 @@ export function waiterFor(done: Done, accepted: ErrorCode | null = null): Waiter
   return {
     resolve: (_tag, result) => done(result.kind === "error" && result.code === accepted ? null : failureOf(result)),
   };
+}
+
+/** Passes an error on to `done` as it is, and a value in another shape. */
+export function shaping<Value, Shaped>(done: Done<Shaped>, shape: (value: Value) => Shaped): Done<Value> {
+  return (outcome) => done(outcome instanceof EnvelopeError ? outcome : shape(outcome));
 }
 
 /** Runs `step` for one item after another, and stops at the first error. */

@@ -4,6 +4,7 @@ import type { Moment } from "../../cluster/moments/moments.ts";
 import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
 import { RUN_ID } from "../../record/system/backup-runs-format.ts";
 import { type Actor, type Done, failureOf, operatorAct, operatorQuery, perform } from "./actor.ts";
+import { parseIfJson } from "../../core/text/exact-json.ts";
 
 /** A running process reports every few seconds. */
 const LOST_AFTER_MS = 60_000;
@@ -36,12 +37,7 @@ export function runSchema(): ZodType<BackupRun> {
 
 /** Null if the text is no report. */
 export function parseRun(json: string): BackupRun | null {
-  try {
-    return runSchema().safeParse(JSON.parse(json)).data ?? null;
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return null;
-    throw cause;
-  }
+  return runSchema().safeParse(parseIfJson(json)).data ?? null;
 }
 
 /** Pins the present moment in every shard, until it is released or its lease ends. */

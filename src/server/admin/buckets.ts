@@ -16,7 +16,7 @@ import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import type { Retirement } from "../../record/system/retirement-format.ts";
 import { bucketDetails } from "../access/act-details.ts";
 import { type BucketOperationName, bucketRights } from "../access/operation-rights.ts";
-import { type Actor, type Done, failureOf, isOperator, perform, type Task, waiterFor } from "./actor.ts";
+import { type Actor, bucketQuery, type Done, failureOf, isOperator, perform, type Task, waiterFor } from "./actor.ts";
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
 import { countBucket } from "../scan/key-walk.ts";
 
@@ -96,7 +96,7 @@ export function listBuckets(actor: Actor, done: Done<readonly BucketRef[]>): voi
 
 /** Needs any right in the bucket. */
 export function describeBucket(actor: Actor, name: string, done: Done<BucketRef>): void {
-  const task: Task = { command: "bucket|info", permits: (principal) => principal.sees(name), isAct: false };
+  const task = bucketQuery("bucket|info", name);
   onBucket(actor, name, task, done, (done) => lookUp(actor, name, done));
 }
 

@@ -12,6 +12,7 @@ import type { Pace } from "../port/turn-shares.ts";
 import { type Actor, type Done, InUse, type Task } from "./actor.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
 import { type ReplyValue, replyLater, status } from "../command/replies.ts";
+import { HARMLESS_NAME } from "../access/act-details.ts";
 
 /** A RESP connection, or one call over HTTP. */
 export interface ActingClient {
@@ -22,8 +23,6 @@ export interface ActingClient {
   readonly isGone: boolean;
 }
 
-/** ACL rules for passwords begin with these characters, and a misplaced one must not reach the audit log. */
-const HARMLESS_NAME = /^[^<>#]/;
 const CLIENT_GONE = new EnvelopeError("CANCELLED", "not done, for the client had gone");
 
 export class LoginActor implements Actor {

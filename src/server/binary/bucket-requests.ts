@@ -9,7 +9,7 @@ import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.t
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest, BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
 import type { RecordedAct } from "../access/audit-log.ts";
-import type { Actor, Done, Task } from "../admin/actor.ts";
+import { type Actor, type Done, shaping, type Task } from "../admin/actor.ts";
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
 import {
   alterBucket,
@@ -55,15 +55,15 @@ export function bucketNameProblem(name: string): BinaryReply | null {
 
 export function bucketRequest(call: BucketCall, request: BucketRequest): void {
   const actor = actorOf(call, request);
-  const reply =
-    <Value>(shape: (value: Value) => BinaryReply): Done<Value> =>
-    (outcome) =>
-      call.answer(outcome instanceof EnvelopeError ? errorReply(outcome) : shape(outcome));
+  const answer: Done<BinaryReply> = (outcome) =>
+    call.answer(outcome instanceof EnvelopeError ? errorReply(outcome) : outcome);
+  const reply = <Value>(shape: (value: Value) => BinaryReply): Done<Value> => shaping(answer, shape);
   const done = reply<null>(() => ({ type: "done", durability: "sync" }));
   const oneBucket = reply<BucketRef>((bucket) => described([bucket]));
   const counted = reply<CountedBucket>(({ bucket, keys }) => described([bucket], keys));
   const set = (creates: boolean, bucket: string, given: GivenSettings): void =>
     (creates ? createBucket : alterBucket)(actor, bucket, given, done);
+  // biome-ignore format: one case for each request
   switch (request.type) {
     case "createBucket":
       return set(true, request.bucket, { durability: request.durability || undefined });
@@ -90,29 +90,15 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
       if (request.countKeys) return measureBucket(actor, request.bucket, counted);
       return describeBucket(actor, request.bucket, oneBucket);
     case "addSchema":
-      return addSchema(
-        actor,
-        request.bucket,
-        request.json,
-        0,
-        reply((n) => ({ type: "integer", value: BigInt(n) })),
-      );
+      return addSchema(actor, request.bucket, request.json, 0,
+        reply((n) => ({ type: "integer", value: BigInt(n) })));
     case "disableSchema":
       return disableSchema(actor, request.bucket, false, done);
     case "listSchemas":
-      return listSchemas(
-        actor,
-        request.bucket,
-        request.version,
-        reply((versions) => ({ type: "schemas", versions })),
-      );
+      return listSchemas(actor, request.bucket, request.version,
+        reply((versions) => ({ type: "schemas", versions })));
     case "checkSchema":
-      return checkValues(
-        actor,
-        request.bucket,
-        request,
-        reply((page) => ({ type: "violations", ...page })),
-      );
+      return checkValues(actor, request.bucket, request, reply((page) => ({ type: "violations", ...page })));
     default:
       unreachable(request);
   }

@@ -4,7 +4,7 @@ import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { parseExact } from "../../core/text/exact-json.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import { type FindRequest, unpackVector } from "../../wire/find-request-format.ts";
-import type { Done } from "../admin/actor.ts";
+import { type Done, shaping } from "../admin/actor.ts";
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "../find/indexes.ts";
 import { nearest } from "../find/nearest.ts";
 import { countFound, find } from "../find/queries.ts";
@@ -56,51 +56,23 @@ export class FindRequests {
 }
 
 function carryOut(asker: Asker, request: FindRequest, options: object, done: Done<BinaryReply>): void {
-  const reply =
-    <Value>(shape: (value: Value) => BinaryReply): Done<Value> =>
-    (outcome) =>
-      done(outcome instanceof EnvelopeError ? outcome : shape(outcome));
+  const reply = <Value>(shape: (value: Value) => BinaryReply): Done<Value> => shaping(done, shape);
+  // biome-ignore format: one case for each request
   switch (request.type) {
     case "createIndex":
-      return createIndex(
-        asker,
-        request.name,
-        options,
-        reply((index) => indexesReply([index])),
-      );
+      return createIndex(asker, request.name, options, reply((index) => indexesReply([index])));
     case "dropIndex":
-      return dropIndex(
-        asker,
-        request.name,
-        reply(() => ({ type: "done", durability: "sync" })),
-      );
+      return dropIndex(asker, request.name, reply(() => ({ type: "done", durability: "sync" })));
     case "listIndexes":
       return listIndexes(asker, reply(indexesReply));
     case "verifyIndex":
-      return checkIndex(
-        asker,
-        request.name,
-        "verify",
-        reply((check) => ({ type: "indexReport", ...check })),
-      );
+      return checkIndex(asker, request.name, "verify", reply((check) => ({ type: "indexReport", ...check })));
     case "find":
-      return find(
-        asker,
-        options,
-        reply((found) => ({ type: "found", ...found })),
-      );
+      return find(asker, options, reply((found) => ({ type: "found", ...found })));
     case "countFound":
-      return countFound(
-        asker,
-        options,
-        reply((counted) => ({ type: "counted", ...counted })),
-      );
+      return countFound(asker, options, reply((counted) => ({ type: "counted", ...counted })));
     case "nearest":
-      return nearest(
-        asker,
-        options,
-        reply(({ hits, index }) => ({ type: "neighbours", hits, index })),
-      );
+      return nearest(asker, options, reply((near) => ({ type: "neighbours", ...near })));
     default:
       unreachable(request);
   }

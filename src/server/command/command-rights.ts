@@ -10,7 +10,7 @@ import { globPrefix } from "../../core/text/glob.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
-import type { Audit } from "../access/act-details.ts";
+import { type Audit, HARMLESS_NAME } from "../access/act-details.ts";
 import {
   type CommandInfo,
   type Need,
@@ -145,7 +145,7 @@ export function describeAct(entry: CommandInfo, request: RequestArguments): stri
   if (audit === undefined) return null;
   const name = fullName(entry, request);
   const hasTarget = name !== entry.name && request.count > 2 && audit.hidesTarget !== true;
-  return hasTarget && NAMES_SOMETHING.test(request.text(2)) ? `${name} ${request.text(2)}` : name;
+  return hasTarget && HARMLESS_NAME.test(request.text(2)) ? `${name} ${request.text(2)}` : name;
 }
 
 /** The bucket that an act names; null if it names none. */
@@ -157,8 +157,6 @@ export function actDetails(entry: CommandInfo, request: RequestArguments): Audit
   return request.count < 3 ? null : (auditOf(entry, request)?.details?.(request) ?? null);
 }
 
-/** Arguments in a wrong order may be passwords. */
-const NAMES_SOMETHING = /^[^<>#]/;
 const WORD_BYTES_MAX = 32;
 
 function subcommandWord({ named }: CommandInfo, request: RequestArguments): string | null {

@@ -19,8 +19,9 @@ import { isUnready } from "../../indexing/index-reads.ts";
 import { indexNamed } from "../../indexing/planner.ts";
 import type { Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
-import { type Done, failureOf, type Task } from "../admin/actor.ts";
+import { bucketQuery, type Done, failureOf, type Task } from "../admin/actor.ts";
 import { type Asker, lookUp, performing, readShards, shardsOf, unreadyError } from "./shard-reads.ts";
+import { need } from "../admin/buckets.ts";
 
 export interface IndexStatus {
   readonly name: string;
@@ -92,7 +93,7 @@ export function dropIndex(asker: Asker, name: string, done: Done): void {
 
 /** Needs any right in the bucket, and leaves out indexes on keys that do not concern the user. */
 export function listIndexes(asker: Asker, done: Done<readonly IndexStatus[]>): void {
-  const task: Task = { command: "index|list", permits: (principal) => principal.sees(asker.bucket), isAct: false };
+  const task = bucketQuery("index|list", asker.bucket);
   performing(asker, task, done, function* (bucket) {
     const all = yield* statuses(asker, bucket);
     const { principal } = asker.actor;
@@ -110,7 +111,7 @@ export function listIndexes(asker: Asker, done: Done<readonly IndexStatus[]>): v
  */
 export function checkIndex(asker: Asker, name: string, depth: "count" | "verify", done: Done<IndexCheck>): void {
   const { actor } = asker;
-  const task: Task = { command: `index|${depth}`, permits: (principal) => principal.sees(asker.bucket), isAct: false };
+  const task = bucketQuery(`index|${depth}`, asker.bucket);
   performing(asker, task, done, function* (bucket) {
     yield* lookUp(asker, bucket);
     const index = indexNamed(bucket.indexes, name);
@@ -174,5 +175,5 @@ function mayReadAll({ actor, bucket }: Asker, { prefixes }: IndexDefinition): bo
 }
 
 function act({ bucket }: Asker, command: string, name: string): Task {
-  return { command, target: name, permits: (principal) => principal.may(Right.admin, bucket, null), isAct: true };
+  return { ...need(command, "configureBucket", bucket), target: name, isAct: true };
 }

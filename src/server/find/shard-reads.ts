@@ -7,9 +7,9 @@ import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
 import type { HitFields } from "../../indexing/hash-document.ts";
 import { type ErrorResult, isError } from "../../record/result.ts";
-import { INVALID_BUCKET, isBucketName } from "../access/bucket-name.ts";
-import { type Actor, type Done, perform, type Task, waiterFor } from "../admin/actor.ts";
+import { type Actor, type Done, type Task, waiterFor } from "../admin/actor.ts";
 import { pagedKeys, untilShare } from "../scan/key-walk.ts";
+import { onBucket } from "../admin/buckets.ts";
 
 /** The requests that have read shards before. */
 const BEGUN = new WeakSet<Asker>();
@@ -47,9 +47,7 @@ export function performing<Value>(
     }
     done(outcome);
   }
-  perform(actor, { ...task, bucket: name }, done, (done) =>
-    isBucketName(name) ? run(working(done)) : done(INVALID_BUCKET),
-  );
+  onBucket(actor, name, { ...task, bucket: name }, done, (done) => run(working(done)));
 }
 
 /** Waits for a function with a callback, and throws its error. */

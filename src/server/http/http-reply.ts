@@ -10,6 +10,8 @@ export type ReplyHeaders = Readonly<Record<string, string>>;
 export type ReplyChunk = string | Uint8Array | Uint8Array[];
 export type ReplyBody = string | Uint8Array | AsyncIterable<ReplyChunk>;
 
+export const LINES_TYPE = "application/x-ndjson";
+
 /** Escaping is slow, and longer documents are read by programs. */
 const ESCAPED_LENGTH_MAX = 256 * 1024;
 

@@ -8,7 +8,7 @@ import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import type { Result } from "../../record/result.ts";
 import { SchemaChange } from "../../record/system/schema-format.ts";
 import type { Schema, Violation } from "../../schema/schema.ts";
-import { type Actor, type Done, failureOf, NotFound, type Task } from "../admin/actor.ts";
+import { type Actor, bucketQuery, type Done, failureOf, NotFound } from "../admin/actor.ts";
 import { act, describeBucket, need, onBucket } from "../admin/buckets.ts";
 import { untilShare } from "../scan/key-walk.ts";
 
@@ -64,7 +64,7 @@ export function disableSchema(actor: Actor, name: string, purges: boolean, done:
 
 /** Lists one version, the newest one for 0, or all for null. Needs any right in the bucket. */
 export function listSchemas(actor: Actor, name: string, version: number | null, done: Done<SchemaVersion[]>): void {
-  const task: Task = { command: "bucket|schema|list", permits: (principal) => principal.sees(name), isAct: false };
+  const task = bucketQuery("bucket|schema|list", name);
   onBucket(actor, name, task, done, (done) =>
     actor.coordinator.schemas.versions(name, version === null ? "all" : version || "newest", (found) =>
       done(Array.isArray(found) ? found : failureOf(found)!),

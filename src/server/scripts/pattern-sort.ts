@@ -4,8 +4,7 @@
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { type Args, type CollectionCommand, keyPositions } from "../../keys/collections/command.ts";
-import { HASH_COMMANDS } from "../../keys/collections/hashes.ts";
-import type { Call } from "../../keys/collections/commands.ts";
+import { type Call, COLLECTION_ROWS } from "../../keys/collections/commands.ts";
 import { hasStar, inOrder, sortElements, sortPlanIn, sortReply } from "../../keys/collections/sort.ts";
 import { NOT_UPGRADED_FOR_COMMAND } from "../../keys/command-table.ts";
 import type { Task } from "../../lua/functions.ts";
@@ -21,7 +20,7 @@ import { bytesOf, errorTable, luaValue } from "./conversions.ts";
 import type { KeyView } from "./key-view.ts";
 import type { ScriptProgram } from "./script-client.ts";
 
-const HGET = HASH_COMMANDS.find(({ syntax }) => syntax.startsWith("hget "))!;
+const HGET = COLLECTION_ROWS.get("hget")!;
 const LOOK_UP_STEPS = 100;
 
 export function* sortByPatterns(program: ScriptProgram, { row, args }: Call): Task<Value> {

@@ -2,7 +2,7 @@
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { retryOf } from "../../core/errors.ts";
 import { keyPositions } from "../../keys/collections/command.ts";
-import { COLLECTION_COMMANDS, isWrite, nameOf } from "../../keys/collections/commands.ts";
+import { COLLECTION_ROWS, isWrite } from "../../keys/collections/commands.ts";
 import { runWithout } from "../../cluster/waits/waiter-calls.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
 import { finishQuery } from "../../keys/query.ts";
@@ -17,7 +17,6 @@ import { type Request, transact, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { type Command, REFUSED } from "./model.ts";
 
-const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
 const GENERIC: Readonly<Record<string, CommandType>> = {
   del: CommandType.delete,
   rename: CommandType.rename,
@@ -119,7 +118,7 @@ export function isUnknown({ code }: ErrorResult): boolean {
 }
 
 export function isRead([name]: Command): boolean {
-  return ROWS.has(name!) && !isWrite(ROWS.get(name!)!);
+  return COLLECTION_ROWS.has(name!) && !isWrite(COLLECTION_ROWS.get(name!)!);
 }
 
 export function wordsOf(reply: Reply): string[] {
@@ -128,7 +127,7 @@ export function wordsOf(reply: Reply): string[] {
 }
 
 function operationOf(args: Command): TransactionOperation {
-  const row = ROWS.get(args[0]!);
+  const row = COLLECTION_ROWS.get(args[0]!);
   if (row === undefined) return writing(GENERIC[args[0]!]!, bytesOfString(args[1]!), bytesOfString(args[2] ?? ""));
   const positions = keyPositions(row, args);
   const [key, call] = [bytesOfString(args[positions[0]!]!), encodeArgs(row.number, args).slice()];
@@ -139,7 +138,7 @@ function operationOf(args: Command): TransactionOperation {
 /** A single command on one key is sent alone, and anything else like MULTI. */
 function direct(bucket: string, commands: readonly Command[], once: Once | undefined, mayFollow: boolean): Request {
   const [args, operations] = [commands[0]!, commands.map(operationOf)];
-  const [operation, row] = [operations[0]!, ROWS.get(args[0]!)];
+  const [operation, row] = [operations[0]!, COLLECTION_ROWS.get(args[0]!)];
   const options = { once, isVersioned: false };
   if (commands.length > 1 || row === undefined || keyPositions(row, args).length > 1)
     return transact(bucket, { conditions: [], operations }, options);

@@ -10,7 +10,7 @@ import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import { errorAmong, type Result } from "../../../record/result.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { failureOf, type Task } from "../../admin/actor.ts";
+import { bucketQuery, failureOf, type Task } from "../../admin/actor.ts";
 import { errorText, LoginActor } from "../../admin/login-actor.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { ANY_RIGHT, onBucket } from "../../command/command-rights.ts";
@@ -79,7 +79,7 @@ function answer(
     },
     readBytes: 0,
   };
-  const task: Task = { command: request.word(0), permits: (principal) => principal.sees(bucket), isAct: false };
+  const task = bucketQuery(request.word(0), bucket);
   const slot = client.defer(true);
   const done = (outcome: ReplyValue | EnvelopeError): void => {
     if (outcome instanceof EnvelopeError)

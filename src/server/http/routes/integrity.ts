@@ -7,13 +7,12 @@ import { nonceFrom } from "../../integrity/integrity-answers.ts";
 import type { Caller } from "../calls/caller.ts";
 import { documentOf, ledgerOf, pagesOf } from "../calls/integrity-calls.ts";
 import { operate } from "../calls/key-calls.ts";
-import { badRequest, HttpReply, jsonReply, jsonText, streamedReply } from "../http-reply.ts";
+import { badRequest, HttpReply, jsonReply, jsonText, LINES_TYPE, streamedReply } from "../http-reply.ts";
 import { TIMEOUT } from "../json-operations.ts";
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts";
 import { RAW_BODY, type Route, route } from "../route.ts";
 
 const BUCKET = "/v1/buckets/{bucket}";
-const LINES_TYPE = "application/x-ndjson";
 const HASH = z.string().describe("SHA-256 in base64.");
 
 const CHALLENGE = {

@@ -3,14 +3,13 @@ import { z } from "zod";
 import { PARTITION_COUNT } from "../../../core/levels.ts";
 import type { ScanReplyEntry } from "../../../wire/binary-messages.ts";
 import type { Caller } from "../calls/caller.ts";
-import { jsonText, streamedReply } from "../http-reply.ts";
+import { jsonText, LINES_TYPE, streamedReply } from "../http-reply.ts";
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts";
 import { LEVEL, TIMEOUT } from "../json-operations.ts";
 import { type ScanOptions, scanPages } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
 import { COLLECTION_TYPES, withKeyType } from "../../../core/key-types.ts";
 
-const LINES_TYPE = "application/x-ndjson";
 export const KEY_TYPE = {
   keyType: z.enum(COLLECTION_TYPES).optional().describe("Only for a collection, whose value is empty."),
 };
