@@ -42,7 +42,8 @@ export class BucketIndexes<T> implements Indexes<T> {
     for (let pauseMs = 2; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       if (index === undefined) throw new NoIndexError(`the index ${JSON.stringify(name)} was dropped during its build`);
       options.onProgress?.(index);
-      if (index.error !== null)
+      // A ready index may have an error too, which does not keep it from answering.
+      if (index.state === "failed" && index.error !== null)
         throw new (/at most \d+ entries/.test(index.error) ? TooLargeError : DuplicateError)(index.error);
       if (index.state === "ready" || options.wait === false) return index;
       await new Promise((resolve) => setTimeout(resolve, pauseMs));

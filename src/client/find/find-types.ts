@@ -164,7 +164,7 @@ export interface IndexInfo {
   readonly keysRead: number;
   readonly shardsReady: number;
   readonly shardCount: number;
-  /** Why the build has failed. */
+  /** Why the build has failed. A ready index has an error while its vectors do not fit into `vectorBytes`. */
   readonly error: string | null;
 }
 

@@ -179,6 +179,9 @@ test("an index at its memory limit says so, takes all writes, and stays exact", 
     error: expect.stringContaining("vectorBytes"),
   });
   expect(db.warnings).toEqual([expect.stringContaining("does not fit into vectorBytes")]);
+  // A program that creates its indexes at each start must still start.
+  const fields = { v: { type: "vector", dimensions: DIMENSIONS, metric: "l2", m: 8 } };
+  expect(await db.bucket.indexes.create("near", { fields })).toMatchObject({ state: "ready" });
   // FLUSHDB returns the memory.
   await db.database.buckets.empty("0");
   db.model.clear();

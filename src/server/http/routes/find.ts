@@ -37,7 +37,7 @@ const INDEX = z
     keysRead: z.int().describe("The keys that the build has read so far."),
     shardsReady: z.int(),
     shardCount: z.int(),
-    error: z.string().nullable().describe("Why the build has failed."),
+    error: z.string().nullable().describe("Why the build has failed, or why a ready index searches slowly."),
   })
   .meta({ id: "Index" });
 const FILTER = {
