@@ -38,6 +38,7 @@ test("waiting, state of the connection and huge replies are refused, and no conn
   for (const [line, refusal] of [
     ["blpop jobs 0", "400 BLPOP may wait"],
     ["XREAD BLOCK 0 STREAMS s $", "400 XREAD may wait"],
+    ["XREADGROUP GROUP streams c BLOCK 0 STREAMS s >", "400 XREADGROUP may wait"],
     ['"subscribe" news', "400 SUBSCRIBE needs a connection"],
     ["multi", "400 MULTI needs"],
     ["CLIENT reply off", "400 CLIENT REPLY needs"],

@@ -67,7 +67,9 @@ function problemOf(line: string, commands: CommandList): string | null {
   const refused = OF_CONNECTION.exec(`${entry.name} ${words[1] ?? ""}`)?.[1];
   if (refused !== undefined)
     return `${refused.toUpperCase()} needs a connection of its own, and the console keeps none; use envelopedb cli`;
-  const options = words.slice(entry.name === "xreadgroup" ? 4 : 1, words.indexOf("streams"));
+  // The names of a group and a consumer are no options.
+  const rest = words.slice(entry.name === "xreadgroup" ? 4 : 1);
+  const options = rest.slice(0, rest.indexOf("streams"));
   if (!isBlocking(entry, options.includes("block"))) return null;
   return `${entry.name.toUpperCase()} may wait, which the console does not allow; use the form that does not block, or envelopedb cli`;
 }
