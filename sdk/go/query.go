@@ -216,12 +216,12 @@ func (b Bucket[K, V]) CreateIndex(ctx context.Context, name string, index Index[
 			return failure(ErrNoIndex, RetryNever, "the index %q was dropped during its build", name)
 		}
 		switch built := reply.Indexes[at]; {
+		case built.State == indexReady:
+			return nil
 		case strings.HasPrefix(built.Error, "a value has at most "):
 			return failure(ErrTooLarge, RetryNever, "%s", built.Error)
 		case built.Error != "":
 			return failure(ErrDuplicate, RetryDecide, "%s", built.Error)
-		case built.State == indexReady:
-			return nil
 		}
 		sleep(ctx, pause)
 		reply, err = b.db.perform(ctx, newRequest(wire.ListIndexes, reads, wire.Indexes, b.name))
@@ -234,7 +234,7 @@ type IndexInfo struct {
 	Name       string
 	Definition json.RawMessage
 	IsReady    bool
-	Failure    string // Why its build has failed, or empty.
+	Failure    string // Why its build has failed, or why a ready index searches slowly. Usually empty.
 }
 
 // Indexes lists the indexes of the bucket.

@@ -150,12 +150,13 @@ fn is_ready(indexes: &Reply, wanted: &str) -> Result<bool> {
         None => {
             Err(Error::new(Code::NoIndex, Retry::Never, format!("the index {wanted} was dropped during its build")))
         }
+        Some((_, INDEX_READY, _)) => Ok(true),
         // The node gives no code for a failed build. Its causes are a value with too many entries, and a duplicate.
         Some((.., Some(why))) if why.contains(" entries") && why.contains("at most") => {
             Err(Error::new(Code::TooLarge, Retry::Never, why))
         }
         Some((.., Some(why))) => Err(Error::new(Code::Duplicate, Retry::Decide, why)),
-        Some((_, state, None)) => Ok(state == INDEX_READY),
+        Some((.., None)) => Ok(false),
     }
 }
 

@@ -144,10 +144,10 @@ class Bucket(Keys[T]):
             index = next((one for one in indexes[0] if one[0] == name), None)
             if index is None:
                 raise NoIndexError(f"the index {name!r} was dropped during its build")
-            if index[7] is not None:
-                raise (TooLargeError if " entries" in index[7] and "at most" in index[7] else DuplicateError)(index[7])
             if index[3] == _INDEX_READY:
                 return
+            if index[7] is not None:
+                raise (TooLargeError if " entries" in index[7] and "at most" in index[7] else DuplicateError)(index[7])
             await runtime.sleep(pause := min(2 * pause, _INDEX_POLL_MAX))
             indexes = await self._ask(wire.LIST_INDEXES, [], wire.INDEXES)
 
