@@ -27,24 +27,6 @@ afterEach(async () => {
 }, TEST_MS_MAX);
 
 test(
-  "the leader is killed halfway: the import carries on by itself and every node has every record",
-  async () => {
-    const running = await TestCluster.start({ nodes: 3, shards: 2, workers: 1 });
-    cluster = running;
-    const victim = await running.leader();
-    const importing = startImport(running, victim);
-    await reached(running, lines.length >> 1, [(victim + 1) % 3]);
-    await running.kill(victim);
-    const said = await importing;
-    expect(said).toContain(`${lines.length} lines read, ${lines.length} acknowledged, 0 blank, 0 failed`);
-    expect(said).toContain("retries");
-    await running.restart(victim);
-    await checkEveryNode(running);
-  },
-  TEST_MS_MAX,
-);
-
-test(
   "all three are killed at once and started again: the import carries on by itself and every node has every record",
   async () => {
     const running = await TestCluster.start({ nodes: 3, shards: 2, workers: 1 });

@@ -64,9 +64,11 @@ class Counting {
   }
 }
 
-test("who writes a key alone goes on from version to version, through the death of leaders", async () => {
+test("counters and chains of versions are exact through the death and the standstill of leaders", async () => {
   const db = await connect({ nodes: cluster.targets.split(","), timeoutMs: 60_000, silenceMs: 1_000 });
   await db.buckets.create("chains");
+  await db.buckets.create("counting");
+  const counting = new Counting(db, 20, 32);
   const bucket = db.bucket<number>("chains");
   const lengths = Array.from({ length: 32 }, () => 0);
   let isOver = false;
@@ -88,34 +90,12 @@ test("who writes a key alone goes on from version to version, through the death 
   const all = Promise.all(chains);
   const progress = async (count: number): Promise<void> => {
     const sum = (): number => lengths.reduce((total, length) => total + length, 0);
-    const wanted = sum() + count;
-    while (sum() < wanted) await Promise.race([all, Bun.sleep(10)]);
+    const [links, increments] = [sum() + count, counting.done + count];
+    while (sum() < links || counting.done < increments) await Promise.race([all, Bun.sleep(10)]);
   };
   await progress(500);
   for (let round = 0; round < 3; round++) {
     const leader = await cluster.leader(round);
-    await cluster.kill(leader);
-    await progress(500);
-    await cluster.restart(leader);
-    await progress(500);
-  }
-  isOver = true;
-  await all;
-  expect(await bucket.getMany(lengths.map((_, i) => `{${i}}a`))).toEqual(lengths);
-  await db.close();
-}, 180_000);
-
-test("counters are exact through the death and the standstill of leaders under load", async () => {
-  const db = await connect({ nodes: cluster.targets.split(","), timeoutMs: 60_000, silenceMs: 1_000 });
-  await db.buckets.create("counting");
-  const counting = new Counting(db, 20, 32);
-  const progress = async (count: number): Promise<void> => {
-    const wanted = counting.done + count;
-    while (counting.done < wanted) await Bun.sleep(10);
-  };
-  await progress(500);
-  for (let round = 0; round < 3; round++) {
-    const leader = await cluster.leader();
     // A node that stands still is only noticed by its silence.
     if (round === 1) cluster.signal(leader, "SIGSTOP");
     else await cluster.kill(leader);
@@ -124,9 +104,11 @@ test("counters are exact through the death and the standstill of leaders under l
     else await cluster.restart(leader);
     await progress(500);
   }
-  await counting.stop();
+  isOver = true;
+  await Promise.all([all, counting.stop()]);
   expect(counting.errors).toEqual([]);
   const counters = counting.expected.map((_, counter) => `c${counter}`);
   expect(await db.bucket<number>("counting").getMany(counters)).toEqual(counting.expected);
+  expect(await bucket.getMany(lengths.map((_, i) => `{${i}}a`))).toEqual(lengths);
   await db.close();
 }, 180_000);
