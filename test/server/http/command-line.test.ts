@@ -39,6 +39,7 @@ test("waiting, state of the connection and huge replies are refused, and no conn
     ["blpop jobs 0", "400 BLPOP may wait"],
     ["XREAD BLOCK 0 STREAMS s $", "400 XREAD may wait"],
     ["XREADGROUP GROUP streams c BLOCK 0 STREAMS s >", "400 XREADGROUP may wait"],
+    ["XREADGROUP BLOCK 0 GROUP g c STREAMS s >", "400 XREADGROUP may wait"],
     ['"subscribe" news', "400 SUBSCRIBE needs a connection"],
     ["multi", "400 MULTI needs"],
     ["CLIENT reply off", "400 CLIENT REPLY needs"],

@@ -8,6 +8,7 @@ import type { CommandInfo, CommandList } from "../../command/command-info.ts";
 import { checkNameSize } from "../calls/caller.ts";
 import { HttpReply, jsonReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";
+import { streamReadIn } from "../../../keys/collections/streams/read-commands.ts";
 
 const LINE_BYTES_MAX = 60 * 1024;
 /** The console gives up after 30 seconds, and could not say why. */
@@ -67,10 +68,7 @@ function problemOf(line: string, commands: CommandList): string | null {
   const refused = OF_CONNECTION.exec(`${entry.name} ${words[1] ?? ""}`)?.[1];
   if (refused !== undefined)
     return `${refused.toUpperCase()} needs a connection of its own, and the console keeps none; use envelopedb cli`;
-  // The names of a group and a consumer are no options.
-  const rest = words.slice(entry.name === "xreadgroup" ? 4 : 1);
-  const options = rest.slice(0, rest.indexOf("streams"));
-  if (!isBlocking(entry, options.includes("block"))) return null;
+  if (!isBlocking(entry, typeof streamReadIn(words)?.timeoutMs === "number")) return null;
   return `${entry.name.toUpperCase()} may wait, which the console does not allow; use the form that does not block, or envelopedb cli`;
 }
 
