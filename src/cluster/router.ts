@@ -12,7 +12,7 @@ import { isCommandAgreed, isOperationAgreed, NOT_UPGRADED_FOR_COMMAND } from "..
 import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
 import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import { onlyCall } from "../record/collections/call-format.ts";
-import type { Result } from "../record/result.ts";
+import { NO_ENTRIES, type Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
 import { encodePuts, encodeTransaction, type Transaction, type Words } from "../record/transaction-format.ts";
 import { Commits, type KeyOrigin } from "./commit/commits.ts";
@@ -49,8 +49,6 @@ import {
 } from "./routing/transaction-command.ts";
 import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
 import { LONG_BYTES_MIN } from "./writes/copy-weight.ts";
-
-const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
 
 const WORD = { ...NO_BYTES };
 

@@ -1,12 +1,10 @@
 /** Converts a prefix and bounds of any kind to one range of keys: from `low` on, below `high`. Any thread. */
-import { compareBytes, concatBytes } from "./bytes/bytes.ts";
+import { compareBytes } from "./bytes/bytes.ts";
 
 interface Bound {
   readonly key: Uint8Array;
   readonly isInclusive: boolean;
 }
-
-const ZERO = Uint8Array.of(0);
 
 /** Null: no bound. */
 export function keyBounds(
@@ -16,15 +14,22 @@ export function keyBounds(
 ): { readonly low: Uint8Array; readonly high: Uint8Array | null } {
   let low = prefix;
   if (lower !== null) {
-    const from = lower.isInclusive ? lower.key : concatBytes([lower.key, ZERO]);
+    const from = lower.isInclusive ? lower.key : successorOf(lower.key);
     if (compareBytes(from, low) > 0) low = from;
   }
   let high = prefixEnd(prefix);
   if (upper !== null) {
-    const to = upper.isInclusive ? concatBytes([upper.key, ZERO]) : upper.key;
+    const to = upper.isInclusive ? successorOf(upper.key) : upper.key;
     if (high === null || compareBytes(to, high) < 0) high = to;
   }
   return { low, high };
+}
+
+/** The smallest key after this one. */
+export function successorOf(key: Uint8Array): Uint8Array {
+  const successor = new Uint8Array(key.length + 1);
+  successor.set(key);
+  return successor;
 }
 
 /** The first key after all with this prefix; null if there is none. */

@@ -61,7 +61,7 @@ export class HybridClock {
   }
 }
 
-// Comparisons and conversions of whole stamps (stamp.ts), for code that is not on a hot path.
+// Comparisons and conversions of whole stamps, for code that is not on a hot path.
 
 export const stampField: Field<Stamp> = record({ high: u32, low: u32 });
 

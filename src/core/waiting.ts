@@ -13,7 +13,7 @@ export type Waiting<Outcome = void> = Generator<Wait, Outcome, unknown>;
  * during `start` continues in a loop, so any number of them need no deeper stack.
  */
 export function drive<Request, Answer>(
-  work: Generator<Request, void, Answer>,
+  work: Generator<Request, unknown, Answer>,
   start: (request: Request, resume: (answer: Answer) => void) => void,
   answer?: Answer,
 ): void {
@@ -31,8 +31,16 @@ export function drive<Request, Answer>(
   }
 }
 
-export function run(work: Waiting): void {
-  drive<Wait, void>(work, (wait, resume) => wait(resume));
+/** Executes the work, and passes its outcome to `done`. */
+export function run<Outcome>(work: Waiting<Outcome>, done?: (outcome: Outcome) => void): void {
+  drive<Wait, void>(done === undefined ? work : thenCall(work, done), (wait, resume) => wait(resume));
+}
+
+export function* thenCall<Request, Outcome, Answer>(
+  work: Generator<Request, Outcome, Answer>,
+  done: (outcome: Outcome) => void,
+): Generator<Request, void, Answer> {
+  done(yield* work);
 }
 
 /** Waits for the value of a callback. */
@@ -61,6 +69,14 @@ export function gather<Value = void>(
       if (--missingCount === 0) done(values);
     });
   }
+}
+
+/** Starts a request for each item at once, and waits for their values. */
+export function awaitedAll<Item, Value>(
+  items: readonly Item[],
+  start: (item: Item, answer: (value: Value) => void) => void,
+): Waiting<Value[]> {
+  return awaited((done) => gather<Value>(items.length, (place, answer) => start(items[place]!, answer), done));
 }
 
 /**

@@ -65,7 +65,7 @@ export interface UpkeepStep {
   readonly why: string | null;
 }
 
-/** The first unfinished index, or else (null) the removal of garbage. */
+/** The build of the first unfinished index. Without one, `index` is null and the task removes garbage. */
 export interface Task {
   readonly index: ShardIndex | null;
   readonly walk: Walk;

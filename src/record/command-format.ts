@@ -21,7 +21,7 @@
  * Length: every command of the system is described here.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { copyBytes, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
+import { copyBytes, EMPTY_BYTES, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
 import { corruption, type EnvelopeError } from "../core/errors.ts";
 
@@ -323,15 +323,14 @@ export function sealCommand(
   view.setUint32(offset, crc32Range(target, offset + 4, end), true);
 }
 
-const NOTHING = new Uint8Array(0);
-const VIEW_OF_NOTHING = new DataView(NOTHING.buffer);
+const VIEW_OF_NOTHING = viewOf(EMPTY_BYTES);
 
 /**
  * Reads commands; reused over a whole batch. `key` and `value` are offsets into `bytes`, so that no object is allocated
  * for a command.
  */
 export class CommandReader {
-  bytes: Uint8Array = NOTHING;
+  bytes: Uint8Array = EMPTY_BYTES;
   view: DataView = VIEW_OF_NOTHING;
   type: CommandType = CommandType.put;
   flags = 0;

@@ -93,6 +93,8 @@ export interface PageResult {
 export const OK: Result = { kind: "ok", durability: "sync" };
 export const OK_INTERVAL: Result = { kind: "ok", durability: "interval" };
 export const OK_OS: Result = { kind: "ok", durability: "os" };
+export const NO_ENTRIES: EntriesResult = { kind: "entries", entries: [], isCut: false };
+
 /** One bounded step of a scan over keys and values. */
 export interface EntriesResult {
   readonly kind: "entries";
@@ -154,6 +156,10 @@ export function okAt(durability: number): Result {
 
 export function integerResult(value: number | bigint): Result {
   return { kind: "integer", value: BigInt(value) };
+}
+
+export function writtenResult({ high, low }: Stamp, result: Result = OK): Result {
+  return { kind: "written", stampHigh: high, stampLow: low, result };
 }
 
 export function errorResult(code: ErrorCode, message: string): ErrorResult {

@@ -19,8 +19,7 @@ const PAGE: ShardVersion = new NewVersion();
 export function storedPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
   const space = pageSpaceOf(bucket);
   writePageKey(id, number, KEY);
-  const isFound = store.find(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space));
-  if (!isFound || store.kind === VersionKind.tombstone) return null;
+  if (!store.findKey(space, KEY) || store.kind === VersionKind.tombstone) return null;
   return copiedValue(store);
 }
 

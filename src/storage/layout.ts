@@ -10,7 +10,7 @@
 import { assert, at } from "../core/assert.ts";
 import { compareBytes } from "../core/bytes/bytes.ts";
 import type { FileNumber } from "../core/ids.ts";
-import { compareStamps, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
+import { laterStamp, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import { tableKeyBucket } from "./table/block-format.ts";
 import type { TableRecord } from "./manifest-format.ts";
 import type { KeyRange } from "./table/key-ranges.ts";
@@ -130,9 +130,7 @@ function suffixMaxStamps(runs: readonly Run[]): Stamp[] {
   const stamps: Stamp[] = [];
   let max = ZERO_STAMP;
   for (let i = runs.length - 1; i >= 0; i--) {
-    for (const { footer } of at(runs, i)) {
-      if (compareStamps(footer.maxStamp.high, footer.maxStamp.low, max.high, max.low) > 0) max = footer.maxStamp;
-    }
+    for (const { footer } of at(runs, i)) max = laterStamp(max, footer.maxStamp);
     stamps[i] = max;
   }
   return stamps;

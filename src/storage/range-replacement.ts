@@ -11,7 +11,7 @@
  * thread.
  */
 import { assert } from "../core/assert.ts";
-import { compareStamps, type Stamp } from "../core/stamp.ts";
+import { isAbove, type Stamp } from "../core/stamp.ts";
 import type { DropRule, Job } from "./compaction/job.ts";
 import { coversRange, type KeyRange } from "./table/key-ranges.ts";
 import type { Layout } from "./layout.ts";
@@ -33,8 +33,7 @@ interface Replaced {
 /** A table stays as it is if all its versions are newer than `keptAfter`. */
 export function concernedBy(layout: Layout, ranges: readonly KeyRange[], keptAfter: Stamp): readonly Table[] {
   return layout.tables.filter((table) => {
-    const { high, low } = table.footer.minStamp;
-    if (compareStamps(high, low, keptAfter.high, keptAfter.low) > 0) return false;
+    if (isAbove(table.footer.minStamp, keptAfter)) return false;
     const isTouched = ranges.some((range) => rangesOverlap(range, table.footer));
     return isTouched && (table.damage === null || coversRange(ranges, table.footer));
   });

@@ -102,20 +102,13 @@ export class BucketAdmin {
 
   /** Gives a new ledger's shard its settings, and then lets clients see the ledger. */
   #reveal(name: string, done: Done): void {
-    const revealing =
-      this.#revealing.get(name) ??
-      new SharedRun<Result>((ended) => {
-        const ledger = this.#catalog.hidden.get(name);
-        if (ledger === undefined) return ended(OK);
-        this.settings.send(ledger, (sent) => {
-          if (isError(sent)) ended(sent);
-          else this.alter(name, { isHidden: false, ifId: ledger.id }, ended);
-        });
+    joinRun(this.#revealing, name, done, (ended) => {
+      const ledger = this.#catalog.hidden.get(name);
+      if (ledger === undefined) return ended(OK);
+      this.settings.send(ledger, (sent) => {
+        if (isError(sent)) ended(sent);
+        else this.alter(name, { isHidden: false, ifId: ledger.id }, ended);
       });
-    this.#revealing.set(name, revealing);
-    revealing.join((result) => {
-      if (revealing.isIdle) this.#revealing.delete(name);
-      done(result);
     });
   }
 
@@ -146,13 +139,7 @@ export class BucketAdmin {
   /** Calls that arrive while the bucket is being emptied share the next run, unless they have a condition. */
   renew(name: string, done: Done, terms: Retirement = {}): void {
     if (terms.ifId !== undefined) return this.#retire(CommandType.renewBucket, name, done, terms);
-    const renewal =
-      this.#renewals.get(name) ?? new SharedRun<Result>((ended) => this.#retire(CommandType.renewBucket, name, ended));
-    this.#renewals.set(name, renewal);
-    renewal.join((result) => {
-      if (renewal.isIdle) this.#renewals.delete(name);
-      done(result);
-    });
+    joinRun(this.#renewals, name, done, (ended) => this.#retire(CommandType.renewBucket, name, ended));
   }
 
   /** Reads a name from shard 0 and updates the catalog; ok, NO_BUCKET, or the error. */
@@ -256,13 +243,8 @@ export class BucketAdmin {
 
   /** Fences the id in every shard and records that in the catalog. Concurrent callers share one run. */
   #fence(id: number, done: (fenced: Fenced) => void): void {
-    const known = this.#fencing.get(id);
-    if (known !== undefined) {
-      known.push(done);
-      return;
-    }
-    const callers = [done];
-    this.#fencing.set(id, callers);
+    const callers = this.#fencing.getOrInsert(id, []);
+    if (callers.push(done) > 1) return;
     const finish = (result: Result, older: readonly number[] | null): void => {
       this.#fencing.delete(id);
       if (result.kind !== "error") this.#catalog.fencedEverywhere(id);
@@ -285,6 +267,15 @@ export class BucketAdmin {
       (results) => done(errorAmong(results) ?? OK),
     );
   }
+}
+
+/** Joins the shared run of a name. The map has only runs with callers. */
+function joinRun(runs: Map<string, SharedRun<Result>>, name: string, done: Done, begin: (ended: Done) => void): void {
+  const run = runs.getOrInsertComputed(name, () => new SharedRun(begin));
+  run.join((result) => {
+    if (run.isIdle) runs.delete(name);
+    done(result);
+  });
 }
 
 function isList<Item>(answer: readonly Item[] | Result): answer is readonly Item[] {

@@ -194,9 +194,7 @@ export class Catalog {
 
   #retired(id: number, name: string): void {
     this.#pending.set(id, name);
-    const ids = this.#pendingOf.get(name);
-    if (ids === undefined) this.#pendingOf.set(name, new Set([id]));
-    else ids.add(id);
+    this.#pendingOf.getOrInsert(name, new Set()).add(id);
   }
 
   #set(name: string, entry: BucketEntry): void {

@@ -18,7 +18,7 @@
  * together, and the latest time that a leader has reported for them decides about expiry. Main thread only.
  */
 import { retryOf } from "../../core/errors.ts";
-import { firstStampAt, HybridClock, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
+import { firstStampAt, HybridClock, type Stamp, stampMilliseconds, stampOf } from "../../core/stamp.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import {
@@ -32,7 +32,7 @@ import {
   WaitPolicy,
   Wanted,
 } from "../../record/system/commit-format.ts";
-import { errorResult, NIL, type Result } from "../../record/result.ts";
+import { errorResult, NIL, type Result, writtenResult } from "../../record/result.ts";
 import { keptForm, longResultBytes, NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { CallType, type ConnectionOrdering } from "../api/operation.ts";
 import { noteOwnLock } from "../locks/claims.ts";
@@ -217,7 +217,7 @@ export class Attempt {
     work.modifiers = modifiers;
     const [answer = NIL] = yield [{ shard: this.#home, work }];
     if (answer.kind === "written" && answer.result.kind === "ok")
-      return this.#committed(decision, { high: answer.stampHigh, low: answer.stampLow }, result);
+      return this.#committed(decision, stampOf(answer), result);
     if (answer.kind !== "error" || retryOf(answer.code) === "safe") return this.#refused(this.#parts[0]!, answer);
     this.isClean = false;
     const verdict = yield* resolve(this.#home, decision);
@@ -349,8 +349,8 @@ export class Attempt {
   }
 }
 
-function writtenAt({ high, low }: Stamp, result: Result): Result {
-  return result.kind === "error" ? result : { kind: "written", stampHigh: high, stampLow: low, result };
+function writtenAt(stamp: Stamp, result: Result): Result {
+  return result.kind === "error" ? result : writtenResult(stamp, result);
 }
 
 export function done(result: Result): Ending {

@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
-import { awaited } from "../../core/waiting.ts";
+import { awaited, thenCall } from "../../core/waiting.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
 import {
   type Transaction,
@@ -158,13 +158,7 @@ export class Commits {
 
   /** Makes the attempts for the queue, which gets no transaction with the level ALL. */
   #start(ordering: ConnectionOrdering | null, task: Task, timeoutMs: number, done: Done): void {
-    const attempts = this.#attempts(ordering, task, null, timeoutMs);
-    runSteps(
-      this.#dispatcher,
-      (function* () {
-        done(yield* attempts);
-      })(),
-    );
+    runSteps(this.#dispatcher, thenCall(this.#attempts(ordering, task, null, timeoutMs), done));
   }
 
   #admitWaiting(): void {

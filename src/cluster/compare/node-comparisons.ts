@@ -2,7 +2,6 @@
  * Finds out whether replicas differ: on demand, in the background, and by the roots of buckets with integrity. All
  * three compare pages of keys (page-comparison.ts), which also begins the repair. Main thread only.
  */
-import { concatBytes } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { CheckStep, ReplicaRoots } from "../../core/reports/comparison.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
@@ -18,6 +17,7 @@ import type { DifferingKeys } from "./page-comparison.ts";
 import { type CompareParts, Replicas } from "./replicas.ts";
 import { replicaRoots } from "./replica-roots.ts";
 import { RootWatch } from "./root-watch.ts";
+import { successorOf } from "../../core/key-bounds.ts";
 
 const NOT_UPGRADED = errorResult("UNAVAILABLE", "comparing replicas needs a newer build on every member");
 
@@ -90,27 +90,18 @@ export class NodeComparisons {
     while (this.background.isDue) yield* this.background.step();
   }
 
-  *#compareAgain({ shard, bucket, low, high }: DifferingKeys): Waiting {
-    yield* this.#parts.walk.page(
-      shard,
-      { bucket, key: low },
-      { bucket, key: concatBytes([high, Uint8Array.of(0)]) },
-      [],
-    );
+  #compareAgain({ shard, bucket, low, high }: DifferingKeys): Waiting<unknown> {
+    return this.#parts.walk.page(shard, { bucket, key: low }, { bucket, key: successorOf(high) }, []);
   }
 
-  #start(kind: string, work: Waiting): void {
+  #start(kind: string, work: Waiting<unknown>): void {
     if (this.#running.has(kind)) return;
     this.#running.add(kind);
-    run(thenCall(work, () => this.#running.delete(kind)));
+    run(work, () => this.#running.delete(kind));
   }
 
   #answer<Value>(work: Waiting<Value | ErrorResult>, done: Outcome<Value>): void {
-    if (this.#parts.node.features.isAgreed(Feature.compare)) run(thenCall(work, done));
+    if (this.#parts.node.features.isAgreed(Feature.compare)) run(work, done);
     else done(NOT_UPGRADED);
   }
-}
-
-function* thenCall<Value>(work: Waiting<Value>, done: (value: Value) => void): Waiting {
-  done(yield* work);
 }

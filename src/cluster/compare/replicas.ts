@@ -2,7 +2,7 @@
 import { INTEGRITY_QUERY, type IntegrityAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { decodeWhole, encodeWhole, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
 import type { Logger } from "../../env/environment.ts";
 import { isError } from "../../record/result.ts";
 import type { NodeHealth } from "../health/node-health.ts";
@@ -64,14 +64,11 @@ export class Replicas {
   readAll<Query extends IntegrityQuery>(question: Question<Query>): Waiting<ReplicaAnswer<IntegrityAnswer<Query>>[]> {
     const { health, identity, questions } = this.#node;
     const { voters, learners } = health.configurationOf(question.shard);
-    const nodes = [...voters, ...learners];
-    const ask = (place: number, done: (answer: ReplicaAnswer<IntegrityAnswer<Query>>) => void): void => {
-      const node = nodes[place]!;
+    return awaitedAll([...voters, ...learners], (node, done) => {
       const note = (answer: unknown): void =>
-        done({ node, isVoter: place < voters.length, answer: answer as IntegrityAnswer<Query> | null });
+        done({ node, isVoter: voters.includes(node), answer: answer as IntegrityAnswer<Query> | null });
       if (node === identity.nodeId) return this.#readOwn(question, note);
       questions.ask(node, TOPIC, encodeWhole(QUESTION, question), ({ report }) => note(report));
-    };
-    return awaited((done) => gather(nodes.length, ask, done));
+    });
   }
 }

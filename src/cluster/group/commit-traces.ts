@@ -76,11 +76,11 @@ export class CommitTraces {
   applied(results: readonly AppliedResult[], term: number, isWhole: boolean): void {
     if (!isWhole) this.blind();
     for (const trace of this.#open.values()) {
-      for (const { index, ordinal, result } of results) {
-        const isThis = (one: Sighting): boolean => one.index === index && one.ordinal === ordinal;
-        if (result.kind !== "error") for (const one of trace.sightings) one.hasSucceeded ||= isThis(one);
-        else if (result.code === "CONFLICT") trace.sightings = trace.sightings.filter((one) => !isThis(one));
-      }
+      trace.sightings = trace.sightings.filter((one) => {
+        const result = results.find(({ index, ordinal }) => index === one.index && ordinal === one.ordinal)?.result;
+        one.hasSucceeded ||= result !== undefined && result.kind !== "error";
+        return result?.kind !== "error" || result.code !== "CONFLICT";
+      });
       if (term <= trace.term) continue;
       trace.state = "complete";
       this.close(trace);

@@ -3,7 +3,7 @@
  * is that of a follower without a leader. The driver (shard-group.ts) changes it. Main thread only.
  */
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
-import { type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
+import { type Stamp, stampMs, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Configuration, isMember, NO_MEMBERS } from "../../raft/configuration.ts";
 import type { Role } from "../../raft/ready.ts";
 import type { ByteRange } from "../../record/command-format.ts";
@@ -216,8 +216,7 @@ export abstract class GroupState {
 
   /** The time in the newest stamp that this node has seen here. */
   get newestStampMs(): number {
-    const clock = this.core?.proposer.clock;
-    return clock === undefined ? 0 : stampMilliseconds(clock.high, clock.low);
+    return stampMs(this.core?.proposer.clock ?? ZERO_STAMP);
   }
 
   /** Whether this replica is undamaged, so that everything it has applied can be read. */

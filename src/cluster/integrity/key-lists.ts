@@ -9,7 +9,7 @@
 import { encode } from "@msgpack/msgpack";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { CATALOG_SHARD, NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
-import { awaited, gather, run, SharedRun, type Waiting } from "../../core/waiting.ts";
+import { awaited, awaitedAll, run, SharedRun, type Waiting } from "../../core/waiting.ts";
 import { keyListText } from "../../proofs/note-format.ts";
 import type { Trust } from "../../proofs/proof.ts";
 import { majorityOf } from "../../raft/quorum.ts";
@@ -44,7 +44,7 @@ export class KeyLists {
   readonly #system: SystemAccess;
   readonly #signatures: Signatures;
   readonly #reads = new SharedRun<Result>((done) => this.#read(done));
-  readonly #renewals = new SharedRun<KeyList | ErrorResult>((done) => run(this.#renewing(done)));
+  readonly #renewals = new SharedRun<KeyList | ErrorResult>((done) => run(this.#renewing(), done));
   #checkedMs = Number.NEGATIVE_INFINITY;
 
   constructor(node: SigningParts, system: SystemAccess, signatures: Signatures) {
@@ -142,20 +142,18 @@ export class KeyLists {
 
   /** A member that does not answer keeps its listed key. Without one, it is left for a later list. */
   *#signersOf(ids: readonly NodeId[]): Waiting<Signers> {
-    const keys = yield* awaited<(string | null)[]>((done) =>
-      gather(ids.length, (place, answer) => this.#signatures.keyOf(ids[place]!, answer), done),
-    );
+    const keys = yield* awaitedAll<NodeId, string | null>(ids, (id, answer) => this.#signatures.keyOf(id, answer));
     return ids.flatMap((id, place) => {
       const key = keys[place] ?? this.#present?.signers.find((signer) => signer.id === id)?.key;
       return key === undefined ? [] : [{ id, key }];
     });
   }
 
-  *#renewing(done: (list: KeyList | ErrorResult) => void): Waiting {
+  *#renewing(): Waiting<KeyList | ErrorResult> {
     const read = yield* this.#refresh();
-    if (read.kind === "error") return done(read);
+    if (read.kind === "error") return read;
     const next = yield* this.#next();
-    if (next === null || isError(next)) return done(this.#present ?? next ?? TOO_FEW_KEYS);
+    if (next === null || isError(next)) return this.#present ?? next ?? TOO_FEW_KEYS;
     const isBreak = next.signedLists.length === 0 && next.number > 1;
     const stored = yield* awaited<Result>((answer) =>
       this.#system.command(CATALOG_SHARD, CommandType.changeKeyList, EMPTY_BYTES, encode(next), answer),
@@ -166,7 +164,7 @@ export class KeyLists {
     else if (stored.kind === "ok") log.info("the list of signing keys has changed", fields);
     // Another node may have stored its list first.
     yield* this.#refresh();
-    done(this.#present ?? TOO_FEW_KEYS);
+    return this.#present ?? TOO_FEW_KEYS;
   }
 
   /** The successor of the latest list; null if it needs none. */

@@ -66,7 +66,7 @@ export class NodeIntegrity implements Integrity {
   }
 
   clusters(done: Outcome<readonly string[]>): void {
-    run(this.#clusters(done));
+    run(this.keyLists.forHead(false), (list) => done(isError(list) ? list : [list.cluster, ...list.earlierClusters]));
   }
 
   origins(bucket: BucketRef, done: Outcome<readonly string[]>): void {
@@ -79,11 +79,11 @@ export class NodeIntegrity implements Integrity {
   }
 
   head(bucket: BucketRef, challenge: Challenge, done: Outcome<Head>): void {
-    run(this.#request(bucket, null, challenge, done));
+    this.#request(bucket, null, challenge, done);
   }
 
   prove(bucket: BucketRef, key: Uint8Array, challenge: Challenge, done: Outcome<Proof>): void {
-    run(this.#request(bucket, key, challenge, done));
+    this.#request(bucket, key, challenge, done);
   }
 
   read<Query extends IntegrityQuery>(bucket: BucketRef, query: Query, done: Outcome<IntegrityAnswer<Query>>): void {
@@ -102,22 +102,13 @@ export class NodeIntegrity implements Integrity {
     return isError(shard) ? shard : yield* this.keyLists.forHead(isInDoubt);
   }
 
-  *#clusters(done: Outcome<readonly string[]>): Waiting {
-    const list = yield* this.keyLists.forHead(false);
-    done(isError(list) ? list : [list.cluster, ...list.earlierClusters]);
-  }
-
-  *#request<Document>(
-    bucket: BucketRef,
-    key: Uint8Array | null,
-    challenge: Challenge,
-    done: Outcome<Document>,
-  ): Waiting {
+  #request<Document>(bucket: BucketRef, key: Uint8Array | null, challenge: Challenge, done: Outcome<Document>): void {
     if (this.#requestCount >= REQUESTS_MAX) return done(TOO_MANY);
     this.#requestCount += 1;
-    const document = yield* this.#document(bucket, key, challenge);
-    this.#requestCount -= 1;
-    done(document as Document | ErrorResult);
+    run(this.#document(bucket, key, challenge), (document) => {
+      this.#requestCount -= 1;
+      done(document as Document | ErrorResult);
+    });
   }
 
   *#document(bucket: BucketRef, key: Uint8Array | null, challenge: Challenge): Waiting<object | ErrorResult> {

@@ -11,7 +11,7 @@ import { firstStampAt, isAbove, laterStamp, type Stamp } from "../../core/stamp.
 import { gather } from "../../core/waiting.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { PinMoment } from "../../record/system/pin-format.ts";
-import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, type Result, writtenResult } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import { waiterOf } from "../api/request.ts";
 import type { Lane } from "../routing/lane.ts";
@@ -75,8 +75,7 @@ export class Barrier {
       this.#timer = time.after(Math.min(pauseMs, settings.electionMs), () => this.#resume());
     }
     // Include the present time, so that keys that have expired here have expired at the moment too.
-    const { high, low } = reported.map(({ stamp }) => stamp).reduce(laterStamp, firstStampAt(time.wallMs()));
-    return { kind: "written", stampHigh: high, stampLow: low, result: OK };
+    return writtenResult(reported.map(({ stamp }) => stamp).reduce(laterStamp, firstStampAt(time.wallMs())));
   }
 
   #pin({ reported }: Pause, moment: PinMoment, answer: Done): void {

@@ -21,8 +21,7 @@ import { onPage, RoutedView, type ViewTerms } from "./routed-view.ts";
 import { Taker } from "./taker.ts";
 import { LeaderRounds } from "./leader-rounds.ts";
 
-// Limits the moments that one user holds through this node, so that others can still take theirs.
-
+/** The moments that one user may hold through this node, so that others can still take theirs. */
 const MOMENTS_OF_OWNER_MAX = 256;
 /** A user gets this many even if the shards have as many moments as `snapshotsMax` allows. */
 const MOMENTS_ASSURED = 4;

@@ -15,7 +15,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import { laterStamp, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Holder, isExempt } from "../../record/system/pin-format.ts";
-import { type Done, errorResult, type ErrorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, type ErrorResult, errorResult, type Result, writtenResult } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { LEADER_MISSING } from "./barrier.ts";
@@ -136,7 +136,7 @@ export class Taker {
       const isOverLimit = results.some((result) => result.kind === "integer" && result.value > 0n);
       const limited = moment.holders.filter((holder) => !isExempt(holder));
       if (isOverLimit) this.#unpin(stamp, limited);
-      const taken: Result = { kind: "written", stampHigh: stamp.high, stampLow: stamp.low, result: OK };
+      const taken = writtenResult(stamp);
       for (const { holder, answer } of askers) answer(isOverLimit && !isExempt(holder) ? TOO_MANY : taken);
       this.#next(0);
     });

@@ -11,7 +11,7 @@ import { OS_DECIDES } from "../../core/durability.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { QuorumLimits } from "../../core/levels.ts";
 import type { QuorumCounts } from "../../core/reports/quorum-report.ts";
-import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
+import { awaitedAll, run, type Waiting } from "../../core/waiting.ts";
 import { CommandType, KEY_BYTES_LIMIT } from "../../record/command-format.ts";
 import { type Done, isError, NIL, type Result, type ScanEntry } from "../../record/result.ts";
 import { waiterOf } from "../api/request.ts";
@@ -128,9 +128,7 @@ export class Hints {
     for (let after: Uint8Array | null = null; ; ) {
       const page: Result = yield* local.page(scan, after);
       if (page.kind !== "entries") break;
-      const results = yield* awaited<Result[]>((done) =>
-        gather(page.entries.length, (place, answer) => this.#send(owner, page.entries[place]!, answer), done),
-      );
+      const results = yield* awaitedAll(page.entries, (hint, answer: Done) => this.#send(owner, hint, answer));
       const sent = page.entries.filter((_, place) => !isError(results[place]));
       const removals = yield* local.writeAll(
         sent.map(({ key }) => ({ type: CommandType.delete, bucket: LocalBucket.hints, key, durability: OS_DECIDES })),

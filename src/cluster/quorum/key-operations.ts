@@ -29,6 +29,7 @@ import {
   okAt,
   type Result,
   ValueInPlace,
+  writtenResult,
 } from "../../record/result.ts";
 import { SYNC } from "../../core/durability.ts";
 import type { ConnectionOrdering } from "../api/operation.ts";
@@ -309,7 +310,7 @@ export class KeyWrite extends KeyOperation {
     const result = this.isDelete
       ? integerResult(Number(this.#wasPresent))
       : okAt(isAlone ? this.ref.settings.durability : SYNC);
-    return this.isVersioned ? written(this.#version, result) : result;
+    return this.isVersioned ? writtenResult(stampIn(this.#version), result) : result;
   }
 }
 
@@ -336,11 +337,6 @@ export class ExpiryChange extends KeyOperation {
   }
 
   #answer(version: Uint8Array): void {
-    this.finish(this.isVersioned ? written(version, integerResult(1)) : integerResult(1));
+    this.finish(this.isVersioned ? writtenResult(stampIn(version), integerResult(1)) : integerResult(1));
   }
-}
-
-function written(version: Uint8Array, result: Result): Result {
-  const { high, low } = stampIn(version);
-  return { kind: "written", stampHigh: high, stampLow: low, result };
 }

@@ -13,7 +13,7 @@ import { viewOf } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { LOCAL_DIRECTORY, type NodeId } from "../../core/ids.ts";
 import { QUORUM_TOPIC, type QuorumFigures, SWEEP_TOPIC } from "../../core/reports/quorum-report.ts";
-import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
+import { awaited, awaitedAll, run, type Waiting } from "../../core/waiting.ts";
 import { RING_FILE } from "../../record/system/ring-format.ts";
 import { type Answer, type Question, whyNot } from "../link/shard-questions.ts";
 import type { SweepParts } from "./page-sweep.ts";
@@ -159,9 +159,9 @@ export class LocalDamage {
 
   /** Null unless all of them answer. */
   *#askHolders(topic: string, ids: readonly NodeId[]): Waiting<Map<NodeId, QuorumFigures> | null> {
-    const ask = (place: number, answer: (report: QuorumFigures | null) => void): void =>
-      this.#parts.node.questions.ask(ids[place]!, topic, null, ({ report }) => answer(report as QuorumFigures | null));
-    const reports = yield* awaited<(QuorumFigures | null)[]>((done) => gather(ids.length, ask, done));
+    const reports = yield* awaitedAll(ids, (id, answer: (report: QuorumFigures | null) => void) =>
+      this.#parts.node.questions.ask(id, topic, null, ({ report }) => answer(report as QuorumFigures | null)),
+    );
     return reports.includes(null) ? null : new Map(ids.map((id, place) => [id, reports[place]!]));
   }
 

@@ -7,11 +7,11 @@ import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../core/durability.ts";
-import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Environment } from "../../env/environment.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
+import { type Done, type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import { type Waiter, waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
@@ -103,10 +103,8 @@ export class LocalShard {
   }
 
   /** Proposes the commands together, and waits for their results. */
-  *writeAll(commands: readonly LocalWrite[]): Waiting<readonly Result[]> {
-    return yield* awaited<Result[]>((done) =>
-      gather(commands.length, (place, answer) => this.write(commands[place]!, waiterOf(answer), 0), done),
-    );
+  writeAll(commands: readonly LocalWrite[]): Waiting<readonly Result[]> {
+    return awaitedAll(commands, (command, answer: Done) => this.write(command, waiterOf(answer), 0));
   }
 
   /**

@@ -9,10 +9,10 @@
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { stampMs } from "../../core/stamp.ts";
-import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
+import { awaitedAll, run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isLiveAt, purgeTimeIn, stampIn, withPurgeTime } from "../../record/quorum-version-format.ts";
-import { isError, type Result, type ScanEntry } from "../../record/result.ts";
+import { type Done, isError, type Result, type ScanEntry } from "../../record/result.ts";
 import { waiterOf } from "../api/request.ts";
 import { ownedResult } from "../commit/read-results.ts";
 import type { HintParts } from "./hints.ts";
@@ -58,7 +58,7 @@ export class PageSweep {
       return { ...entry, hash: versionHash(entry, this.#seed), owners, confirmedCount, isOutdated: false };
     });
     const peers = this.#ring.layout.hosts.map(({ id }) => id).filter((id) => id !== identity.nodeId);
-    yield (resume) => gather(peers.length, (place, done) => run(this.#exchange(peers[place]!, keys, done)), resume);
+    yield* awaitedAll(peers, (peer, done) => run(this.#exchange(peer, keys), done));
     const { phase } = this.#ring.layout;
     // A later layout may have made this node an owner again.
     if (phase === "moving" || ring.current !== this.#ring) return;
@@ -67,13 +67,13 @@ export class PageSweep {
     if (phase === "settled") yield* this.#purge(confirmed);
   }
 
-  *#exchange(peer: NodeId, all: readonly SweptKey[], done: () => void): Waiting {
+  *#exchange(peer: NodeId, all: readonly SweptKey[]): Waiting {
     const keys = all.filter(({ owners }) => owners.includes(peer));
-    if (keys.length === 0 || this.missed.has(peer)) return done();
+    if (keys.length === 0 || this.missed.has(peer)) return;
     const comparison = { last: keys.at(-1)!.key, seed: this.#seed, digest: digestOf(keys.map(({ hash }) => hash)) };
     const question = this.#ask(AskKind.compare, keys[0]!.key, encodeWhole(COMPARISON, comparison));
     const [answer] = yield* this.#askAll([[peer, question]]);
-    if (isError(answer)) return done();
+    if (isError(answer)) return;
     const present = answer?.kind === "bytes" ? new Set(decodeWhole(HASHES, answer.bytes)) : null;
     const lacking = keys.filter(({ hash }) => present?.has(hash) === false);
     for (const key of keys) if (present?.has(key.hash) !== false) key.confirmedCount += 1;
@@ -83,7 +83,6 @@ export class PageSweep {
       key.isOutdated ||= results[place]!.kind === "bytes";
     }
     this.#parts.counts.sentKeys += lacking.length;
-    done();
   }
 
   *#clean(keys: readonly SweptKey[]): Waiting {
@@ -116,16 +115,14 @@ export class PageSweep {
     );
   }
 
-  *#askAll(asks: readonly (readonly [NodeId, Ask])[]): Waiting<readonly Result[]> {
-    const send = (place: number, answer: (result: Result) => void): void => {
-      const [node, ask] = asks[place]!;
+  #askAll(asks: readonly (readonly [NodeId, Ask])[]): Waiting<readonly Result[]> {
+    return awaitedAll(asks, ([node, ask], answer: Done) => {
       const answered = waiterOf((result) => {
         if (isError(result)) this.missed.add(node);
         answer(ownedResult(result));
       });
       this.#parts.links.ask(node, ask, answered, 0);
-    };
-    return yield* awaited<Result[]>((done) => gather(asks.length, send, done));
+    });
   }
 
   #ask(kind: AskKind, key: Uint8Array, body: Uint8Array): Ask {

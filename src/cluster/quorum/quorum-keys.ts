@@ -16,7 +16,15 @@ import { writeRow } from "../../keys/command-table.ts";
 import { type ByteRange, CommandType, rangeOf } from "../../record/command-format.ts";
 import { newVersion } from "../../record/quorum-version-format.ts";
 import { meanMs } from "../../record/key-count.ts";
-import { type Done, errorAmong, errorResult, NIL, type PageResult, type Result } from "../../record/result.ts";
+import {
+  type Done,
+  errorAmong,
+  errorResult,
+  NIL,
+  NO_ENTRIES,
+  type PageResult,
+  type Result,
+} from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { ABANDONED, type ConnectionOrdering, type Operation as RoutedOperation } from "../api/operation.ts";
 import type { BucketRef, ShardPage, ShardScan, Waiter } from "../api/request.ts";
@@ -48,7 +56,6 @@ const NO_PAST = invalid(
   needsOneOrder("a snapshot, history or change feed", "a scan, or a bucket with the consistency raft"),
 );
 const STAMP_AHEAD = invalid("the stamp of the write is more than an hour ahead of this node's clock");
-const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
 const TOO_LARGE = errorResult("TOO_LARGE", "the value is longer than the cluster takes: see valueBytesMax");
 
 export class QuorumKeys {

@@ -25,7 +25,7 @@ const COMMAND_KEYS_MAX = 1024;
 /** The awaited keys of all clients of a node. */
 const NODE_KEYS_MAX = 100_000;
 const RETRY_MS = 25;
-/** These errors pass with an election or a pause. */
+/** These errors are temporary: they end after an election or a pause. */
 const PASSING: ReadonlySet<ErrorCode> = new Set(["UNAVAILABLE", "OVERLOADED", "FENCED"]);
 
 const MANY_KEYS = errorResult("TOO_LARGE", `a command waits for at most ${COMMAND_KEYS_MAX} keys`);

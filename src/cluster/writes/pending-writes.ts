@@ -10,7 +10,7 @@
 import { RESULT } from "../../bridge/shard-messages.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { LogIndex, Term } from "../../core/ids.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { errorResult, OK, type Result, writtenResult } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import { Histogram } from "../../core/reports/histogram.ts";
 import { ANSWERING, type EntryTimes, endAnswers, NOT_YET } from "../api/answer-times.ts";
@@ -233,10 +233,10 @@ export class PutsWaiter implements Waiter {
   }
 }
 
-// Adds to the result of a write the version that it has created. A version is the stamp of the command, which the
-// leader sets when it accepts the command.
-
-/** Passes every result except errors on as `written`. */
+/**
+ * Passes every result except errors on as `written`, with the version that the write has created. That version is the
+ * stamp of the command, which the leader sets when it accepts the command.
+ */
 export class VersionWaiter implements Waiter {
   readonly #waiter: Waiter;
   readonly #stamp: Stamp;
@@ -248,8 +248,7 @@ export class VersionWaiter implements Waiter {
 
   /** A result that is already `written` has the stamp of an earlier command, which this one has repeated. */
   resolve(tag: number, result: Result): void {
-    if (result.kind === "error" || result.kind === "written") return this.#waiter.resolve(tag, result);
-    const { high, low } = this.#stamp;
-    this.#waiter.resolve(tag, { kind: "written", stampHigh: high, stampLow: low, result });
+    const isFinal = result.kind === "error" || result.kind === "written";
+    this.#waiter.resolve(tag, isFinal ? result : writtenResult(this.#stamp, result));
   }
 }

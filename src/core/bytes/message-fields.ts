@@ -119,7 +119,7 @@ export function variants<Tag extends string, Common extends Fields, Table extend
   };
 }
 
-// Encodes and decodes a message (message-fields.ts) that fills a byte string, such as the value of a command.
+// Encodes and decodes a message that fills a byte string, such as the value of a command.
 
 export function encodeWhole<Value>(field: Field<Value>, value: Value, expectedBytes?: number): Uint8Array {
   const writer = new ByteWriter(expectedBytes);

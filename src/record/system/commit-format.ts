@@ -27,7 +27,7 @@
  *
  * Numbers are persisted: never reuse one. Decoders return views, and throw PROTOCOL. Any thread.
  */
-import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, readU32, utf8 } from "../../core/bytes/bytes.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { CommandType } from "../command-format.ts";
 import { integerResult, type Result } from "../result.ts";
@@ -52,6 +52,7 @@ import {
   WRITER,
   writeWrite,
 } from "./commit-lists-format.ts";
+import { hasPrefix } from "../../core/prefix-index.ts";
 
 const PREFIX = utf8("commit/");
 const KEY_BYTES = PREFIX.length + 12;
@@ -157,14 +158,12 @@ export function streamPrefix(key: Uint8Array): Uint8Array {
 }
 
 export function isCommitKey(key: Uint8Array): boolean {
-  if (key.length !== KEY_BYTES) return false;
-  for (let i = 0; i < PREFIX.length; i++) if (key[i] !== PREFIX[i]) return false;
-  return true;
+  return key.length === KEY_BYTES && hasPrefix(key, PREFIX);
 }
 
 /** Reads the sequence from the value of any step or record. */
 export function sequenceOf(value: Uint8Array): number {
-  return (value[1]! | (value[2]! << 8) | (value[3]! << 16) | (value[4]! << 24)) >>> 0;
+  return readU32(value, 1);
 }
 
 /** A record is a lock or a decision. */

@@ -6,11 +6,11 @@
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { BUCKET_SETTINGS, isLimit, quorumConflictIn } from "../../core/bucket-settings.ts";
-import { EMPTY_BYTES, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EMPTY_BYTES, readU32, text, utf8 } from "../../core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampOf } from "../../core/stamp.ts";
-import { DEFINITIONS_BYTES_MAX } from "../../indexing/definition.ts";
+import { DEFINITIONS_BYTES_MAX, isRecord } from "../../indexing/definition.ts";
 import { indexesKey } from "../../indexing/upkeep-format.ts";
 import { APPEND_ONLY } from "../../keys/strings/ledger.ts";
 import { decodePack } from "../../record/decode-pack.ts";
@@ -30,6 +30,8 @@ import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { putIntoRing } from "./apply-ring.ts";
 import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
+import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
+import { fencedBucket } from "../../record/command-format.ts";
 
 const QUOTA_PREFIX = "quota/";
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
@@ -45,7 +47,7 @@ const OTHER_REVISION = errorResult("CONFLICT", "the bucket has been changed mean
 const NEEDS_FORCE = errorResult("APPEND_ONLY", "a ledger keeps its records: it is dropped only with FORCE");
 
 export function applyFence(context: CommandContext): Result | null {
-  const id = commandId(context);
+  const id = fencedBucket(context.command.command());
   if (id === null || id === SYSTEM_BUCKET) return errorResult("INVALID_ARGUMENT", "a fence names a bucket");
   if (context.fences.has(id)) return OK;
   const lean = withoutSchema(context.store.settings.of(id));
@@ -67,7 +69,7 @@ function withoutSchema(settings: ShardSettings | undefined): ShardSettings | nul
 
 export function applyFenceDone(context: CommandContext): Result | null {
   if (!context.hasCatalog) return noCatalog();
-  const id = commandId(context);
+  const id = fencedBucket(context.command.command());
   if (id === null) return errorResult("INVALID_ARGUMENT", "the id of a bucket is missing");
   if (!hasRoomFor(context)) return null;
   const key = utf8(`${PENDING_PREFIX}${id}`);
@@ -86,12 +88,14 @@ export function applyCreateBucket(context: CommandContext): Result | null {
   const quota = context.systemValue(quotaKey);
   const id = nextId(context);
   const limited =
-    quota === null ? profile.value : { ...(isMap(profile.value) ? profile.value : {}), ...(decode(quota) as object) };
+    quota === null
+      ? profile.value
+      : { ...(isRecord(profile.value) ? profile.value : {}), ...(decode(quota) as object) };
   // With a quota, the revision makes the entry newer than the one that the creating node assumes.
   const stored = setBucket(context, name, limited, bucketEntry(id, null, limited, quota === null ? 0 : 1));
   if (stored !== OK) return stored;
   if (quota !== null) context.setSystem(quotaKey, null);
-  takeId(context, id);
+  context.setSystem(NEXT_BUCKET_KEY, encodeWhole(u32, id + 1));
   return integerResult(id);
 }
 
@@ -110,7 +114,7 @@ export function applyDropBucket(context: CommandContext): Result | null {
   const removed = setBucket(context, name, known.profile, null);
   if (removed !== OK) return removed;
   for (const version of versions) context.setSystem(schemaKey(known.seed, version), null);
-  const limits = Object.entries(isMap(known.profile) ? known.profile : {}).filter(
+  const limits = Object.entries(isRecord(known.profile) ? known.profile : {}).filter(
     ([field, limit]) => QUOTA_FIELDS.includes(field) && limit !== 0,
   );
   if (keepsQuota && limits.length > 0)
@@ -130,7 +134,7 @@ export function applyRenewBucket(context: CommandContext): Result | null {
   const id = nextId(context);
   const stored = setBucket(context, name, known.profile, bucketEntry(id, known.seed, known.profile, known.revision));
   if (stored !== OK) return stored;
-  takeId(context, id);
+  context.setSystem(NEXT_BUCKET_KEY, encodeWhole(u32, id + 1));
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
   return integerResult(known.id);
 }
@@ -142,12 +146,12 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
   const changes = decodeProfile(context.command.value());
-  if (changes === null || !isMap(changes.value)) return errorResult("INVALID_ARGUMENT", "the changes are no map");
+  if (changes === null || !isRecord(changes.value)) return errorResult("INVALID_ARGUMENT", "the changes are no map");
   const { id, seed, revision } = known;
   const { ifId = id, ifRevision = revision, ...changed } = changes.value;
   if (ifId !== id) return OTHER_ID;
   if (ifRevision !== revision) return OTHER_REVISION;
-  const profile = { ...(isMap(known.profile) ? known.profile : {}), ...changed };
+  const profile = { ...(isRecord(known.profile) ? known.profile : {}), ...changed };
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   const schemaBytes = "schema" in profile ? encode(profile["schema"]).length : 0;
   const bytesMax = PROFILE_BYTES_MAX + schemaBytes + ("indexes" in profile ? DEFINITIONS_BYTES_MAX : 0);
@@ -158,11 +162,7 @@ export function applyAlterBucket(context: CommandContext): Result | null {
 }
 
 function isLedger({ profile }: BucketEntry): boolean {
-  return isMap(profile) && profile["integrity"] === "ledger";
-}
-
-function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return value !== null && typeof value === "object" && !Array.isArray(value) && !(value instanceof Uint8Array);
+  return isRecord(profile) && profile["integrity"] === "ledger";
 }
 
 function knownBucket(context: CommandContext, name: string): (BucketEntry & { readonly entryBytes: number }) | null {
@@ -176,10 +176,11 @@ function knownBucket(context: CommandContext, name: string): (BucketEntry & { re
  * write. Unless it returns ok, it has written nothing.
  */
 function setBucket(context: CommandContext, name: string, profile: unknown, entry: Uint8Array | null): Result | null {
-  const conflict = entry !== null && isMap(profile) ? quorumConflictIn(profile) : null;
+  const conflict = entry !== null && isRecord(profile) ? quorumConflictIn(profile) : null;
   if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
   const own = { byteCount: FIXED_BYTES + 6 * name.length + (entry?.length ?? 0), versionCount: WRITES_MAX };
-  const outcome = isMap(profile) && profile["consistency"] === "quorum" ? putIntoRing(context, name, entry, own) : OK;
+  const outcome =
+    isRecord(profile) && profile["consistency"] === "quorum" ? putIntoRing(context, name, entry, own) : OK;
   if (outcome === OK) context.setSystem(bucketKey(name), entry);
   return outcome;
 }
@@ -187,13 +188,7 @@ function setBucket(context: CommandContext, name: string, profile: unknown, entr
 /** The first id that no bucket has had. */
 function nextId(context: CommandContext): number {
   const stored = context.systemValue(NEXT_BUCKET_KEY);
-  return stored === null ? FIRST_FREE_BUCKET : viewOf(stored).getUint32(0, true);
-}
-
-function takeId(context: CommandContext, id: number): void {
-  const next = new Uint8Array(4);
-  viewOf(next).setUint32(0, id + 1, true);
-  context.setSystem(NEXT_BUCKET_KEY, next);
+  return stored === null ? FIRST_FREE_BUCKET : readU32(stored, 0);
 }
 
 function bucketEntry(id: number, seed: number | null, profile: unknown, revision: number): Uint8Array {
@@ -204,17 +199,8 @@ function bucketEntry(id: number, seed: number | null, profile: unknown, revision
 /** Null if the bytes are not MessagePack. An empty value stands for the default profile. */
 function decodeProfile(bytes: Uint8Array): { value: unknown } | null {
   if (bytes.length === 0) return { value: {} };
-  try {
-    return { value: decodePack(bytes, "a profile") };
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return null;
-    throw cause;
-  }
-}
-
-function commandId(context: CommandContext): number | null {
-  const { command } = context;
-  return command.valueEnd - command.valueStart === 4 ? command.view.getUint32(command.valueStart, true) : null;
+  const value = caught(() => decodePack(bytes, "a profile"));
+  return value instanceof EnvelopeError ? null : { value };
 }
 
 function hasRoomFor(context: CommandContext, schemaCount = 0): boolean {

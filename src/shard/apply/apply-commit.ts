@@ -9,7 +9,7 @@
  * Each function returns null if there is no room, and then has written nothing. Shard thread.
  */
 import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
-import { viewOf } from "../../core/bytes/bytes.ts";
+import { readU32 } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -36,13 +36,14 @@ import {
   Wanted,
 } from "../../record/system/commit-format.ts";
 import { type EncodedList, writePlaces } from "../../record/system/commit-lists-format.ts";
-import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
+import { errorResult, integerResult, NIL, OK, type Result, writtenResult } from "../../record/result.ts";
 import { keepOutcome, knownOutcome, OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ShardIterator } from "../reads/shard-iterator.ts";
 import { keyRange } from "../store/key-range.ts";
 import { readLocked } from "./locked-reads.ts";
 import { longResultBytes } from "../../record/system/session-format.ts";
+import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 
 const EPOCH_BYTES = 4;
 /** One for the thread. */
@@ -124,7 +125,7 @@ function applyDecideCommit(context: CommandContext): Result | null {
   if (outcome !== null) context.longResultBytes = longResultBytes(outcome, Number.POSITIVE_INFINITY);
   if (!writePart(context, lock, parts[0]?.writes ?? null, stamp, record)) return null;
   if (outcome !== null && (command.flags & FLAG_SESSION) !== 0) keepOutcome(context, outcome);
-  return committedAt(stamp);
+  return writtenResult(stamp);
 }
 
 function applyFinishPart(context: CommandContext): Result | null {
@@ -141,12 +142,10 @@ function applyFinishPart(context: CommandContext): Result | null {
  */
 function applyResolveCommit(context: CommandContext): Result | null {
   const record = recordOf(context);
-  if (record !== null && !isLock(record)) return committedAt(decodeDecision(record).stamp);
+  if (record !== null && !isLock(record)) return writtenResult(decodeDecision(record).stamp);
   if (record !== null) return setRecord(context, null) ? integerResult(0) : null;
   if (!context.hasRoom(EPOCH_KEY.length + EPOCH_BYTES, 1)) return null;
-  const epoch = new Uint8Array(EPOCH_BYTES);
-  viewOf(epoch).setUint32(0, epochOf(context) + 1, true);
-  context.setSystem(EPOCH_KEY, epoch);
+  context.setSystem(EPOCH_KEY, encodeWhole(u32, (epochOf(context) + 1) >>> 0));
   return NIL;
 }
 
@@ -220,9 +219,5 @@ function setRecord(context: CommandContext, record: Uint8Array | null): boolean 
 
 function epochOf(context: CommandContext): number {
   const value = context.systemValue(EPOCH_KEY);
-  return value === null ? 0 : viewOf(slabCopy(value)).getUint32(0, true);
-}
-
-function committedAt({ high, low }: Stamp): Result {
-  return { kind: "written", stampHigh: high, stampLow: low, result: OK };
+  return value === null ? 0 : readU32(value, 0);
 }

@@ -20,7 +20,6 @@ import type { CommandContext } from "../command-context.ts";
 import { MOMENT_GONE } from "../past/past-reads.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -86,7 +85,7 @@ export function loadPast(store: VersionStore, system: readonly SystemChange[]): 
   for (const { key } of system) {
     const name = text(key);
     if (!name.startsWith(FENCE_PREFIX)) continue;
-    store.find(SYSTEM_BUCKET, key, 0, key.length, murmur3(key, 0, key.length, SYSTEM_BUCKET));
+    store.findKey(SYSTEM_BUCKET, key);
     store.pins.noteFence(Number(name.slice(FENCE_PREFIX.length)), { high: store.stampHigh, low: store.stampLow });
   }
 }

@@ -8,7 +8,7 @@ import type { LockedKey, LockedRange } from "../../record/system/commit-lists-fo
 import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
 import { isCollection, isVisible } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
-import { skipKey } from "../reads/reads.ts";
+import { passKey } from "../store/key-range.ts";
 
 /** Keys that the ranges of one lock may hold, removed ones included. The shard does nothing else while it counts. */
 const RANGE_KEYS_MAX = 500_000;
@@ -63,7 +63,7 @@ function countRanges({ store, nowMs }: CommandContext, ranges: readonly LockedRa
       if (high !== null && compareBytes(cursor.key, high) >= 0) break;
       if (--keysLeft < 0) return [LONG_RANGES];
       if (isVisible(cursor.kind, cursor.expiryMs, nowMs)) count += 1;
-      skipKey(cursor, bucket, cursor.key.slice());
+      passKey(cursor, bucket, cursor.key.slice());
     }
     counts.push(integerResult(count));
   }

@@ -1,6 +1,5 @@
 /** Reads the feeds of a shard (record/feed-format.ts). Damage throws CORRUPTION. Shard thread. */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import {
@@ -23,8 +22,7 @@ const READER = new ByteReader("CORRUPTION", "a change feed");
 /** A reader over the value, valid until the next call; null if there is none. The store describes the version. */
 export function findInFeed(store: VersionStore, bucket: number, key: Uint8Array, nowMs: number): ByteReader | null {
   const feed = companionId(COMPANIONS.feed, bucket);
-  const isFound = store.find(feed, key, 0, key.length, murmur3(key, 0, key.length, feed));
-  if (!isFound || !isVisible(store.kind, store.expiryMs, nowMs)) return null;
+  if (!store.findKey(feed, key) || !isVisible(store.kind, store.expiryMs, nowMs)) return null;
   return READER.over(store.valueBytes, store.valueStart, store.valueEnd);
 }
 

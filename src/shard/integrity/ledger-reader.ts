@@ -5,7 +5,6 @@
 import type { IntegrityAnswers, LedgerBlock, LedgerRecord } from "../../bridge/integrity-read-format.ts";
 import { DEFAULT_BATCH } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Stamp } from "../../core/stamp.ts";
@@ -55,7 +54,7 @@ export class LedgerReader implements LedgerSource {
   }
 
   newest(bucket: number, key: Uint8Array): VersionStore | null {
-    return this.#store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket)) ? this.#store : null;
+    return this.#store.findKey(bucket, key) ? this.#store : null;
   }
 
   cursor(): TwoWayCursor & Disposable {

@@ -13,10 +13,10 @@ import type { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { copyBytes, EMPTY_BYTES, equalBytes, viewOf } from "../../core/bytes/bytes.ts";
 import type { StateTop } from "../../record/system/prove-format.ts";
 import { isVisible, VersionKind } from "../../record/version.ts";
-import { successorOf } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { StateTrie } from "./state-trie.ts";
 import type { TrieSlots } from "./trie-slots.ts";
+import { successorOf } from "../../core/key-bounds.ts";
 
 /** A `prove` hashes at most about this many branches, which takes some 10 ms. More would delay the writes behind it. */
 const STALE_MAX = 16_384;

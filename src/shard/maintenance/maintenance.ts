@@ -11,7 +11,6 @@
  *
  * Length: the order of all jobs is decided in one place; the jobs have their own files.
  */
-import { assert } from "../../core/assert.ts";
 import { isDiskFull } from "../../core/errors.ts";
 import type { LogPosition } from "../../core/ids.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
@@ -283,7 +282,7 @@ export class Maintenance {
       this.#freezeWhatIsDue();
       const pacedFlush = this.#flushWork.next(this.#flushRatio);
       const flushing = this.#stepFlush(Math.max(stepBytes, pacedFlush));
-      if (this.#answerFlushes()) return true;
+      if (this.#answer((waiting) => !waiting.isCompaction && this.#isFlushed(waiting), OK)) return true;
       const isFree = flushing === "idle" || flushing === "waiting";
       const paced = this.#compactionWork.next(this.#compactionRatio);
       this.#garbage?.noteStored(pacedFlush + paced);
@@ -416,22 +415,12 @@ export class Maintenance {
     return this.#tree.beginFlush(source, position, dropRule(rule), locator);
   }
 
-  /** True: a request was answered. */
-  #answerFlushes(): boolean {
-    const request = this.#requests.findIndex((waiting) => !waiting.isCompaction && this.#isFlushed(waiting));
-    if (request < 0) return false;
-    const [answered] = this.#requests.splice(request, 1);
-    assert(answered !== undefined, "the request was found");
-    answered.done(OK);
-    return true;
-  }
-
   #isFlushed(request: Request): boolean {
     return request.throughArena !== null && this.#store.memtables.oldestArena > request.throughArena;
   }
 
   #stepCompaction(budgetBytes: number): boolean {
-    if (this.#refuseCompactions()) return true;
+    if (this.#tree.hasDamage && this.#answer(({ isCompaction }) => isCompaction, QUARANTINED)) return true;
     this.#noteFences();
     const request = this.#requests.find((waiting) => waiting.isCompaction && this.#isFlushed(waiting));
     let progress: boolean | Result;
@@ -442,10 +431,7 @@ export class Maintenance {
       this.#compactions.abort();
       return true;
     }
-    if (typeof progress === "object" && request !== undefined) {
-      this.#requests.splice(this.#requests.indexOf(request), 1);
-      request.done(progress);
-    }
+    if (typeof progress === "object") this.#answer((waiting) => waiting === request, progress);
     return progress !== false;
   }
 
@@ -458,15 +444,11 @@ export class Maintenance {
     }
   }
 
-  /** Refuses a request to compact everything while a table is quarantined. True if there was one. */
-  #refuseCompactions(): boolean {
-    if (!this.#tree.hasDamage) return false;
-    const request = this.#requests.findIndex((waiting) => waiting.isCompaction);
-    if (request < 0) return false;
-    const [refused] = this.#requests.splice(request, 1);
-    assert(refused !== undefined, "the request was found");
-    refused.done(QUARANTINED);
-    return true;
+  /** Answers the first request that is due. False if there is none. */
+  #answer(isDue: (request: Request) => boolean, result: Result): boolean {
+    const place = this.#requests.findIndex(isDue);
+    if (place >= 0) this.#requests.splice(place, 1)[0]!.done(result);
+    return place >= 0;
   }
 
   #ruleOfTables(): FrozenRule {

@@ -5,10 +5,9 @@
 import { PAST_PAGE, type PastEntry, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { isAbove, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
-import { errorResult, NIL, OK, type Result, stampedResult } from "../../record/result.ts";
+import { errorResult, NIL, type Result, stampedResult, writtenResult } from "../../record/result.ts";
 import {
   copiedValue,
   isCollection,
@@ -61,7 +60,7 @@ export function answerPast(state: ReadState, bucket: number, query: PastQuery): 
   if (refusal !== null) return refusal;
   switch (query.kind) {
     case "reach":
-      return { kind: "written", stampHigh: applied.high, stampLow: applied.low, result: OK };
+      return writtenResult(applied);
     case "get":
       return get(store, bucket, query.key, query, query.metadataOnly);
     case "call":
@@ -116,7 +115,7 @@ function call({ store, valueBytesMax }: ReadState, bucket: number, query: Query<
 /** The visible version, valid until the next look-up. A look-up would not notice a cut history, so that is walked. */
 function versionAt(store: VersionStore, bucket: number, key: Uint8Array, { stamp, isPinned }: Point): Found | null {
   if (isPinned) {
-    const isFound = store.findAsOf(bucket, key, murmur3(key, 0, key.length, bucket), stamp);
+    const isFound = store.findAsOf(bucket, key, stamp);
     return isFound && isVisibleAt(store, stamp) ? store : null;
   }
   using walk = walkOfKey(store, bucket, key);

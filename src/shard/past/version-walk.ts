@@ -7,11 +7,9 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import { leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
-import { type KeyRange, successorOf } from "../store/key-range.ts";
+import { type KeyRange, NEIGHBOURS_MAX } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
-
-/** Versions of one key that are passed one by one before the cursor seeks past them. */
-const NEIGHBOURS_MAX = 8;
+import { successorOf } from "../../core/key-bounds.ts";
 
 export class VersionWalk implements Disposable {
   readonly cursor: TwoWayCursor & Disposable;

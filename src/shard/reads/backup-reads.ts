@@ -30,13 +30,12 @@ import { isVisible, keyTypeOf, leapAtTimes, type VersionCursor, VersionKind } fr
 import { isCutMark } from "../../storage/table/retention.ts";
 import { LedgerReader } from "../integrity/ledger-reader.ts";
 import { ledgerPage } from "./ledger-backup.ts";
-import { successorOf } from "../store/key-range.ts";
+import { NEIGHBOURS_MAX } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import { successorOf } from "../../core/key-bounds.ts";
 
 /** Moves of the cursor after which a page takes no further key: about a millisecond. */
 const MOVES_MAX = 4096;
-/** Versions of one key that are passed one by one before the cursor seeks past them. */
-const NEIGHBOURS_MAX = 8;
 const SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\//;
 
 const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");

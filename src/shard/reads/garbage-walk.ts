@@ -26,9 +26,8 @@ import { PAGE_OVERHEAD_BYTES } from "../../record/collections/patch-format.ts";
 import type { Result } from "../../record/result.ts";
 import { copiedValue, isCollection, isVisible, type VersionCursor, VersionKind } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
-import { skipKey } from "./reads.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { storedPage } from "../collection-versions.ts";
+import { passKey } from "../store/key-range.ts";
 
 const PAGES_MAX = 512;
 /** The work of one step in moves of the cursor: about a millisecond. */
@@ -93,8 +92,7 @@ class GarbageWalk {
 
   #owns(bucket: number, key: Uint8Array, id: string): boolean {
     const { store } = this.#context;
-    if (!store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket)) || !isCollection(store.kind))
-      return false;
+    if (!store.findKey(bucket, key) || !isCollection(store.kind)) return false;
     const { kind, expiryMs } = store;
     const head = copiedValue(store);
     if (!isVisible(kind, expiryMs, this.#read.settledMs) || idOf(head) !== id) return false;
@@ -116,7 +114,7 @@ class GarbageWalk {
         this.#pages.push({ space, key });
       }
       this.#cost += 1;
-      skipKey(cursor, space, key);
+      passKey(cursor, space, key);
     }
     if (isDeleting) this.#pages.push({ space, key: pageKey(id, OWNER_PAGE) });
     return null;

@@ -12,7 +12,6 @@
  * bucket of up to TESTS keys is counted exactly. The tables are read in steps, as of the first one. Shard thread.
  */
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { Random } from "../../core/random.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { KEY_COUNTS, type KeyCount, meanMs } from "../../record/key-count.ts";
@@ -130,7 +129,7 @@ class Sample {
     this.#readCount += 1;
     const store = this.#store;
     const { key } = at;
-    if (!store.findAsOf(bucket, key, murmur3(key, 0, key.length, bucket), this.#stamp)) return;
+    if (!store.findAsOf(bucket, key, this.#stamp)) return;
     if (store.stampHigh !== stampHigh || store.stampLow !== stampLow) return;
     stratum.live += share;
     if (expiryMs !== 0) stratum.liveTtlMs += share * (expiryMs - this.#nowMs);

@@ -8,7 +8,7 @@
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { beginPage, encodeRow, endPage } from "../../core/reports/backup-row-format.ts";
-import { compareStamps, MAX_STAMP, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
+import { isAbove, MAX_STAMP, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
 import { decodeSaved, encodeSaved, recordKey } from "../../record/ledger/ledger-format.ts";
 import type { LedgerReader } from "../integrity/ledger-reader.ts";
 
@@ -25,7 +25,8 @@ export function ledgerPage(ledger: LedgerReader, { stamp, since, place, bytesMax
   for (; number < Math.min(end, first + RECORDS_PER_PAGE) && page.length < bytesMax; number++) {
     const { key, timeMs } = ledger.record(number, false);
     const found = ledger.newest(ledger.bucket, key);
-    if (found === null || isAbove(found, stamp) || (since !== null && !isAbove(found, since))) continue;
+    if (found === null || isAbove(stampOf(found), stamp) || (since !== null && !isAbove(stampOf(found), since)))
+      continue;
     const value = found.valueBytes.subarray(found.valueStart, found.valueEnd);
     const writtenMs = since === null ? 0 : stampMs(stampOf(found));
     encodeRow({ key: encodeSaved(number, timeMs, key), value, expiryMs: 0, timeMs: writtenMs }, page);
@@ -39,12 +40,8 @@ function firstAfter(ledger: LedgerReader, stamp: Stamp, size: number): number {
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const found = ledger.newest(ledger.space, recordKey(middle));
-    if (found === null || isAbove(found, stamp)) high = middle;
+    if (found === null || isAbove(stampOf(found), stamp)) high = middle;
     else low = middle + 1;
   }
   return low;
-}
-
-function isAbove(version: { readonly stampHigh: number; readonly stampLow: number }, { high, low }: Stamp): boolean {
-  return compareStamps(version.stampHigh, version.stampLow, high, low) > 0;
 }

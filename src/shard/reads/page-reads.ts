@@ -3,7 +3,6 @@
  * without effect, to learn all pages that it needs. Shard thread.
  */
 import { byteString } from "../../core/bytes/bytes.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { owningBucket } from "../../core/companions.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { callKeys, decodeCall, runCall } from "../../keys/collections/commands.ts";
@@ -62,7 +61,6 @@ function abandon(): never {
 }
 
 function collectionAt(store: VersionStore, bucket: number, key: Uint8Array): KeyVersion | null {
-  const isFound = store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
-  if (!isFound || !isCollection(store.kind)) return null;
+  if (!store.findKey(bucket, key) || !isCollection(store.kind)) return null;
   return { expiryMs: store.expiryMs, collection: storedCollection(store) };
 }

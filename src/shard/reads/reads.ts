@@ -6,7 +6,6 @@
 import { unreachable } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { Random } from "../../core/random.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { readCollection } from "../../keys/collections/reading.ts";
@@ -19,12 +18,11 @@ import { readFeed } from "../changes/feed-store.ts";
 import { pageReader } from "../collection-versions.ts";
 import { answerBackupRead } from "./backup-reads.ts";
 import { readPages } from "./page-reads.ts";
-import { successorOf } from "../store/key-range.ts";
 import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import { successorOf } from "../../core/key-bounds.ts";
+import { hasPrefix } from "../../core/prefix-index.ts";
 
-/** Versions of one key that are passed one by one before the cursor seeks past them. */
-const NEIGHBOURS_MAX = 8;
 /** A sample is chosen from this many keys, which takes a fraction of a millisecond. */
 const SAMPLE_KEYS_MAX = 2_048;
 const SAMPLE_BYTES_MAX = 1024 * 1024;
@@ -68,7 +66,7 @@ export function answerRead(
 
 function get(store: VersionStore, read: GetRequest, nowMs: number, valueBytesMax: number): Result {
   const { bucket, key, metadataOnly, query, isStamped } = read;
-  if (!store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket))) return NIL;
+  if (!store.findKey(bucket, key)) return NIL;
   if (!isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
   if (isCollection(store.kind)) return readCollection(store, read, pageReader(store, bucket, nowMs, valueBytesMax));
   const answer = query === undefined ? null : answerQuery(query, store);
@@ -116,24 +114,7 @@ function firstBehind(after: Uint8Array | null, prefix: Uint8Array): Uint8Array {
 }
 
 function isInside(cursor: VersionCursor, bucket: number, prefix: Uint8Array): boolean {
-  return cursor.valid && cursor.bucket === bucket && startsWith(cursor.key, prefix);
-}
-
-/** Moves the cursor from the newest version of `key` to the first version of the next key. */
-export function skipKey(cursor: VersionCursor, bucket: number, key: Uint8Array): void {
-  for (let i = 0; i < NEIGHBOURS_MAX; i++) {
-    cursor.next();
-    if (!cursor.valid || cursor.bucket !== bucket || compareBytes(cursor.key, key) !== 0) return;
-  }
-  cursor.seek(bucket, successorOf(key));
-}
-
-function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
-  if (key.length < prefix.length) return false;
-  for (let i = 0; i < prefix.length; i++) {
-    if (key[i] !== prefix[i]) return false;
-  }
-  return true;
+  return cursor.valid && cursor.bucket === bucket && hasPrefix(cursor.key, prefix);
 }
 
 /**

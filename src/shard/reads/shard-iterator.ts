@@ -15,13 +15,11 @@ import { assert } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import { isVisible, keyTypeOf, leapAtTimes, type TwoWayCursor, VersionKind } from "../../record/version.ts";
-import { type KeyRange, successorOf } from "../store/key-range.ts";
+import { type KeyRange, NEIGHBOURS_MAX } from "../store/key-range.ts";
 import type { ReadPoint } from "../store/read-points.ts";
 import type { StoreState, VersionStore } from "../store/version-store.ts";
 import type { CollectionType } from "../../core/key-types.ts";
-
-/** Versions of one key that are passed one by one before the cursor seeks past them. */
-const NEIGHBOURS_MAX = 8;
+import { successorOf } from "../../core/key-bounds.ts";
 
 export class ShardIterator implements Disposable {
   /** Whether it is at a key. */

@@ -3,7 +3,6 @@
  * or a moment of the past that is still kept. Between two calls the shard may do anything; results are copies. Shard
  * thread.
  */
-import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { MAX_STAMP, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { isVisible } from "../../record/version.ts";
@@ -53,7 +52,7 @@ export class ShardReader {
   get(bucket: number, key: Uint8Array, at: ReadPoint | null): ReadValue | null {
     const store = this.#store;
     const { stamp, nowMs } = this.#check(at);
-    if (!store.findAsOf(bucket, key, murmur3(key, 0, key.length, bucket), stamp)) return null;
+    if (!store.findAsOf(bucket, key, stamp)) return null;
     if (!isVisible(store.kind, store.expiryMs, nowMs)) return null;
     return { value: store.valueBytes.slice(store.valueStart, store.valueEnd), expiryMs: store.expiryMs };
   }

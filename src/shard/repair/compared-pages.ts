@@ -31,7 +31,7 @@ import {
 import { isCollection, isVisible, type VersionCursor } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
-import { successorOf } from "../store/key-range.ts";
+import { NEIGHBOURS_MAX, passKey } from "../store/key-range.ts";
 import { noteDifferentPages } from "../page-damage.ts";
 
 /** The limits of a page, which keep it to one or two milliseconds. */
@@ -39,8 +39,6 @@ const KEYS_MAX = 1024;
 const BYTES_MAX = 256 * 1024;
 const BUCKETS_MAX = 64;
 const MOVES_MAX = 8192;
-/** Versions of one key that are passed one by one before the cursor seeks past them. A seek counts as so many moves. */
-const NEIGHBOURS_MAX = 8;
 const KEPT_PAGES_MAX = 16;
 /** A replica that is further behind skips the page, which has no reader any more and would delay it. */
 const BEHIND_ENTRIES_MAX = 256;
@@ -142,14 +140,4 @@ function addKey(part: PagePart, key: Uint8Array, { kind, value, expiryMs }: Vers
   part.keyCount += 1;
   part.byteCount += key.length + value.length;
   return key.length + value.length;
-}
-
-/** Moves to the next key, and returns the number of moves. */
-function passKey(cursor: VersionCursor, bucket: number, key: Uint8Array): number {
-  for (let moveCount = 1; moveCount <= NEIGHBOURS_MAX; moveCount++) {
-    cursor.next();
-    if (!cursor.valid || cursor.bucket !== bucket || !equalBytes(cursor.key, key)) return moveCount;
-  }
-  cursor.seek(bucket, successorOf(key));
-  return 2 * NEIGHBOURS_MAX;
 }

@@ -3,8 +3,10 @@
  * to this. Any thread.
  */
 import type { KeyBound } from "../../bridge/shard-protocol.ts";
-import { keyBounds } from "../../core/key-bounds.ts";
+import { keyBounds, successorOf } from "../../core/key-bounds.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { equalBytes } from "../../core/bytes/bytes.ts";
+import type { VersionCursor } from "../../record/version.ts";
 
 export interface KeyRange {
   readonly bucket: number;
@@ -17,6 +19,8 @@ export interface KeyRange {
 
 /** The last id. No bucket has it, because each needs a successor. */
 const BUCKET_LIMIT = 0xffff_ffff;
+/** Versions of one key that are passed one by one before a cursor seeks past them. A seek costs as many moves. */
+export const NEIGHBOURS_MAX = 8;
 
 /** All keys with the prefix within both bounds; null: no bound. Throws INVALID_ARGUMENT. */
 export function keyRange(bucket: number, prefix: Uint8Array, lower: KeyBound | null, upper: KeyBound | null): KeyRange {
@@ -24,9 +28,12 @@ export function keyRange(bucket: number, prefix: Uint8Array, lower: KeyBound | n
   return { bucket, prefix, ...keyBounds(prefix, lower, upper) };
 }
 
-/** The smallest key after this one. */
-export function successorOf(key: Uint8Array): Uint8Array {
-  const successor = new Uint8Array(key.length + 1);
-  successor.set(key);
-  return successor;
+/** Moves from the newest version of `key` to the first version of the next key. Returns the cost in moves. */
+export function passKey(cursor: VersionCursor, bucket: number, key: Uint8Array): number {
+  for (let moveCount = 1; moveCount <= NEIGHBOURS_MAX; moveCount++) {
+    cursor.next();
+    if (!cursor.valid || cursor.bucket !== bucket || !equalBytes(cursor.key, key)) return moveCount;
+  }
+  cursor.seek(bucket, successorOf(key));
+  return 2 * NEIGHBOURS_MAX;
 }

@@ -15,7 +15,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { assert } from "../../core/assert.ts";
 import { isUserBucket } from "../../core/companions.ts";
 import { caught } from "../../core/errors.ts";
-import { compareStamps, MAX_STAMP, type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
+import { laterStamp, MAX_STAMP, type Stamp, stampMilliseconds, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type FoundVersion, isVisible, VersionKind } from "../../record/version.ts";
 import type { KeyPrefix } from "../../storage/table/key-prefix.ts";
@@ -31,6 +31,7 @@ import { type HeldReadPoint, type ReadPointLimits, ReadPoints } from "./read-poi
 import { UndecidedKeys } from "./undecided-keys.ts";
 import type { ValuePlaces } from "./value-places.ts";
 import type { WriteObserver } from "./write-observer.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 
 /** Most bytes of a node and its version besides key and value: 6 + 12 + 7 words, and padding. */
 const VERSION_OVERHEAD_BYTES = 116;
@@ -132,10 +133,16 @@ export class VersionStore implements FoundValue {
     return found !== null && this.#take(found, found);
   }
 
+  /** Like `find`, for a whole key whose hash is not known yet. */
+  findKey(bucket: number, key: Uint8Array): boolean {
+    return this.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
+  }
+
   /**
    * Finds the newest version not above `asOf`. The caller has checked that this moment is kept (`readPoints.check`).
    */
-  findAsOf(bucket: number, key: Uint8Array, keyHash: number, asOf: Stamp): boolean {
+  findAsOf(bucket: number, key: Uint8Array, asOf: Stamp): boolean {
+    const keyHash = murmur3(key, 0, key.length, bucket);
     this.undecided.check(bucket, key);
     const hit = this.memtables.findAsOf(bucket, key, 0, key.length, keyHash, asOf.high, asOf.low);
     if (hit !== null) return this.#take(hit, hit);
@@ -145,8 +152,7 @@ export class VersionStore implements FoundValue {
 
   /** The largest stamp written. */
   get lastStamp(): Stamp {
-    const { stampHigh: high, stampLow: low } = this.tree.flushed;
-    return later(this.#active.newestStamp, later(this.#rotatedStamp, { high, low }));
+    return laterStamp(this.#active.newestStamp, laterStamp(this.#rotatedStamp, stampOf(this.tree.flushed)));
   }
 
   /** A read point of the present, which the caller releases. Throws OVERLOADED. */
@@ -309,7 +315,7 @@ export class VersionStore implements FoundValue {
     this.writeOpen();
     const frozen = this.arenas.activeArena;
     if (!this.arenas.rotate()) return false;
-    this.#rotatedStamp = later(this.#active.newestStamp, this.#rotatedStamp);
+    this.#rotatedStamp = laterStamp(this.#active.newestStamp, this.#rotatedStamp);
     this.places?.freeze(frozen);
     this.pages.droppedCount = 0;
     this.#active = this.arenas.active;
@@ -330,7 +336,7 @@ export class VersionStore implements FoundValue {
 
   /** Tells the memtable what overwritten versions to keep. */
   #keep(): void {
-    const newest = later(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    const newest = laterStamp(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
     this.#active.keepThrough(this.pins.from === null ? newest : MAX_STAMP);
     this.#active.keepBuckets(this.settings.withHistory);
   }
@@ -371,8 +377,4 @@ export class VersionStore implements FoundValue {
     for (let arena = memtables.oldestArena; arena <= arenas.activeArena; arena++) arenas.writerOf(arena).link();
     return this.tree.cursor(memtables.cursors(), within);
   }
-}
-
-function later(a: Stamp, b: Stamp): Stamp {
-  return compareStamps(a.high, a.low, b.high, b.low) > 0 ? a : b;
 }

@@ -1,7 +1,7 @@
 /**
  * Compaction: executes a pick (compaction-pick.ts). One edit removes the inputs and adds the outputs.
  */
-import { compareStamps, ZERO_STAMP } from "../../core/stamp.ts";
+import { laterStamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Pick } from "./compaction-choice.ts";
 import { inputsOf } from "./compaction-pick.ts";
 import type { DropRule } from "./job.ts";
@@ -39,10 +39,5 @@ function addedBy(pick: Pick, finished: readonly TableRecord[]): TableRecord[] {
 }
 
 function newestOf(tables: readonly Table[]) {
-  let newest = ZERO_STAMP;
-  for (const { footer } of tables) {
-    const { high, low } = footer.maxStamp;
-    if (compareStamps(high, low, newest.high, newest.low) > 0) newest = footer.maxStamp;
-  }
-  return newest;
+  return tables.reduce((newest, { footer }) => laterStamp(newest, footer.maxStamp), ZERO_STAMP);
 }

@@ -7,7 +7,7 @@
  * whose versions are newer than those of the same keys in all tables. Any thread.
  */
 import { compareBytes } from "../../core/bytes/bytes.ts";
-import { compareStamps, type Stamp } from "../../core/stamp.ts";
+import { compareStamps, isAbove, type Stamp } from "../../core/stamp.ts";
 import { compareToTarget } from "../table/block-cursor.ts";
 import type { KeyRange } from "../table/key-ranges.ts";
 import type { Run } from "../layout.ts";
@@ -35,7 +35,7 @@ export function olderRanges(
     const older: OlderRange[] = [];
     for (const table of run) {
       const { smallest, largest, minStamp } = table.footer;
-      if (inputs.has(table) || compareStamps(minStamp.high, minStamp.low, maxStamp.high, maxStamp.low) > 0) continue;
+      if (inputs.has(table) || isAbove(minStamp, maxStamp)) continue;
       if (within === null || rangesOverlap(within, table.footer)) older.push({ smallest, largest, minStamp });
     }
     if (older.length > 0) ranges.push(older);
