@@ -5,7 +5,7 @@
  * reads the present and then checks all of them together, which writes nothing. With more reads or a scan it takes a
  * moment, checks the earlier reads against that once, and reads there from then on. Main thread only.
  */
-import { equalBytes } from "../../core/bytes/bytes.ts";
+import { compareBytes, equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { awaited } from "../../core/waiting.ts";
 import { type BucketKey, conditionOn, nameOf } from "../../keys/overlay.ts";
@@ -81,6 +81,8 @@ export class ReadSet {
 
   /** The range held exactly these entries at the moment. Pages of one scan become one range. */
   addRange(bucket: string, { low, high }: Pick<RangeCondition, "low" | "high">, entries: readonly ScanEntry[]): void {
+    // A range that ends before its start is always empty. Joined to the last range, it would shorten that one.
+    if (high !== null && compareBytes(low, high) >= 0) return;
     for (const { key, stamp } of entries) this.#add({ kind: "stamp", bucket, key, high: stamp!.high, low: stamp!.low });
     const last = this.ranges.at(-1);
     const count = entries.length;

@@ -118,6 +118,19 @@ describe.each([1, 4])("%d shards", (shards) => {
     expect(await db.buckets.count(bucket.name)).toBe(model.size);
   });
 
+  test("a scan that ends before its start does not shorten the range that was read before it", async () => {
+    const bucket = await newBucket({ a: 0 });
+    const attempts = await db.transaction(async (tx) => {
+      const own = tx.bucket(bucket);
+      await Array.fromAsync(own.scan({ start: "a", end: "z" }));
+      await Array.fromAsync(own.scan({ start: "z", end: "m" }));
+      if (tx.attempt === 1) await bucket.put("p", 0);
+      await own.put("a", 1);
+      return tx.attempt;
+    });
+    expect(attempts).toBe(2);
+  });
+
   test.each([false, true])("many on one key end in few attempts; with tx.lock: %p", async (isLocking) => {
     const bucket = await newBucket({ n: 0 });
     const add = async (tx: Transaction): Promise<number> => {
