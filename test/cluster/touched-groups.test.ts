@@ -157,3 +157,18 @@ test("what comes for a group behind its drive is for the next turn", () => {
   expect(groups.map((group) => group.take())).toEqual([served, served]);
   expect(touched.any).toBe(false);
 });
+
+test("a touch during a drive is served by the next pass of the same turn", () => {
+  const { touched, groups } = setUp(2);
+  let passCount = 0;
+  groups[1]!.drive = () => {
+    if (++passCount === 1) touched.touch(1);
+    return passCount === 1;
+  };
+  touched.touch(1);
+  touched.beginTurn();
+  while (touched.drive()) touched.flush();
+  touched.flush();
+  touched.endTurn();
+  expect([passCount, touched.any]).toEqual([2, false]);
+});
