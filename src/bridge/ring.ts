@@ -29,7 +29,7 @@
  */
 import { assert } from "../core/assert.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { copyBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { copyBytes, EMPTY_BYTES, readU32 } from "../core/bytes/bytes.ts";
 import { unclearedBytes } from "../core/bytes/slab-bytes.ts";
 
 const PUBLISHED = 0;
@@ -282,7 +282,7 @@ export class RingConsumer {
       if (taken > 0) messageCount += this.#take(taken, receive);
       else {
         const start = this.#consumed & (this.#data.length - 1);
-        taken = LENGTH_BYTES + readLength(this.#data, start);
+        taken = LENGTH_BYTES + readU32(this.#data, start);
         receive(this.#data, start + LENGTH_BYTES, start + taken);
         this.#consume(taken);
         messageCount += 1;
@@ -298,7 +298,7 @@ export class RingConsumer {
     const first = this.#consumed & (this.#data.length - 1);
     const limit = Math.min(first + byteCount, this.#data.length);
     for (let start = first; this.#lengthBytes === 0 && start + LENGTH_BYTES <= limit; ) {
-      const end = start + LENGTH_BYTES + readLength(this.#data, start);
+      const end = start + LENGTH_BYTES + readU32(this.#data, start);
       if (end > limit) return Math.min(byteCount, end - first);
       if (end - start >= LONG_MESSAGE_BYTES && isLent(this.#data, start + LENGTH_BYTES)) return start - first;
       start = end;
@@ -344,7 +344,7 @@ export class RingConsumer {
         continue;
       }
       const start = offset + LENGTH_BYTES;
-      const end = start + readLength(batch, offset);
+      const end = start + readU32(batch, offset);
       if (end > batch.length) {
         offset = this.#assemble(batch, offset);
         continue;
@@ -367,7 +367,7 @@ export class RingConsumer {
         this.#length[this.#lengthBytes++] = batch[offset++]!;
       }
       if (this.#lengthBytes < LENGTH_BYTES) return offset;
-      this.#assembly = unclearedBytes(readLength(this.#length, 0));
+      this.#assembly = unclearedBytes(readU32(this.#length, 0));
       this.#assembledBytes = 0;
       this.#lengthBytes = 0;
     }
@@ -385,8 +385,4 @@ export class RingConsumer {
     receive(message, 0, message.length);
     return 1;
   }
-}
-
-function readLength(bytes: Uint8Array, offset: number): number {
-  return (bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24)) >>> 0;
 }

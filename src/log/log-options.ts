@@ -17,8 +17,6 @@ export interface LogOptions extends LogIdentity {
   readonly isDirect: boolean;
 }
 
-// Statistics of a log.
-
 /** Where a log counts how long its writes and syncs take. */
 export interface LogTimes {
   readonly clock: Clock;

@@ -23,7 +23,7 @@ import { unreachable } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { readU32 } from "../core/bytes/bytes.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { caught, EnvelopeError } from "../core/errors.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
 import { decodeCombinedBits } from "./strings/bit-combination-format.ts";
 import { type ByteRange, CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
@@ -195,12 +195,7 @@ export function hasMarks(bytes: Uint8Array): boolean {
 
 /** Decodes a transaction; returns the error if it is invalid. */
 export function transactionIn(bytes: Uint8Array): EncodedTransaction | EnvelopeError {
-  try {
-    return decodeTransaction(bytes);
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return cause;
-    throw cause;
-  }
+  return caught(() => decodeTransaction(bytes));
 }
 
 function countOf(reader: ByteReader): number {

@@ -1,7 +1,5 @@
 /** Durations and sizes as users write them. Any thread. */
 
-// Durations as users write them: a number with one of the units ms, s, m, h, d and w.
-
 const UNIT_MS: Readonly<Record<string, number>> = {
   ms: 1,
   s: 1_000,

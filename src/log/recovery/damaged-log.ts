@@ -33,8 +33,6 @@ export function setAsideNames(disk: Disk, directory: string): string[] {
   return disk.list(directory).filter((name) => LOST.test(name));
 }
 
-// The proven end of a damaged log. Reads only.
-
 /** The last entry of what can still be read, or null if the end of the last segment is not certain. */
 export function provenEnd(disk: Disk, directory: string, options: LogOptions): LogEnd | null {
   try {

@@ -3,8 +3,7 @@ import type { VersionCursor, VersionKind } from "../../record/version.ts";
 import { BUCKET_BYTES, writeTableKey } from "../table/block-format.ts";
 import { isWithinAny, type KeyRange } from "../table/key-ranges.ts";
 
-// Iterates over a source; subclasses change some fields, mainly kinds and values. One job, one thread.
-
+/** Iterates over a source; subclasses change some fields, mainly kinds and values. */
 export abstract class PassingCursor implements VersionCursor {
   protected readonly source: VersionCursor;
 
