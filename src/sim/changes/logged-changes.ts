@@ -9,6 +9,9 @@ import { type CommandReader, CommandType } from "../../record/command-format.ts"
 /** No other client of the simulation uses it. */
 export const WATCHED_BUCKET = { name: "12", id: 13 };
 
+/** A later expiry comes from a clock that had leapt ahead, and the run does not wait for it. */
+const AWAITED_MS = 10_000;
+
 export interface LoggedCommand {
   readonly type: CommandType;
   readonly key: string;
@@ -23,9 +26,12 @@ export class WatchedLog {
   readonly writes: LoggedCommand[] = [];
   /** The shards that have its setting. */
   readonly feedShards = new Set<number>();
+  /** The time of the latest command. No later expiry has been reported. */
+  lastMs = 0;
 
   committed(shard: number, commands: readonly LoggedCommand[]): void {
     for (const command of commands) {
+      this.lastMs = Math.max(this.lastMs, command.nowMs);
       if (command.type === CommandType.setBucket) this.feedShards.add(shard);
       else if (command.type !== CommandType.noteExpiry) this.writes.push(command);
     }
@@ -51,12 +57,13 @@ export function eventText(type: string, previous: string | null, value: string |
 }
 
 /** For each key, all its events in order, up to the expiry of its last value. */
-export function loggedChanges(commands: readonly LoggedCommand[]): Map<string, string[]> {
-  const writes = commands.toSorted((a, b) => Number(a.version - b.version));
-  return new Map([...Map.groupBy(writes, ({ key }) => key)].map(([key, ofKey]) => [key, eventsOf(ofKey)]));
+export function loggedChanges({ writes, lastMs }: WatchedLog): Map<string, string[]> {
+  const ordered = writes.toSorted((a, b) => Number(a.version - b.version));
+  const byKey = [...Map.groupBy(ordered, ({ key }) => key)];
+  return new Map(byKey.map(([key, ofKey]) => [key, eventsOf(ofKey, lastMs + AWAITED_MS)]));
 }
 
-function eventsOf(commands: readonly LoggedCommand[]): string[] {
+function eventsOf(commands: readonly LoggedCommand[], endMs: number): string[] {
   const events: string[] = [];
   let value: string | null = null;
   let expiryMs = 0;
@@ -76,6 +83,6 @@ function eventsOf(commands: readonly LoggedCommand[]): string[] {
     value = next;
     if (type !== CommandType.append) expiryMs = command.expiryMs;
   }
-  passTime(Number.POSITIVE_INFINITY);
+  passTime(endMs);
   return events;
 }

@@ -48,7 +48,7 @@ export class WatchClients {
 
   /** Whether every watch has got all events. Call it when the cluster is at rest. */
   hasSeen(): boolean {
-    const logged = loggedChanges(this.#log.writes);
+    const logged = loggedChanges(this.#log);
     return this.#watchers.every((watcher) => watcher.hasAll(logged));
   }
 
