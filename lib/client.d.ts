@@ -23,7 +23,7 @@ type Tuple = readonly TuplePart[];
 declare const COLLECTION_TYPES: readonly ["hash", "list", "set", "zset", "stream"];
 type CollectionType = (typeof COLLECTION_TYPES)[number];
 
-/** The types that database.ts shares with the interface of queries (find/find-types.ts). */
+/** The types that database.ts shares with the interfaces in the subfolders. */
 
 /** A tuple such as `["orders", 2026, id]` sorts as its parts do. */
 type Key = string | Uint8Array | Tuple;
@@ -573,7 +573,7 @@ interface IndexInfo {
     readonly keysRead: number;
     readonly shardsReady: number;
     readonly shardCount: number;
-    /** Why the build has failed. */
+    /** Why the build has failed. A ready index has an error while its vectors do not fit into `vectorBytes`. */
     readonly error: string | null;
 }
 interface IndexReport {
@@ -622,6 +622,95 @@ interface BucketQueries<T, K = string> {
     }): Promise<Neighbour<Entry<T, K>>[]>;
 }
 
+/** The interface of ledgers, states and verified reads. Types only. */
+
+interface TrustOptions {
+    /** The file that `envelopedb trust` prints: parsed, as text, or as bytes. Verified reads need it. */
+    readonly trust?: Trust | string | Uint8Array | undefined;
+    /** The entries of an earlier `db.heads`. Verified reads then continue from these heads. */
+    readonly heads?: Iterable<readonly [bucket: string, head: VerifiedHead]> | undefined;
+}
+interface VerifyOptions extends CallOptions {
+    /**
+     * Checks the node's answer against the trust file and the last verified head of the bucket, and rejects with
+     * ProofError unless it holds. The read is always linearizable.
+     */
+    readonly verify?: boolean | undefined;
+}
+/** The calls of a bucket that was created with `integrity`. */
+interface BucketIntegrity<T, K = string> {
+    /**
+     * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
+     * exists. The record is added once, even if the request has to be sent again.
+     */
+    add(key: Key, value: T, options?: CallOptions): Promise<number>;
+    readonly ledger: Ledger<T, K>;
+    /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
+    root(options?: VerifyOptions): Promise<Head>;
+    /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
+    prove(key: Key, options?: VerifyOptions): Promise<Proof>;
+    /**
+     * Accepts the present origin of a bucket that has been restored. A ledger must still extend the last verified head.
+     * Otherwise this rejects with ProofError, and only `db.heads.delete(name)` gives up that head.
+     */
+    acceptOrigin(options?: CallOptions): Promise<VerifiedHead>;
+}
+interface DatabaseIntegrity {
+    /** Asks a node for the trust file. That node could lie, so keep a copy from a time when you trust it. */
+    trust(options?: CallOptions): Promise<Trust>;
+    /** The last verified head of each bucket. Save `JSON.stringify([...db.heads])` for the option `heads`. */
+    readonly heads: Map<string, VerifiedHead>;
+}
+/** The contents of a ledger, as a node reports them without proofs. Hashes are SHA-256 in base64. */
+interface Ledger<T, K = string> {
+    info(options?: CallOptions): Promise<LedgerInfo>;
+    /** Returns undefined until the block is complete. */
+    block(number: number, options?: CallOptions): Promise<LedgerBlock | undefined>;
+    records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T, K>>;
+    /** Lists complete blocks. */
+    blocks(options?: LedgerOptions): AsyncIterableIterator<LedgerBlock>;
+}
+/** `timeoutMs` applies to each page. `signal` ends the loop with CancelledError. */
+interface LedgerOptions extends CallOptions {
+    /** The first number (default: 0). */
+    readonly from?: number | undefined;
+    readonly limit?: number | undefined;
+    /** Waits for new ones, across failovers and lost connections. Closing the database ends the loop. */
+    readonly follow?: boolean | undefined;
+}
+interface LedgerInfo {
+    readonly records: number;
+    /** The number of complete blocks. */
+    readonly blocks: number;
+    readonly batch: number;
+    readonly root: string;
+    /** Null before the first block. */
+    readonly lastBlockHash: string | null;
+    /** The present origin, then those that a restored ledger had before. */
+    readonly origins: readonly string[];
+}
+interface LedgerRecord<T, K = string> {
+    readonly number: number;
+    /** The leader's clock at the write. It need not rise from one record to the next. */
+    readonly time: Date;
+    readonly key: K;
+    readonly keyBytes: Uint8Array;
+    readonly value: T;
+    readonly valueHash: string;
+}
+interface LedgerBlock {
+    readonly number: number;
+    /** The block has `count` records from the number `first` on. */
+    readonly first: number;
+    readonly count: number;
+    readonly time: Date;
+    /** The hash of the block before. */
+    readonly previous: string;
+    /** The root of the ledger up to the end of this block. */
+    readonly root: string;
+    readonly hash: string;
+}
+
 /**
  * The interface of a database, the same over the network (`connect`) and inside the process. Types only; bucket.ts and
  * channel-database.ts implement it.
@@ -630,7 +719,8 @@ interface BucketQueries<T, K = string> {
  * may be repeated. A key is text, which is sent as UTF-8, bytes or a tuple. A missing value is `undefined`, never
  * `null`, which is a JSON value. `K` is the type of the keys in results. Runs on Bun, Node and Deno.
  *
- * Length: it is the public interface, whose types refer to each other.
+ * Length: the types of buckets, transactions and the past refer to each other. Collections, queries, schemas and
+ * integrity have their types in their own folders.
  */
 
 /** The version of a key. Every write of the key creates a greater one, even with the same value. */
@@ -658,6 +748,8 @@ interface KeyOptions extends CallOptions {
 }
 interface ReadOptions extends KeyOptions {
     readonly read?: ReadMode;
+}
+interface GetOptions extends ReadOptions, VerifyOptions {
 }
 /**
  * The condition of a write. If it does not hold, the write rejects with CONFLICT and changes nothing. Give at most one
@@ -1092,95 +1184,6 @@ interface MemberInfo {
     /** The `host:port` for clients; null if it is unknown. */
     readonly clientAddress: string | null;
     readonly isConnected: boolean;
-}
-
-interface TrustOptions {
-    /** The file that `envelopedb trust` prints: parsed, as text, or as bytes. Verified reads need it. */
-    readonly trust?: Trust | string | Uint8Array | undefined;
-    /** The entries of an earlier `db.heads`. Verified reads then continue from these heads. */
-    readonly heads?: Iterable<readonly [bucket: string, head: VerifiedHead]> | undefined;
-}
-interface VerifyOptions extends CallOptions {
-    /**
-     * Checks the node's answer against the trust file and the last verified head of the bucket, and rejects with
-     * ProofError unless it holds. The read is always linearizable.
-     */
-    readonly verify?: boolean | undefined;
-}
-interface GetOptions extends ReadOptions, VerifyOptions {
-}
-/** The calls of a bucket that was created with `integrity`. */
-interface BucketIntegrity<T, K = string> {
-    /**
-     * Adds a new key to a ledger, and returns the number of its record, from 0. Rejects with APPEND_ONLY if the key
-     * exists. The record is added once, even if the request has to be sent again.
-     */
-    add(key: Key, value: T, options?: CallOptions): Promise<number>;
-    readonly ledger: Ledger<T, K>;
-    /** Returns the signed head, which includes every acknowledged write. Anybody can keep it as JSON and verify it. */
-    root(options?: VerifyOptions): Promise<Head>;
-    /** Like `root`, with the value of a key and its path. Rejects with ProofError if a ledger lacks the key. */
-    prove(key: Key, options?: VerifyOptions): Promise<Proof>;
-    /**
-     * Accepts the present origin of a bucket that has been restored. A ledger must still extend the last verified head.
-     * Otherwise this rejects with ProofError, and only `db.heads.delete(name)` gives up that head.
-     */
-    acceptOrigin(options?: CallOptions): Promise<VerifiedHead>;
-}
-interface DatabaseIntegrity {
-    /** Asks a node for the trust file. That node could lie, so keep a copy from a time when you trust it. */
-    trust(options?: CallOptions): Promise<Trust>;
-    /** The last verified head of each bucket. Save `JSON.stringify([...db.heads])` for the option `heads`. */
-    readonly heads: Map<string, VerifiedHead>;
-}
-/** The contents of a ledger, as a node reports them without proofs. Hashes are SHA-256 in base64. */
-interface Ledger<T, K = string> {
-    info(options?: CallOptions): Promise<LedgerInfo>;
-    /** Returns undefined until the block is complete. */
-    block(number: number, options?: CallOptions): Promise<LedgerBlock | undefined>;
-    records(options?: LedgerOptions): AsyncIterableIterator<LedgerRecord<T, K>>;
-    /** Lists complete blocks. */
-    blocks(options?: LedgerOptions): AsyncIterableIterator<LedgerBlock>;
-}
-/** `timeoutMs` applies to each page. `signal` ends the loop with CancelledError. */
-interface LedgerOptions extends CallOptions {
-    /** The first number (default: 0). */
-    readonly from?: number | undefined;
-    readonly limit?: number | undefined;
-    /** Waits for new ones, across failovers and lost connections. Closing the database ends the loop. */
-    readonly follow?: boolean | undefined;
-}
-interface LedgerInfo {
-    readonly records: number;
-    /** The number of complete blocks. */
-    readonly blocks: number;
-    readonly batch: number;
-    readonly root: string;
-    /** Null before the first block. */
-    readonly lastBlockHash: string | null;
-    /** The present origin, then those that a restored ledger had before. */
-    readonly origins: readonly string[];
-}
-interface LedgerRecord<T, K = string> {
-    readonly number: number;
-    /** The leader's clock at the write. It need not rise from one record to the next. */
-    readonly time: Date;
-    readonly key: K;
-    readonly keyBytes: Uint8Array;
-    readonly value: T;
-    readonly valueHash: string;
-}
-interface LedgerBlock {
-    readonly number: number;
-    /** The block has `count` records from the number `first` on. */
-    readonly first: number;
-    readonly count: number;
-    readonly time: Date;
-    /** The hash of the block before. */
-    readonly previous: string;
-    /** The root of the ledger up to the end of this block. */
-    readonly root: string;
-    readonly hash: string;
 }
 
 interface TlsOptions {

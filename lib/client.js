@@ -6896,6 +6896,10 @@ class KeyCalls {
     return level === undefined ? this.level : checked({ level }).level;
   }
 }
+async function ask(caller, kind, request, options, type) {
+  checkOptions("call", options);
+  return caller.perform(plainCall(kind, request), options, [type]);
+}
 function checked(options) {
   const problem = termsProblem(options);
   if (problem !== null)
@@ -7188,7 +7192,7 @@ class BucketIndexes {
       if (index === undefined)
         throw new NoIndexError(`the index ${JSON.stringify(name)} was dropped during its build`);
       options.onProgress?.(index);
-      if (index.error !== null)
+      if (index.state === "failed" && index.error !== null)
         throw new ((/at most \d+ entries/.test(index.error)) ? TooLargeError : DuplicateError)(index.error);
       if (index.state === "ready" || options.wait === false)
         return index;
@@ -7201,9 +7205,8 @@ class BucketIndexes {
     return this.#list(options);
   }
   async drop(name, options = {}) {
-    checkOptions("call", options);
-    const call = plainCall("admin", { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) });
-    await this.#caller.perform(call, options, ["done"]);
+    const request = { type: "dropIndex", bucket: this.#bucket, name: checkedText(name) };
+    await ask(this.#caller, "admin", request, options, "done");
   }
   async verify(name, options = {}) {
     checkOptions("call", options);
@@ -8120,10 +8123,9 @@ class BucketSchemas {
     this.#values = values;
   }
   async add(schema, options = {}) {
-    checkOptions("call", options);
     const { bucket, caller } = this.#calls;
-    const call = plainCall("admin", { type: "addSchema", bucket, json: textOf2(schema) });
-    return Number((await caller.perform(call, options, ["integer"])).value);
+    const { value } = await ask(caller, "admin", { type: "addSchema", bucket, json: textOf2(schema) }, options, "integer");
+    return Number(value);
   }
   list(options = {}) {
     return this.#list(null, options);
@@ -8132,9 +8134,8 @@ class BucketSchemas {
     return (await this.#list(wireVersion(version), options))[0];
   }
   async disable(options = {}) {
-    checkOptions("call", options);
     const { bucket, caller } = this.#calls;
-    await caller.perform(plainCall("admin", { type: "disableSchema", bucket }), options, ["done"]);
+    await ask(caller, "admin", { type: "disableSchema", bucket }, options, "done");
   }
   async* check(options = {}) {
     checkOptions("schemas.check", options);
@@ -8151,16 +8152,9 @@ class BucketSchemas {
     } while (cursor !== "");
   }
   async#list(version, options) {
-    checkOptions("call", options);
     const { bucket, caller } = this.#calls;
-    const reply = await caller.perform(plainCall("read", { type: "listSchemas", bucket, version }), options, [
-      "schemas"
-    ]);
-    return reply.versions.map((one) => ({
-      version: one.version,
-      schema: JSON.parse(one.json),
-      enforced: one.isEnforced
-    }));
+    const { versions } = await ask(caller, "read", { type: "listSchemas", bucket, version }, options, "schemas");
+    return versions.map((one) => ({ version: one.version, schema: JSON.parse(one.json), enforced: one.isEnforced }));
   }
 }
 function textOf2(schema) {
@@ -9433,10 +9427,6 @@ function settingRequest(bucket, creates, settings) {
   if (creates && historyMs === null && changesMs === null)
     return { type: "createBucket", bucket, durability };
   return { type: "configureBucket", bucket, durability: creates ? durability : null, historyMs, changesMs };
-}
-async function ask(caller, kind, request, options, type) {
-  checkOptions("call", options);
-  return caller.perform(plainCall(kind, request), options, [type]);
 }
 
 // src/client/transport/connect-url.ts
