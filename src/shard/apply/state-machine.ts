@@ -131,7 +131,7 @@ export class StateMachine {
     return true;
   }
 
-  /** Tells the other thread, fences before the index that has applied them. */
+  /** Tells the other thread what has been applied. */
   publish(): void {
     const { state, applier } = this.#parts;
     applier.integrity.states.publishRoom();
