@@ -29,7 +29,10 @@ test("a line is split as by redis-cli, and runs in its bucket", async () => {
   expect(await run("EVAL 'return 7' 0")).toBe(":7\r\n");
   expect(await run("XREADGROUP GROUP block block STREAMS block >")).toStartWith("-NOGROUP");
   expect((await post("USE shop")).headers.get("envelope-bucket")).toBe("shop");
-  expect(await run("SET astray 1", 'no "such" bucket\r\n')).toStartWith("-ERR");
+  expect(await run("READ AT follower EXISTS astray")).toBe(":0\r\n");
+  expect(await run("SET astray 1", 'no "such" bucket\r\n')).toStartWith("400");
+  expect(await run("SET astray 1", "dropped")).toStartWith("-ERR no such bucket");
+  expect(await node.say("BUCKET", "LIST")).not.toContain("dropped");
   expect(await node.say("EXISTS", "astray")).toBe(0);
 });
 
@@ -42,6 +45,7 @@ test("waiting, state of the connection and huge replies are refused, and no conn
     ["XREADGROUP BLOCK 0 GROUP g c STREAMS s >", "400 XREADGROUP may wait"],
     ['"subscribe" news', "400 SUBSCRIBE needs a connection"],
     ["multi", "400 MULTI needs"],
+    ["READ MODE follower", "400 READ MODE needs"],
     ["CLIENT reply off", "400 CLIENT REPLY needs"],
     ["PING\r\nMULTI", "400 a command is one line"],
     ['GET "a', "400 the quotes are unbalanced"],
@@ -80,11 +84,11 @@ test("a command has the rights of the login, and another site cannot send one", 
   expect(await run("PING", "shop", { cookie })).toStartWith("403");
   expect(await run("PING", "shop", { ...ann, ...foreign })).toStartWith("403");
   expect(await run('HLEN "a b"', "shop", ann)).toBe(":1\r\n");
+  expect(await run("PING", "1", ann)).toStartWith("403");
   expect(await run("REPORT DAY", "shop", ann)).toContain('"startsMs":[]');
   for (const [line, bucket] of [
     ["SET k 1", "shop"],
     ["GET k", "0"],
-    ["PING", "1"],
     ["USER LIST", "shop"],
   ])
     expect(await run(line, bucket, ann)).toStartWith("-NOPERM");

@@ -4,8 +4,9 @@ import { utf8 } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { splitInline } from "../../../wire/inline.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
+import { INVALID_BUCKET, isBucketName } from "../../access/bucket-name.ts";
 import type { CommandInfo, CommandList } from "../../command/command-info.ts";
-import { checkNameSize } from "../calls/caller.ts";
+import { FIRST_BUCKET } from "../../port/session.ts";
 import { HttpReply, jsonReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";
 import { streamReadIn } from "../../../keys/collections/streams/read-commands.ts";
@@ -15,7 +16,7 @@ const LINE_BYTES_MAX = 60 * 1024;
 const COMMAND_MS_MAX = 25_000;
 /** Commands that change only the state of their connection, or that need it to last. */
 const OF_CONNECTION =
-  /^(multi|exec|discard|(un)?watch|begin|commit|rollback|lock|auth|hello|reset|quit|read|write|readonly|readwrite|asking|[ps]?(un)?subscribe|client (reply|tracking|caching|setname|setinfo))( |$)/;
+  /^(multi|exec|discard|(un)?watch|begin|commit|rollback|lock|auth|hello|reset|quit|read (mode|level)|write|readonly|readwrite|asking|[ps]?(un)?subscribe|client (reply|tracking|caching|setname|setinfo))( |$)/;
 /** They block only with the option BLOCK. */
 const STREAM_READS = ["xread", "xreadgroup"];
 
@@ -32,7 +33,10 @@ export const COMMAND_LINE_ROUTES: readonly Route[] = [
     isHidden: true,
     body: z.strictObject({ bucket: z.string(), line: z.string() }),
     handle: async ({ node, caller, body }) => {
-      checkNameSize(body.bucket);
+      if (!isBucketName(body.bucket)) throw INVALID_BUCKET;
+      // Every connection starts in the first bucket, whatever its rights.
+      if (body.bucket !== FIRST_BUCKET && !caller.login.principal.sees(body.bucket))
+        throw new EnvelopeError("FORBIDDEN", "this user has no right in that bucket");
       const problem = problemOf(body.line, node.port.commands);
       if (problem !== null) throw new EnvelopeError("INVALID_ARGUMENT", problem);
       caller.setDeadline(COMMAND_MS_MAX);
