@@ -92,6 +92,7 @@ const OPTIONS = {
   versions: { ...CALL, limit: true, before: true } satisfies Names<VersionsOptions>,
   scanSync: RANGE,
   watch: { ...CALL, since: true, previous: true } satisfies Names<WatchOptions>,
+  "the target of a watch": { prefix: true },
   migrate: { ...CALL, prefix: true, after: true, onProgress: true },
   "schemas.check": { ...CALL, version: true, schema: true },
   "batch.put": { ...CONDITION, ...EXPIRY },
@@ -161,7 +162,8 @@ export function warnIfUndefined(condition: Condition<unknown>): void {
 
 function warnOfUnknown(of: keyof typeof OPTIONS, name: string): void {
   const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
-  const hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  if (of === "the target of a watch") hint = "the options of a watch are its second argument";
   warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
 }
 

@@ -30,6 +30,8 @@ export class BucketWatcher<T> implements Watcher<T> {
     // Checks the timeout and the signal.
     caller.patience(options).release();
     const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
+    // An option such as `since` beside the prefix would be lost, and changes with it.
+    if (isPrefix) checkOptions("the target of a watch", target);
     const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
     this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
     const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };

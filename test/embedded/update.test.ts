@@ -46,3 +46,13 @@ test("update passes on the error of its function, and ends at its timeout if it 
   await expect(losing).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
   expect(await bucket.get("k")).toBe("other");
 });
+
+test("an option beside the prefix of a watch causes a warning", async () => {
+  using warn = spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  await using db = await open({ path: ":memory:" });
+  await db.buckets.create("watched", { changes: true });
+  const watch = db.bucket("watched").watch({ prefix: "a", previous: true });
+  await watch.ready;
+  watch.close();
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("'previous'; the options of a watch are its second")]]);
+});
