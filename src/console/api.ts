@@ -13,6 +13,7 @@ export interface Grant {
 export interface Session {
   readonly loginRequired: boolean;
   readonly user: string | null;
+  readonly grants: readonly Grant[];
   readonly csrfToken: string | null;
 }
 
@@ -27,7 +28,7 @@ export class ApiError extends Error {
 }
 
 /** main.tsx keeps it current. */
-export const login = { csrfToken: "", onEnded: (): void => undefined };
+export const login = { csrfToken: "", grants: [] as readonly Grant[], onEnded: (): void => undefined };
 
 interface Sent {
   readonly body?: BodyInit;

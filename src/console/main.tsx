@@ -23,6 +23,7 @@ function Console(): VNode {
       </main>
     );
   login.csrfToken = session.csrfToken ?? "";
+  login.grants = session.grants;
   login.onEnded = reload;
   if (session.loginRequired && session.user === null) return <Login onDone={reload} />;
   return <Frame key={session.user} session={session} onLogOut={() => send("DELETE", "session").then(reload, reload)} />;

@@ -350,12 +350,25 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
   return settings;
 }
 
+const KIND_NAMES = {
+  plain: "a plain bucket",
+  single: "a bucket with the placement single",
+  ledger: "a ledger",
+  state: "a state bucket",
+  quorum: "a quorum bucket",
+};
+
+type KindSettings = Partial<Pick<BucketSettings, "consistency" | "integrity" | "placement">>;
+
+export function kindOf({ consistency, integrity, placement }: KindSettings): keyof typeof KIND_NAMES {
+  if (consistency === "quorum") return consistency;
+  if (integrity === "ledger" || integrity === "state") return integrity;
+  return placement === "single" ? placement : "plain";
+}
+
 /** The kind of a bucket, as messages name it. */
-export function kindName({ consistency, integrity, placement }: Partial<BucketSettings>): string {
-  if (consistency === "quorum") return "a quorum bucket";
-  if (integrity === "ledger") return "a ledger";
-  if (integrity === "state") return "a state bucket";
-  return placement === "single" ? "a bucket with the placement single" : "a plain bucket";
+export function kindName(settings: KindSettings): string {
+  return KIND_NAMES[kindOf(settings)];
 }
 
 /** Why a bucket cannot be created with these settings together, or null. */

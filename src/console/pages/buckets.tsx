@@ -7,6 +7,7 @@ import {
   CHANGEABLE_SETTINGS,
   fitsKind,
   isLimit,
+  kindOf,
 } from "../../core/bucket-settings.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
@@ -39,7 +40,7 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
     send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
     ["Bucket", 7.5, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
-    ["Kind", 6, ({ consistency }) => <Badge tone={consistency === "quorum" ? "accent" : "plain"}>{consistency}</Badge>],
+    ["Kind", 6, (bucket) => <Badge tone={kindOf(bucket) === "plain" ? "plain" : "accent"}>{kindOf(bucket)}</Badge>],
     ["Content", 10.5, ({ name }) => <Content key={revision} name={name} estimate={keysOf(name)} />, "wrap"],
     ["Settings", 11, (bucket) => summary(false, { ...bucket }), "wrap"],
     ["Limits", 7, (bucket) => summary(true, { ...bucket }), "wrap"],

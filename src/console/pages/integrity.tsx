@@ -48,8 +48,8 @@ export function IntegrityPage({ query }: PageProps): VNode {
     if (chosen === undefined) {
       return (
         <Empty>
-          {query.bucket === undefined ? "No bucket is a" : "This bucket is no"} ledger or state. Create one under{" "}
-          <a href={link("buckets")}>Buckets</a>, with the setting Integrity.
+          {query.bucket === undefined ? "No bucket that you can see is a" : "This bucket is no"} ledger or state. An
+          administrator creates one under <a href={link("buckets")}>Buckets</a>, with the setting Integrity.
         </Empty>
       );
     }

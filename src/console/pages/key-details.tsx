@@ -138,7 +138,7 @@ function History({ revision, ...place }: DetailsProps): VNode {
       {versions.map((version) => (
         <Version key={version.version} {...version} />
       ))}
-      <small>The latest {showCount(versions.length, "version")}, newest first.</small>
+      <small>{showCount(versions.length, "version")}, the newest first.</small>
     </div>
   ));
 }

@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { go, link, type PageProps } from "../address.ts";
-import { type Bucket, listBuckets } from "../api.ts";
+import { type Bucket, listBuckets, login } from "../api.ts";
 import { changeKey } from "../key-api.ts";
 import { Button, Choice, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
 import { Empty, whenLoaded } from "../parts/layout.tsx";
@@ -19,8 +19,14 @@ export function KeysPage(props: PageProps): VNode {
   return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => <Browser {...props} buckets={buckets} />);
 }
 
+/** A user whose grants have prefixes may not list the whole bucket. */
+function firstReadablePrefix(bucket: string): string {
+  const grants = login.grants.filter((grant) => grant.rights.includes("read") && [bucket, "*"].includes(grant.bucket));
+  return showKey(new TextEncoder().encode(grants.map(({ prefix = "" }) => prefix).sort()[0] ?? ""));
+}
+
 function Browser({ live, query, buckets }: PageProps & { readonly buckets: readonly Bucket[] }): VNode {
-  const { bucket = buckets[0]?.name ?? "0", prefix = "" } = query;
+  const { bucket = buckets[0]?.name ?? "0", prefix = firstReadablePrefix(bucket) } = query;
   // A link from elsewhere may have characters that need escapes.
   const chosen = query.key && showKey(typedKey(query.key));
   const [typed, setTyped] = useTyped(prefix, (text) =>
