@@ -273,9 +273,8 @@ function refusalOf({ type, value }: Write): Result {
   if (type === CommandType.transaction) return NO_TRANSACTION;
   const row = isCollectionWrite(type) ? rowOfCall(value) : writeRow(type)?.call;
   const name = UNNAMED_WRITES.get(type) ?? row?.syntax.split(/[ |]/)[0]?.toUpperCase() ?? "this command";
-  return invalid(
-    needsOneOrder(name, "GET and SET if a concurrent write may be lost, or a bucket with the consistency raft"),
-  );
+  const instead = isCollectionWrite(type) ? "strings only" : "GET and SET if a concurrent write may be lost";
+  return invalid(needsOneOrder(name, `${instead}, or a bucket with the consistency raft`));
 }
 
 const UNNAMED_WRITES: ReadonlyMap<number, string> = new Map([

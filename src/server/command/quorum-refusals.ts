@@ -5,6 +5,7 @@
 import type { BucketRef } from "../../cluster/api/request.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { needsOneOrder } from "../../core/levels.ts";
+import { COLLECTION_ROWS } from "../../keys/collections/commands.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { selectedName } from "../access/bucket-name.ts";
 import type { ConnectedClient } from "./command-client.ts";
@@ -34,6 +35,7 @@ export function quorumRefusal({ transactions, tracker }: ConnectedClient, entry:
   if (entry.keys[0] === 0) return null;
   if (transactions.isQueueing) return notInQuorumBucket("MULTI", "a pipeline without MULTI");
   if (transactions.open !== null) return notInQuorumBucket("BEGIN", "single commands");
+  if (entry.isWrite && COLLECTION_ROWS.has(name)) return notInQuorumBucket(name.toUpperCase(), "strings only");
   if (entry.isOnKeys && entry.isWrite && !PLAIN_WRITES.has(name))
     return notInQuorumBucket(name.toUpperCase(), "GET, SET and DEL if a concurrent write may be lost");
   return tracker !== null && entry.isRead ? NO_TRACKING : null;
