@@ -16,11 +16,11 @@ interface Grant {
 
 type Evidence = Pick<ConnectOptions, "trust" | "heads">;
 
-/** The public keys and the last verified head. Keep this file where the database's operators cannot change it. */
-const EVIDENCE_FILE = "./audit-evidence.json";
+const address = process.env["ENVELOPEDB"];
+/** The public keys and the last verified head of one database. Keep them where its operators cannot change them. */
+const EVIDENCE_FILE = `./audit-evidence-${address?.replace(/\W/g, "-") || "local"}.json`;
 
 function database(evidence: Evidence = {}): Promise<Database> {
-  const address = process.env["ENVELOPEDB"];
   return address ? connect({ nodes: [address], ...evidence }) : open({ path: "./audit-data", ...evidence });
 }
 
