@@ -6103,6 +6103,7 @@ var OPTIONS = {
   versions: { ...CALL, limit: true, before: true },
   scanSync: RANGE,
   watch: { ...CALL, since: true, previous: true },
+  "the target of a watch": { prefix: true },
   migrate: { ...CALL, prefix: true, after: true, onProgress: true },
   "schemas.check": { ...CALL, version: true, schema: true },
   "batch.put": { ...CONDITION, ...EXPIRY },
@@ -6159,7 +6160,9 @@ function warnIfUndefined(condition) {
 }
 function warnOfUnknown(of, name) {
   const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
-  const hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  if (of === "the target of a watch")
+    hint = "the options of a watch are its second argument";
   warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
 }
 function warnOnce(subject, text) {
@@ -8585,6 +8588,8 @@ class BucketWatcher {
       throw new InvalidArgumentError("since is the token of a watch");
     caller.patience(options).release();
     const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
+    if (isPrefix)
+      checkOptions("the target of a watch", target);
     const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
     this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
     const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
