@@ -142,8 +142,8 @@ test("a file is known by its content, whatever its name, and by its name when th
 });
 
 test("bytes are shown escaped and cut to a length", () => {
-  expect(escapeBytes(new Uint8Array([65, 34, 92, 10, 0, 255]), 64)).toBe('"A\\"\\\\\\n\\x00\\xff"');
-  expect(escapeBytes(new Uint8Array(70).fill(120), 4)).toBe('"xxxx"… 66 more bytes');
+  expect(escapeBytes(new Uint8Array([65, 34, 92, 10, 0, 255]))).toBe('"A\\"\\\\\\n\\x00\\xff"');
+  expect(escapeBytes(new Uint8Array(70).fill(120))).toBe(`"${"x".repeat(64)}"… 6 more bytes`);
 });
 
 test("exit codes: 0 sound, 1 damaged, 2 not ours or not there; JSON is an object a line, and a limit hides parts", async () => {
