@@ -51,8 +51,8 @@ export class QuorumEnd {
       const pending = this.#await(() => this.#removeLost() ?? this.#move() ?? this.#damage() ?? this.#difference());
       const wrong = pending === null ? this.#wrongVersions() : [pending];
       if (wrong.length > 0 || period === PERIOD_COUNT) return wrong.length > 0 ? wrong : this.#leftovers();
-      const beganCounts = this.#staying.map(({ quorum }) => quorum?.sweeps.figures.begunCount ?? 0);
-      const unswept = this.#await(() => this.#unswept(beganCounts));
+      const beganCounts = new Map(this.#staying.map((node) => [node, node.quorum?.sweeps.figures.begunCount ?? 0]));
+      const unswept = this.#await(() => unsweptAmong(beganCounts));
       if (unswept !== null) return [unswept];
       this.#calendar.pass(PERIOD_MS);
     }
@@ -92,14 +92,6 @@ export class QuorumEnd {
       return quarantined + lacking.length > 0;
     });
     return damaged === undefined ? null : `the local shard of ${damaged.name} stays damaged`;
-  }
-
-  #unswept(beganCounts: readonly number[]): string | null {
-    const late = this.#staying.find(({ quorum }, place) => {
-      const last = quorum?.sweeps.figures.last;
-      return !last || last.number <= beganCounts[place]! || last.missed.length > 0;
-    });
-    return late === undefined ? null : `${late.name} finishes no sweep`;
   }
 
   #difference(): string | null {
@@ -152,6 +144,19 @@ export class QuorumEnd {
     const violation = this.#await(leftover);
     return violation === null ? [] : [violation];
   }
+}
+
+/**
+ * Removes the nodes that have finished a later sweep without missing a member. Some networks lose frames until the
+ * end, so the last sweeps of all nodes are rarely whole at the same time.
+ */
+function unsweptAmong(beganCounts: Map<SimNode, number>): string | null {
+  for (const [node, beganCount] of beganCounts) {
+    const last = node.quorum?.sweeps.figures.last;
+    if (last && last.number > beganCount && last.missed.length === 0) beganCounts.delete(node);
+  }
+  const [late] = beganCounts.keys();
+  return late === undefined ? null : `${late.name} finishes no sweep`;
 }
 
 function versionsOn(node: SimNode, bucket: string): ReadonlyMap<string, Uint8Array> {
