@@ -21,8 +21,8 @@ import type { Trace } from "../world/trace.ts";
 /** Only the clients of collections use it too. */
 const PLAIN_BUCKET = "9";
 const STATE_BUCKET = "diverging";
-/** The time for the roots to become equal after the faults. */
-const AGREEMENT_MS = 10_000;
+/** The time for the roots to become equal after the faults. A repair that has lost a frame may wait 10 s by itself. */
+const AGREEMENT_MS = 25_000;
 const VALUE = "a value that one replica will lose";
 /** The generator polynomial of CRC-32. Adding it to any five bytes of a message leaves the checksum unchanged. */
 const POLYNOMIAL = [0x41, 0x06, 0x71, 0xdb, 0x01];
