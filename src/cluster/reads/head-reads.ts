@@ -16,14 +16,27 @@ import type { KeyRead } from "./read-batch.ts";
 import type { RowCache } from "./row-cache.ts";
 
 const KEY = new Uint8Array(PAGE_KEY_BYTES);
+const PAGE: KeyRead = { bucket: 0, key: rangeOf(KEY), metadataOnly: false };
+
+type Memtables = Pick<ShardPort, "memtables">;
 
 /** The newest page in a memtable, with its revision; null if only a table can have it. */
-export function peekPage({ memtables }: Pick<ShardPort, "memtables">, bucket: number, id: string, number: number) {
-  const space = pageSpaceOf(bucket);
+export function peekPage(port: Memtables, bucket: number, id: string, number: number): Uint8Array | null {
+  return inMemtables(port, choosePage(bucket, id, number)) ?? null;
+}
+
+/** Makes PAGE the read of this page, and returns the hash of its key. */
+function choosePage(bucket: number, id: string, number: number): number {
+  PAGE.bucket = pageSpaceOf(bucket);
   writePageKey(id, number, KEY);
-  const found = memtables.find(space, KEY, 0, KEY.length, murmur3(KEY, 0, KEY.length, space));
-  if (found === null || found.kind === VersionKind.tombstone) return null;
-  return copiedValue(found);
+  return murmur3(KEY, 0, KEY.length, PAGE.bucket);
+}
+
+/** Null if the chosen page is deleted, and undefined if no memtable has it. */
+function inMemtables({ memtables }: Memtables, hash: number): Uint8Array | null | undefined {
+  const found = memtables.find(PAGE.bucket, KEY, 0, KEY.length, hash);
+  if (found === null) return undefined;
+  return found.kind === VersionKind.tombstone ? null : copiedValue(found);
 }
 
 export class HeadReads implements PageReader {
@@ -33,9 +46,9 @@ export class HeadReads implements PageReader {
   readonly #port: ShardPort;
   readonly #rows: RowCache;
   readonly #missed: (read: KeyRead, hash: number) => void;
-  readonly #page: KeyRead = { bucket: 0, key: rangeOf(new Uint8Array(PAGE_KEY_BYTES)), metadataOnly: false };
+  #bucket = 0;
 
-  /** `missed` is told of a page that only a table can have. */
+  /** It calls `missed` for each page that neither the memtables nor the row cache have. */
   constructor(port: ShardPort, rows: RowCache, missed: (read: KeyRead, hash: number) => void) {
     this.#port = port;
     this.#rows = rows;
@@ -45,20 +58,18 @@ export class HeadReads implements PageReader {
   /** Null if the shard has to answer. `head` is invalid afterwards. */
   read(head: Found, read: KeyRead, nowMs: number): Result | null {
     this.clockMs = nowMs;
-    this.#page.bucket = pageSpaceOf(read.bucket);
+    this.#bucket = read.bucket;
     const result = readCollection(head, read, this);
     return result === INCOMPLETE || (result.kind === "error" && result.code === "TOO_LARGE") ? null : result;
   }
 
   page(_key: string, id: string, number: number): Uint8Array | null {
-    const { bucket: space, key } = this.#page;
-    writePageKey(id, number, key.bytes);
-    const hash = murmur3(key.bytes, 0, PAGE_KEY_BYTES, space);
-    const found = this.#port.memtables.find(space, key.bytes, 0, PAGE_KEY_BYTES, hash);
-    if (found !== null) return found.kind === VersionKind.tombstone ? null : copiedValue(found);
-    const row = this.#rows.find(this.#page, hash);
+    const hash = choosePage(this.#bucket, id, number);
+    const page = inMemtables(this.#port, hash);
+    if (page !== undefined) return page;
+    const row = this.#rows.find(PAGE, hash);
     if (row !== null) return copiedValue(versionOfRow(row, VersionKind.value));
-    this.#missed(this.#page, hash);
+    this.#missed(PAGE, hash);
     return null;
   }
 }
