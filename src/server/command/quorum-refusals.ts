@@ -35,9 +35,10 @@ export function quorumRefusal({ transactions, tracker }: ConnectedClient, entry:
   if (entry.keys[0] === 0) return null;
   if (transactions.isQueueing) return notInQuorumBucket("MULTI", "a pipeline without MULTI");
   if (transactions.open !== null) return notInQuorumBucket("BEGIN", "single commands");
-  if (entry.isWrite && COLLECTION_ROWS.has(name)) return notInQuorumBucket(name.toUpperCase(), "strings only");
-  if (entry.isOnKeys && entry.isWrite && !PLAIN_WRITES.has(name))
-    return notInQuorumBucket(name.toUpperCase(), "GET, SET and DEL if a concurrent write may be lost");
+  if (entry.isOnKeys && entry.isWrite && !PLAIN_WRITES.has(name)) {
+    const instead = COLLECTION_ROWS.has(name) ? "strings only" : "GET, SET and DEL if a concurrent write may be lost";
+    return notInQuorumBucket(name.toUpperCase(), instead);
+  }
   return tracker !== null && entry.isRead ? NO_TRACKING : null;
 }
 
