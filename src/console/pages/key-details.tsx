@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { CollectionType } from "../../core/key-types.ts";
-import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
+import { showBytes, showMs } from "../../core/text/quantities.ts";
 import { showCollection } from "../../overview/member-pages.ts";
 import { link } from "../address.ts";
 import { ApiError, type Bucket, get, send } from "../api.ts";
@@ -138,7 +138,7 @@ function History({ revision, ...place }: DetailsProps): VNode {
       {versions.map((version) => (
         <Version key={version.version} {...version} />
       ))}
-      <small>{showCount(versions.length, "version")}, the newest first.</small>
+      <small>The latest versions, newest first.</small>
     </div>
   ));
 }
