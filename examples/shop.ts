@@ -1,5 +1,5 @@
 /**
- * A shop that uses three kinds of bucket: products that are found by a query, carts that take writes even without a
+ * A shop with three buckets. It has products that are found by a query, carts that take writes even without a
  * majority, and a checkout that changes the stock and stores the order in one transaction.
  *
  *   bun shop.ts                              in this process, with its files in ./shop-data
@@ -69,7 +69,7 @@ async function checkOut(customer: string): Promise<Order> {
   return order;
 }
 
-// Two customers want the last Assam at the same time. One of them gets it, and the other pays for nothing.
+// Two customers want the last Assam at the same time. One of them gets it, and the other is not charged.
 const purchases = ["ann", "bob"].map(async (customer) => {
   await addToCart(customer, "sencha", 2);
   await addToCart(customer, "assam", 1);
