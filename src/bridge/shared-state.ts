@@ -24,7 +24,8 @@
  *       32  keys that the tries of the state buckets still have room for
  *       33  1: the shard may have pages of collections
  *
- * Words 0 to 15, 32 and 33 are stored and loaded by Atomics, which have one total order in JavaScript's memory model.
+ * Words 0 to 15, 32 and 33 are stored by Atomics, which have one total order in JavaScript's memory model. They are
+ * loaded by Atomics too, unless their getter says why it need not: the runtime makes such a load a locked instruction.
  * The shard publishes in this order, on which all of main's reads rely:
  *
  *     versions into the arena · newest arena · tables · THEN the applied index
@@ -116,9 +117,12 @@ export class SharedState {
     Atomics.store(this.#words, PAGES, mayHave ? 1 : 0);
   }
 
-  /** False if the disk is full: then writes are refused before they reach the shard. */
+  /**
+   * False if the disk is full: then writes are refused before they reach the shard. A plain load is enough, because a
+   * write that has just passed waits in the shard until there is room.
+   */
   get writable(): boolean {
-    return Atomics.load(this.#words, WRITABLE) === 1;
+    return this.#words[WRITABLE] === 1;
   }
 
   /**
@@ -159,9 +163,12 @@ export class SharedState {
     return Atomics.load(this.#words, DAMAGE_CHANGES);
   }
 
-  /** Older arenas must not be read: their content is in tables, which may have been found damaged. */
+  /**
+   * Older arenas must not be read: their content is in tables, which may have been found damaged. The word is stored
+   * before the applied index, so `readable` makes it visible.
+   */
   get oldestReadable(): number {
-    return Atomics.load(this.#words, OLDEST_READABLE) >>> 0;
+    return this.#words[OLDEST_READABLE]! >>> 0;
   }
 
   /** A turn of main's loop begins, so main holds no view of any arena. */

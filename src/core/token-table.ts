@@ -17,6 +17,8 @@ import { murmur3 } from "./bytes/murmur3.ts";
  * above the mean.
  */
 export const POINTS_PER_SHARD = 64;
+/** The high bits of a token that select where its search begins. */
+const SECTOR_BITS = 12;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 
@@ -33,6 +35,8 @@ export class TokenTable {
   readonly pointsPerShard: number;
   readonly #points: Uint32Array;
   readonly #owners: Uint16Array;
+  /** The first point of each sector of the ring. A binary search would mispredict most of its branches. */
+  readonly #firstPoints = new Uint32Array(1 << SECTOR_BITS);
 
   constructor(shardCount: number, pointsPerShard: number = POINTS_PER_SHARD) {
     assert(shardCount >= 1 && pointsPerShard >= 1, "a ring has shards, and points of each");
@@ -48,18 +52,17 @@ export class TokenTable {
     points.sort((a, b) => a.token - b.token || a.shard - b.shard);
     this.#points = Uint32Array.from(points, (point) => point.token);
     this.#owners = Uint16Array.from(points, (point) => point.shard);
+    for (let sector = 0, point = 0; sector < this.#firstPoints.length; sector++) {
+      while (point < points.length && this.#points[point]! >>> (32 - SECTOR_BITS) < sector) point++;
+      this.#firstPoints[sector] = point;
+    }
   }
 
   ownerOf(token: number): number {
     const points = this.#points;
-    let low = 0;
-    let high = points.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (points[middle]! < token) low = middle + 1;
-      else high = middle;
-    }
-    return this.#owners[low === points.length ? 0 : low]!;
+    let point = this.#firstPoints[token >>> (32 - SECTOR_BITS)]!;
+    while (point < points.length && points[point]! < token) point++;
+    return this.#owners[point === points.length ? 0 : point]!;
   }
 
   shardOf(place: BucketPlace, bytes: Uint8Array, start: number, end: number): number {

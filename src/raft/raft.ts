@@ -263,7 +263,8 @@ export class Raft {
   isConfirmedBy(asker: NodeId): boolean {
     const { id } = this.#options;
     const { voters } = this.#log.configurations.current;
-    const supporters = (voters.includes(id) ? 1 : 0) + (asker !== id && voters.includes(asker) ? 1 : 0);
+    if (asker === id) return voters.length === 1 && voters[0] === id;
+    const supporters = (voters.includes(id) ? 1 : 0) + (voters.includes(asker) ? 1 : 0);
     return supporters * 2 > voters.length;
   }
 

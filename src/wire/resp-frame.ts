@@ -8,9 +8,6 @@ export const DOLLAR = 0x24;
 export const ZERO = 0x30;
 export const NINE = 0x39;
 
-/** The fast path reads a count of one digit. */
-const COUNT_MAX = 9;
-
 export interface RespLimits {
   readonly valueBytesMax: number;
   readonly argumentsMax: number;
@@ -20,7 +17,7 @@ export interface RespLimits {
 }
 
 /**
- * Reads a complete, valid frame of few arguments that is within all limits, and returns the offset after it. Returns −1
+ * Reads a complete, valid frame of at most 99 arguments that is within all limits, and returns the offset after it. Returns −1
  * for everything else, which the parser then reads step by step.
  */
 export function readWholeFrame(
@@ -34,9 +31,15 @@ export function readWholeFrame(
   const { starts, ends } = request;
   let at = start + 4;
   if (at > limit) return -1;
-  const count = bytes[at - 3]! - ZERO;
-  if (bytes[at - 4] !== STAR || bytes[at - 2] !== CR || bytes[at - 1] !== LF) return -1;
-  if (count < 1 || count > Math.min(COUNT_MAX, argumentsMax, starts.length)) return -1;
+  let count = bytes[at - 3]! - ZERO;
+  if (bytes[start] !== STAR || count < 1 || count > 9) return -1;
+  const second = bytes[at - 2]!;
+  if (second >= ZERO && second <= NINE) {
+    count = count * 10 + second - ZERO;
+    at += 1;
+  }
+  if (at > limit || bytes[at - 2] !== CR || bytes[at - 1] !== LF) return -1;
+  if (count > Math.min(argumentsMax, starts.length)) return -1;
   for (let i = 0; i < count; i++) {
     if (at >= limit || bytes[at] !== DOLLAR) return -1;
     const first = ++at;

@@ -80,7 +80,8 @@ export class MemtableReader {
 
   #nodeOf(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): number {
     const words = this.#words;
-    if (Atomics.load(words, HAS_KEYS) === 0) return 0;
+    // The load of the applied index has made this word visible for all keys that the reader has to find.
+    if (words[HAS_KEYS] === 0) return 0;
     const { slotMask, nodeMask } = this.#shape;
     const tag = keyHash & ~nodeMask;
     for (let index = keyHash & slotMask; ; index = (index + 1) & slotMask) {
