@@ -4935,6 +4935,7 @@ function murmur3(bytes, start, end, seed) {
 
 // src/core/token-table.ts
 var POINTS_PER_SHARD = 64;
+var SECTOR_BITS = 12;
 var OPEN_BRACE = 123;
 var CLOSE_BRACE = 125;
 
@@ -4943,6 +4944,7 @@ class TokenTable {
   pointsPerShard;
   #points;
   #owners;
+  #firstPoints = new Uint32Array(1 << SECTOR_BITS);
   constructor(shardCount, pointsPerShard = POINTS_PER_SHARD) {
     assert(shardCount >= 1 && pointsPerShard >= 1, "a ring has shards, and points of each");
     this.shardCount = shardCount;
@@ -4957,19 +4959,18 @@ class TokenTable {
     points.sort((a, b) => a.token - b.token || a.shard - b.shard);
     this.#points = Uint32Array.from(points, (point) => point.token);
     this.#owners = Uint16Array.from(points, (point) => point.shard);
+    for (let sector = 0, point = 0;sector < this.#firstPoints.length; sector++) {
+      while (point < points.length && this.#points[point] >>> 32 - SECTOR_BITS < sector)
+        point++;
+      this.#firstPoints[sector] = point;
+    }
   }
   ownerOf(token) {
     const points = this.#points;
-    let low = 0;
-    let high = points.length;
-    while (low < high) {
-      const middle = low + high >>> 1;
-      if (points[middle] < token)
-        low = middle + 1;
-      else
-        high = middle;
-    }
-    return this.#owners[low === points.length ? 0 : low];
+    let point = this.#firstPoints[token >>> 32 - SECTOR_BITS];
+    while (point < points.length && points[point] < token)
+      point++;
+    return this.#owners[point === points.length ? 0 : point];
   }
   shardOf(place, bytes, start, end) {
     if (this.shardCount === 1)

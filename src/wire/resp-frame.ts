@@ -17,8 +17,8 @@ export interface RespLimits {
 }
 
 /**
- * Reads a complete, valid frame of at most 99 arguments that is within all limits, and returns the offset after it. Returns −1
- * for everything else, which the parser then reads step by step.
+ * Reads a complete, valid frame of at most 99 arguments that is within all limits, and returns the offset after it.
+ * Returns −1 for everything else, which the parser then reads step by step.
  */
 export function readWholeFrame(
   bytes: Uint8Array,
@@ -31,8 +31,9 @@ export function readWholeFrame(
   const { starts, ends } = request;
   let at = start + 4;
   if (at > limit) return -1;
-  let count = bytes[at - 3]! - ZERO;
-  if (bytes[start] !== STAR || count < 1 || count > 9) return -1;
+  const lead = bytes[at - 3]!;
+  if (bytes[start] !== STAR || lead <= ZERO || lead > NINE) return -1;
+  let count = lead - ZERO;
   const second = bytes[at - 2]!;
   if (second >= ZERO && second <= NINE) {
     count = count * 10 + second - ZERO;

@@ -1,8 +1,9 @@
 /** Keys find their shard, the same one on every node and in every client, and shards get fair shares. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
-import { TokenTable } from "../../src/core/token-table.ts";
+import { POINTS_PER_SHARD, TokenTable } from "../../src/core/token-table.ts";
 
 function shardOf(table: TokenTable, key: string, bucket = 1): number {
   const bytes = utf8(`..${key}..`);
@@ -32,6 +33,19 @@ test("keys with one {tag} share a shard; an empty or open tag is no tag", () => 
     new Set(Array.from({ length: 100 }, (_, i) => shardOf(table, make(i)))).size;
   expect(spread((i) => `{}${i}`)).toBeGreaterThan(8);
   expect(spread((i) => `{${i}`)).toBeGreaterThan(8);
+});
+
+test.each([1, 3, 64])("a token belongs to the next point of the ring, with %d shards", (shardCount) => {
+  const table = new TokenTable(shardCount);
+  const points = Array.from({ length: shardCount * POINTS_PER_SHARD }, (_, i) => {
+    const shard = Math.floor(i / POINTS_PER_SHARD);
+    const name = utf8(`shard/${shard}/${i % POINTS_PER_SHARD}`);
+    return { token: murmur3(name, 0, name.length, 0), shard };
+  }).sort((a, b) => a.token - b.token);
+  const shards = points.map(({ shard }) => shard);
+  expect(points.map(({ token }) => table.ownerOf(token))).toEqual(shards);
+  expect(points.map(({ token }) => table.ownerOf(token + 1))).toEqual([...shards.slice(1), shards[0]]);
+  expect([table.ownerOf(0), table.ownerOf(0xffffffff)]).toEqual([shards[0], shards[0]]);
 });
 
 test("every token has an owner, and no shard has more than twice its share", () => {

@@ -76,6 +76,13 @@ describe("requests", () => {
     }
   });
 
+  test("keep all their arguments, whatever the number of digits in the count", () => {
+    // The longest comes first, because the fast path takes only as many arguments as the parser has room for.
+    const commands = Array.from({ length: 120 }, (_, i) => Array.from({ length: 120 - i }, (_, at) => `${i}.${at}`));
+    const frameOf = (words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
+    expect(parseAll([utf8(commands.map(frameOf).join(""))], { ...LIMITS, argumentsMax: 120 })).toEqual(commands);
+  });
+
   test("keep every byte of their arguments", () => {
     const key = new Uint8Array(256).map((_, i) => i);
     const stream = Buffer.concat([utf8("*2\r\n$3\r\nGET\r\n$256\r\n"), key, utf8("\r\n")]);
