@@ -97,8 +97,8 @@ function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
 
 /**
  * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's slowest
- * compiler, and with an earlier start of the next one, the first seconds are one and a half times as fast and later
- * ones are no slower. Variables in this command's environment override these.
+ * compiler, and with an earlier start of the next one, the first seconds are one and a half times as fast. The price is
+ * that deep pipelines stay slower. Variables in this command's environment override these.
  */
 const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0", BUN_JSC_jitPolicyScale: "0.4" };
 
