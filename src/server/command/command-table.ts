@@ -104,7 +104,6 @@ const NAME_BYTES_MAX = 64;
 export class CommandTable implements CommandList {
   readonly entries: readonly CommandEntry[];
   readonly #places: (CommandEntry | null)[] = new Array<CommandEntry | null>(CAPACITY).fill(null);
-  readonly #names: Uint8Array[] = new Array<Uint8Array>(CAPACITY).fill(new Uint8Array(0));
 
   constructor(entries: readonly CommandEntry[]) {
     assert(entries.length * 2 <= CAPACITY, "the table is at most half full");
@@ -114,18 +113,18 @@ export class CommandTable implements CommandList {
       let place = hashName(name, 0, name.length) & (CAPACITY - 1);
       while (this.#places[place] !== null) place = (place + 1) & (CAPACITY - 1);
       this.#places[place] = entry;
-      this.#names[place] = name;
     }
   }
 
-  at({ bytes, starts, ends }: RequestArguments, index = 0): CommandEntry | null {
+  at(request: RequestArguments, index = 0): CommandEntry | null {
+    const { bytes, starts, ends } = request;
     const start = starts[index]!;
     const end = ends[index]!;
     if (end - start > NAME_BYTES_MAX) return null;
     let place = hashName(bytes, start, end) & (CAPACITY - 1);
     for (;;) {
       const entry = this.#places[place]!;
-      if (entry === null || isName(this.#names[place]!, bytes, start, end)) return entry;
+      if (entry === null || isNamed(entry, request, index)) return entry;
       place = (place + 1) & (CAPACITY - 1);
     }
   }
@@ -137,9 +136,11 @@ function hashName(bytes: Uint8Array, start: number, end: number): number {
   return hash;
 }
 
-function isName(name: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
-  if (name.length !== end - start) return false;
-  for (let i = 0; i < name.length; i++) if (LOWER[bytes[start + i]!] !== name[i]) return false;
+/** Whether this argument is the command's name, in any case. */
+export function isNamed({ name }: CommandEntry, { bytes, starts, ends }: RequestArguments, index: number): boolean {
+  const start = starts[index]!;
+  if (name.length !== ends[index]! - start) return false;
+  for (let i = 0; i < name.length; i++) if (LOWER[bytes[start + i]!] !== name.charCodeAt(i)) return false;
   return true;
 }
 

@@ -111,8 +111,11 @@ export abstract class PortConnection
   protected abstract readonly isInsideRequest: boolean;
   /** Keeps received bytes. Returns false if the connection was closed, or handed to another protocol. */
   protected abstract take(bytes: Uint8Array): boolean;
-  /** Takes the next request and executes it. Returns false if no request is complete. */
-  protected abstract takeRequest(): boolean;
+  /**
+   * Takes the next request and executes it. Returns false if no request is complete. `follows` says that nothing else
+   * has run since the last request.
+   */
+  protected abstract takeRequest(follows: boolean): boolean;
   /** Hands replies to the socket, at most `bytesMax`. */
   protected abstract sendReplies(bytesMax: number): SendOutcome;
   /** Replies have left: resumes work that waited for room. */
@@ -295,13 +298,13 @@ export abstract class PortConnection
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    while (this.isOpen) {
+    for (let follows = false; this.isOpen; follows = true) {
       if (this.#isBlocked()) {
         this.#isStalled = true;
         this.#waitForWhatBlocks();
         break;
       }
-      if (!this.takeRequest()) break;
+      if (!this.takeRequest(follows)) break;
     }
     this.#isPumping = false;
   }

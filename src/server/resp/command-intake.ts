@@ -3,6 +3,8 @@
  *
  *   parser → over the rate? → known? → arguments, rights, keys → MULTI's queue │ audit log │ wait │ handler
  *
+ * Pipelines mostly repeat one command. A repetition skips the checks whose outcome does not depend on its arguments.
+ *
  * A command waits while an act is recorded, and before and after an exclusive command. port-connection.ts lists the
  * other reasons for a stall. Received bytes stay in the parser meanwhile. Main thread only.
  */
@@ -19,7 +21,7 @@ import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "./command-timer.ts";
 import { ClientWait, type WaitingClient } from "./client-wait.ts";
 import { type CommandInfo, longKey, takesManyKeys, addsData, runsAsScript } from "../command/command-info.ts";
-import { chosenSubcommand, type CommandEntry, subcommandProblem } from "../command/command-table.ts";
+import { chosenSubcommand, type CommandEntry, isNamed, subcommandProblem } from "../command/command-table.ts";
 import { quorumRefusal } from "../command/quorum-refusals.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import type { ReplyStream } from "./reply-stream.ts";
@@ -65,6 +67,8 @@ export class CommandIntake {
   #recording = false;
   /** The command that waits is this act. */
   #act: RecordedAct | null = null;
+  /** The last command, if its repetition may skip checks. */
+  #repeatable: CommandEntry | null = null;
 
   constructor(client: IntakeClient, replies: ReplyStream) {
     this.#client = client;
@@ -78,8 +82,10 @@ export class CommandIntake {
     return this.#recording || ((this.#exclusive || this.#waiting !== null) && this.#replies.openCount > 0);
   }
 
-  /** Takes the next command. Returns false if none is complete. */
-  takeCommand(): boolean {
+  /** Takes the next command. Returns false if none is complete. `follows` is that of `PortConnection.takeRequest`. */
+  takeCommand(follows: boolean): boolean {
+    const repeatable = follows ? this.#repeatable : null;
+    this.#repeatable = null;
     const waiting = this.#waiting;
     if (waiting !== null) {
       this.#waiting = null;
@@ -92,7 +98,7 @@ export class CommandIntake {
       case ParseStatus.needMore:
         return false;
       case ParseStatus.command:
-        this.#execute(this.parser.request);
+        this.#execute(this.parser.request, repeatable);
         return true;
       case ParseStatus.refused:
         this.commandCount += 1;
@@ -126,13 +132,19 @@ export class CommandIntake {
     else this.#handle(entry, request);
   }
 
-  #execute(request: RequestArguments): void {
+  #execute(request: RequestArguments, repeatable: CommandEntry | null): void {
     this.commandCount += 1;
     const { count } = request;
     const byteCount = request.ends[count - 1]! - request.starts[0]!;
     if (byteCount >= LONG_VALUE_BYTES_MIN + count * ARGUMENT_WORK_BYTES)
       this.#client.port.memory.garbage?.discount(byteCount - count * ARGUMENT_WORK_BYTES);
     const isWithinRate = this.#client.share.command(Math.min(count, ARGUMENTS_AT_ONCE), byteCount);
+    if (repeatable !== null && isWithinRate && this.#isRepetition(repeatable, request, byteCount))
+      this.#repeat(repeatable, request);
+    else this.#examine(request, isWithinRate);
+  }
+
+  #examine(request: RequestArguments, isWithinRate: boolean): void {
     const entry = this.#client.port.commands.at(request);
     if (entry === null) return this.#refuse(isWithinRate ? unknownCommand(request) : RATE_LIMITED);
     if (!isWithinRate) return this.#refuse(this.#client.transactions.refusal(entry, RATE_LIMITED));
@@ -144,9 +156,26 @@ export class CommandIntake {
       return this.#refuse(notWhileSubscribed(fullName(entry, request)));
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
-    else if (this.#replies.openCount > 0 && (count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry, request)))
+    else if (this.#replies.openCount > 0 && (request.count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry, request)))
       this.#waiting = entry;
-    else this.#run(entry, request);
+    else {
+      this.#run(entry, request);
+      const { tracker, session } = this.#client;
+      if (isSimple(entry) && !this.#exclusive && tracker === null && session.replies === "on") this.#repeatable = entry;
+    }
+  }
+
+  #isRepetition(entry: CommandEntry, request: RequestArguments, byteCount: number): boolean {
+    const isShort = request.count <= ARGUMENTS_AT_ONCE && byteCount <= this.#client.port.settings.keyBytesMax;
+    return isShort && hasArity(request, entry.arity) && isNamed(entry, request, 0);
+  }
+
+  #repeat(entry: CommandEntry, request: RequestArguments): void {
+    if (this.#client.login.principal !== ANYBODY && !this.#isPermitted(entry, request)) return;
+    const run = this.timer.begin(entry.name, this.#client.session.bucket.name, entry, request);
+    this.#call(entry, request);
+    run.awaited = this.#replies.lastTag;
+    this.#repeatable = entry;
   }
 
   /** Scripts keep their order among each other, but their keys are not known in advance. */
@@ -293,6 +322,11 @@ export class CommandIntake {
     if (session.replies === "skip") session.replies = "on";
     else if (session.replies === "skipNext") session.replies = "skip";
   }
+}
+
+/** Whether the command changes nothing but keys, and is checked and ordered alike whatever its arguments are. */
+function isSimple({ isOnKeys, keys, subcommands, ordered, needsScript }: CommandInfo): boolean {
+  return isOnKeys && keys[0] !== 0 && subcommands.length === 0 && ordered !== true && needsScript === undefined;
 }
 
 function countProblem(entry: CommandInfo, request: RequestArguments): string | null {

@@ -95,8 +95,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     return true;
   }
 
-  protected takeRequest(): boolean {
-    return this.#intake.takeCommand();
+  protected takeRequest(follows: boolean): boolean {
+    return this.#intake.takeCommand(follows);
   }
 
   protected sendReplies(bytesMax: number): SendOutcome {

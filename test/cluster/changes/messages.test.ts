@@ -131,6 +131,14 @@ test("a key that was read is invalidated once: by a write, its expiry, a full ta
   expect(await client.ask("PING")).toBe("PONG");
 });
 
+test("every key of a pipeline of equal commands is tracked", async () => {
+  const client = await tracking();
+  await client.ask("GET first", "GET second");
+  await writer.ask("SET second 1");
+  await writer.ask("SET first 1");
+  expect((await client.take(2)).sort()).toEqual(["> invalidate first", "> invalidate second"]);
+}, 5_000);
+
 test("a client's own write is reported directly after its reply", async () => {
   const client = await tracking();
   client.send("GET own", "SET own 1", "PING");
