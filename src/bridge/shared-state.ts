@@ -24,8 +24,8 @@
  *       32  keys that the tries of the state buckets still have room for
  *       33  1: the shard may have pages of collections
  *
- * Words 0 to 15, 32 and 33 are stored by Atomics, which have one total order in JavaScript's memory model. They are
- * loaded by Atomics too, unless their getter says why it need not: the runtime makes such a load a locked instruction.
+ * Words 0 to 15, 32 and 33 are stored by Atomics, which have one total order in JavaScript's memory model. An
+ * atomic load costs a locked instruction, so some getters use a plain load and say why that is safe.
  * The shard publishes in this order, on which all of main's reads rely:
  *
  *     versions into the arena · newest arena · tables · THEN the applied index
@@ -119,7 +119,7 @@ export class SharedState {
 
   /**
    * False if the disk is full: then writes are refused before they reach the shard. A plain load is enough, because a
-   * write that has just passed waits in the shard until there is room.
+   * write that is admitted on a stale value waits in the shard until there is room.
    */
   get writable(): boolean {
     return this.#words[WRITABLE] === 1;
@@ -164,8 +164,8 @@ export class SharedState {
   }
 
   /**
-   * Older arenas must not be read: their content is in tables, which may have been found damaged. The word is stored
-   * before the applied index, so `readable` makes it visible.
+   * Older arenas must not be read: their content is in tables, which may have been found damaged. The shard stores the
+   * word before it applies anything after the damage, so `readable` makes it visible.
    */
   get oldestReadable(): number {
     return this.#words[OLDEST_READABLE]! >>> 0;

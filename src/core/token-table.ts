@@ -35,7 +35,7 @@ export class TokenTable {
   readonly pointsPerShard: number;
   readonly #points: Uint32Array;
   readonly #owners: Uint16Array;
-  /** The first point of each sector of the ring. A binary search would mispredict most of its branches. */
+  /** The first point at or after the start of each sector. A binary search would mispredict most of its branches. */
   readonly #firstPoints = new Uint32Array(1 << SECTOR_BITS);
 
   constructor(shardCount: number, pointsPerShard: number = POINTS_PER_SHARD) {

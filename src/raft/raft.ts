@@ -263,6 +263,7 @@ export class Raft {
   isConfirmedBy(asker: NodeId): boolean {
     const { id } = this.#options;
     const { voters } = this.#log.configurations.current;
+    // Every local read asks this, so that case needs no search.
     if (asker === id) return voters.length === 1 && voters[0] === id;
     const supporters = (voters.includes(id) ? 1 : 0) + (voters.includes(asker) ? 1 : 0);
     return supporters * 2 > voters.length;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { encodeRequest } from "../../src/cli/resp/request.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import type { RespLimits } from "../../src/wire/resp-frame.ts";
@@ -79,8 +80,9 @@ describe("requests", () => {
   test("keep all their arguments, whatever the number of digits in the count", () => {
     // The longest comes first, because the fast path takes only as many arguments as the parser has room for.
     const commands = Array.from({ length: 120 }, (_, i) => Array.from({ length: 120 - i }, (_, at) => `${i}.${at}`));
-    const frameOf = (words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
-    expect(parseAll([utf8(commands.map(frameOf).join(""))], { ...LIMITS, argumentsMax: 120 })).toEqual(commands);
+    expect(
+      parseAll([Buffer.concat(commands.map((words) => encodeRequest(words)))], { ...LIMITS, argumentsMax: 120 }),
+    ).toEqual(commands);
   });
 
   test("keep every byte of their arguments", () => {

@@ -96,9 +96,9 @@ function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
 }
 
 /**
- * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's slowest
- * compiler, and with an earlier start of the next one, the first seconds are one and a half times as fast. The price is
- * that deep pipelines stay slower. Variables in this command's environment override these.
+ * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's highest
+ * compiler tier, and with an earlier start of the next one, the first seconds are one and a half times as fast. Deep
+ * pipelines then never become as fast as with that tier. Variables in this command's environment override these.
  */
 const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0", BUN_JSC_jitPolicyScale: "0.4" };
 

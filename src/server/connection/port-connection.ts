@@ -112,8 +112,8 @@ export abstract class PortConnection
   /** Keeps received bytes. Returns false if the connection was closed, or handed to another protocol. */
   protected abstract take(bytes: Uint8Array): boolean;
   /**
-   * Takes the next request and executes it. Returns false if no request is complete. `follows` says that nothing else
-   * has run since the last request.
+   * Takes the next request and executes it. Returns false if no request is complete. `follows` is true if the
+   * previous request was taken in the same loop, without a stall.
    */
   protected abstract takeRequest(follows: boolean): boolean;
   /** Hands replies to the socket, at most `bytesMax`. */

@@ -82,7 +82,7 @@ export class CommandIntake {
     return this.#recording || ((this.#exclusive || this.#waiting !== null) && this.#replies.openCount > 0);
   }
 
-  /** Takes the next command. Returns false if none is complete. `follows` is that of `PortConnection.takeRequest`. */
+  /** Takes the next command. Returns false if none is complete. `follows`: the last one was taken in the same loop. */
   takeCommand(follows: boolean): boolean {
     const repeatable = follows ? this.#repeatable : null;
     this.#repeatable = null;
@@ -166,12 +166,13 @@ export class CommandIntake {
   }
 
   #isRepetition(entry: CommandEntry, request: RequestArguments, byteCount: number): boolean {
+    // No key is longer than the request.
     const isShort = request.count <= ARGUMENTS_AT_ONCE && byteCount <= this.#client.port.settings.keyBytesMax;
     return isShort && hasArity(request, entry.arity) && isNamed(entry, request, 0);
   }
 
   #repeat(entry: CommandEntry, request: RequestArguments): void {
-    if (this.#client.login.principal !== ANYBODY && !this.#isPermitted(entry, request)) return;
+    if (!this.#isPermitted(entry, request)) return this.#client.transactions.spoilQueue();
     const run = this.timer.begin(entry.name, this.#client.session.bucket.name, entry, request);
     this.#call(entry, request);
     run.awaited = this.#replies.lastTag;
@@ -241,7 +242,7 @@ export class CommandIntake {
     const problem =
       (request.count > ARGUMENTS_AT_ONCE ? countProblem(entry, request) : null) ?? subcommandProblem(entry, request);
     if (problem !== null) return this.#reject(problem);
-    if (this.#client.login.principal !== ANYBODY && !this.#isPermitted(entry, request)) return false;
+    if (!this.#isPermitted(entry, request)) return false;
     const refusal =
       this.#client.transactions.bucket.settings.consistency === "quorum" ? quorumRefusal(this.#client, entry) : null;
     if (refusal !== null) return this.#reject(refusal);
@@ -261,6 +262,10 @@ export class CommandIntake {
 
   /** Returns false after replying that the command is not permitted. */
   #isPermitted(entry: CommandEntry, request: RequestArguments): boolean {
+    return this.#client.login.principal === ANYBODY || this.#hasRights(entry, request);
+  }
+
+  #hasRights(entry: CommandEntry, request: RequestArguments): boolean {
     const bucket = this.#client.transactions.bucketName;
     const { principal } = this.#client.login;
     const verdict = judge(principal, bucket, entry, request, this.#client.coordinator);
@@ -311,7 +316,7 @@ export class CommandIntake {
   #runAfterWait(entry: CommandEntry, request: RequestArguments): void {
     const isRecorded = this.#act !== null;
     this.#beginAct();
-    if (this.#client.login.principal === ANYBODY || this.#isPermitted(entry, request)) this.#run(entry, request);
+    if (this.#isPermitted(entry, request)) this.#run(entry, request);
     else this.#afterSilence();
     // Later commands must see the effect of an act.
     this.#exclusive ||= isRecorded;
@@ -324,7 +329,7 @@ export class CommandIntake {
   }
 }
 
-/** Whether the command changes nothing but keys, and is checked and ordered alike whatever its arguments are. */
+/** Whether the command changes only keys, and its arguments cannot change how it is ordered. */
 function isSimple({ isOnKeys, keys, subcommands, ordered, needsScript }: CommandInfo): boolean {
   return isOnKeys && keys[0] !== 0 && subcommands.length === 0 && ordered !== true && needsScript === undefined;
 }

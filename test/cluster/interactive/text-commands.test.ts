@@ -164,6 +164,10 @@ test("rights hold inside transactions, for locks and for LOCKS", async () => {
   for (const line of ["LOCK SHARED ann:2 public:1", "RANGE an", "GET secret"]) {
     expect(await all(ann, `BEGIN; ${line}; COMMIT`)).toEqual(["OK", error("NOPERM"), error("ABORTED")]);
   }
+  using piped = new RespPeer(Number(address.split(":")[1]));
+  await piped.ask("AUTH ann ann-long-password", "BEGIN");
+  piped.send("SET ann:3 half", "SET secret half", "COMMIT", "GET ann:3");
+  expect((await piped.take(4)).map((reply) => reply.split(" ")[0])).toEqual(["OK", "NOPERM", "ABORTED", "nil"]);
   await using client = await connect({ nodes: [address], user: "ann", password: "ann-long-password" });
   const calls: ((tx: Transaction) => Promise<unknown>)[] = [
     (tx) => tx.bucket("0").increment("ann:2"),
