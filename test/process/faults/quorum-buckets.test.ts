@@ -14,6 +14,9 @@ setDefaultTimeout(60_000);
 beforeAll(async () => {
   const flagsOf = (node) => ["--rack", node === WEST ? "west" : "east", "--election-ms", "600"];
   cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, linked: true, flagsOf });
+  // Each node records its rack after the start. A ring that is laid out before that has no sites until it is replaced.
+  for (const node of cluster.nodes)
+    await until(async () => (await cluster.status(node)).members.map(({ rack }) => rack).join() === "east,east,west");
 });
 afterAll(() => cluster.stop());
 
