@@ -66,7 +66,7 @@ test("a hint has these bytes and is read back from them", () => {
     checksums: Uint32Array.of(0xfeed_f00d),
   });
   const key = new ByteWriter();
-  encodeHintKey(key, 64, 4192, 10, utf8("user:1"));
+  encodeHintKey(key, 64, 4192, 10, { bytes: utf8("(user:1)"), start: 1, end: 7 });
   expect(key.written().toHex()).toBe(GOLDEN.hintKey);
   expect(decodeHintKeys(Uint8Array.fromHex(GOLDEN.hintKey))).toEqual([
     { bucket: 64, offset: 4192, type: 10, key: utf8("user:1") },

@@ -105,11 +105,15 @@ export class HintBuilder {
 
   #addKeys(entry: Uint8Array, keyCount: number, entryOffset: number): void {
     const reader = this.#commands.over(entry);
+    // A view for each key would cost more than the rest of its record.
+    const key = { bytes: entry, start: 0, end: 0 };
     let offset = ENTRY_HEADER_BYTES;
     for (let i = 0; i < keyCount; i++) {
       const end = reader.read(offset, entry.length);
       if (end < 0) throw corruption(this.segment.path, entryOffset + offset, "a command that does not parse");
-      encodeHintKey(this.#keys, reader.bucket, entryOffset + offset, reader.type, reader.key());
+      key.start = reader.keyStart;
+      key.end = reader.keyEnd;
+      encodeHintKey(this.#keys, reader.bucket, entryOffset + offset, reader.type, key);
       offset = end;
     }
     this.#keyCount += keyCount;

@@ -31,10 +31,11 @@
  *                    bits and the command's type in the high 8 of a u32, key
  */
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { getU64, setU64, viewOf } from "../../core/bytes/bytes.ts";
+import { copyBytes, getU64, setU64, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, type EnvelopeError } from "../../core/errors.ts";
 import { logIndex, term } from "../../core/ids.ts";
+import type { ByteRange } from "../../record/command-format.ts";
 import type { TermRun } from "../log-entries.ts";
 
 export const HINT_HEADER_BYTES = 128;
@@ -200,12 +201,13 @@ export function encodeHintKey(
   bucket: number,
   commandOffset: number,
   type: number,
-  key: Uint8Array,
+  { bytes, start, end }: ByteRange,
 ): void {
   into.u32(bucket);
   into.u32(commandOffset);
-  into.u32(key.length | (type << 24));
-  into.raw(key);
+  into.u32((end - start) | (type << 24));
+  const offset = into.reserve(end - start);
+  copyBytes(bytes, start, end, into.bytes, offset);
 }
 
 /** The keys of a section whose checksum has been verified; `key` is a view. */
