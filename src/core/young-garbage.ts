@@ -6,15 +6,18 @@
  * Old objects add no cost. One per thread.
  */
 
-/** Each byte of commands or replies leaves 10 to 20 bytes of garbage. */
-const WORK_BYTES = 2 * 1024 * 1024;
-/** Bytes that are stored, flushed or compacted leave much less. */
-const STORED_SHARE = 1 / 4;
+/**
+ * Each byte of commands or replies leaves 10 to 20 bytes of garbage. With half of this, deep pipelines take 4 to 8 %
+ * more processor time, and a node 20 MB less memory.
+ */
+const WORK_BYTES = 4 * 1024 * 1024;
+/** Bytes that are stored, flushed or compacted leave less. */
+const STORED_SHARE = 1 / 2;
 /** A long write to a socket is mostly values that were copied to a reused buffer, so only this part of it counts. */
 export const LONG_WRITE_SHARE = 1 / 4;
 /** A value of this length leaves only its own copies as garbage: two on its way in, and none on its way out. */
 export const LONG_VALUE_BYTES_MIN = 2048;
-const LONG_VALUE_SHARE = 1 / 16;
+const LONG_VALUE_SHARE = 1 / 8;
 
 export class YoungGarbage {
   readonly #collect: () => void;

@@ -4,7 +4,7 @@ import { YoungGarbage } from "../../src/core/young-garbage.ts";
 test("a collection is asked for once for so much work, and not while there was little", () => {
   let collections = 0;
   const garbage = new YoungGarbage(() => collections++);
-  const piece = 200_000;
+  const piece = 400_000;
   let isDue = false;
   let pieces = 0;
   while (!isDue) {
