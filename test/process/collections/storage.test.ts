@@ -123,11 +123,13 @@ test("scans, watches and queries show a collection's type and never its head", a
   await bucket.indexes.create("byN", { fields: { n: "number" } });
   const watcher = bucket.watch({ prefix: "" }, { previous: true });
   await watcher.ready;
-  for (const line of ["HSET k n 1", "SET k 2", "DEL k", "SADD k x", "DEL k", "RPUSH k x", "PEXPIRE k 1"])
+  // An expiry that has passed before its command is applied is a deletion, so the last one leaves a busy machine time.
+  for (const line of ["HSET k n 1", "SET k 2", "DEL k", "SADD k x", "PEXPIREAT k 1", "RPUSH k x", "PEXPIRE k 2000"])
     await say(server, line);
   const events = [];
   for await (const { type, keyType, value, previous } of watcher) {
-    if (events.push([type, keyType, value, previous].join()) === 8) break;
+    events.push([type, keyType, value, previous].join());
+    if (keyType === "list" && type !== "put") break;
   }
   expect(events.join(" ")).toBe(
     "put,hash,, put,,2, delete,,,2 put,set,, delete,set,, put,list,, put,list,, expire,list,,",
