@@ -17,7 +17,7 @@ const STORED_SHARE = 1 / 2;
 export const LONG_WRITE_SHARE = 1 / 4;
 /** A value of this length leaves only its own copies as garbage: two on its way in, and none on its way out. */
 export const LONG_VALUE_BYTES_MIN = 2048;
-const LONG_VALUE_SHARE = 1 / 8;
+const LONG_VALUE_SHARE = 1 / 4;
 
 export class YoungGarbage {
   readonly #collect: () => void;

@@ -13,15 +13,13 @@ import { YoungGarbage } from "../../core/young-garbage.ts";
  * fewer objects.
  */
 const GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
-const COLLECTIONS_PER_CHECK = 4;
 
-let collectionCount = 0;
 /** The smallest heap since the last full collection, plus the files mapped since. */
 let liveBytes = Number.POSITIVE_INFINITY;
 
 export const THREAD_GARBAGE = new YoungGarbage(() => {
-  if (++collectionCount % COLLECTIONS_PER_CHECK !== 0 || !hasGrown()) Bun.gc(false);
-  else liveBytes = fullGC();
+  if (hasGrown()) liveBytes = fullGC();
+  else Bun.gc(false);
 });
 
 /** A new mapping makes the heap larger, but is no garbage. */
