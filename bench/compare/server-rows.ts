@@ -168,8 +168,8 @@ function oneNode(setup: Setup, rows: readonly ServerRow[]): Suite<ServerRow> {
 }
 
 async function measure(row: ServerRow, contestants: readonly Contestant[], plan: Plan): Promise<Result> {
-  const turns = (rounds: number, traffic: Traffic): Promise<Sample[][]> =>
-    takeTurns(contestants, rounds, (contestant) => contestant.run({ ...traffic, seconds: plan.seconds }));
+  const turns = (rounds: number, traffic: Traffic, among = contestants): Promise<Sample[][]> =>
+    takeTurns(among, rounds, (contestant) => contestant.run({ ...traffic, seconds: plan.seconds }));
   for (const [i, contestant] of contestants.entries()) {
     // The peers have no compiler to wait for.
     const rounds = i === 0 && row.goal !== undefined ? WARM_UP_ROUNDS : 1;
@@ -177,7 +177,12 @@ async function measure(row: ServerRow, contestants: readonly Contestant[], plan:
   }
   const samples = await turns(plan.rounds, row.traffic);
   if (row.unit !== " ms") return resultOf(row, namesOf(contestants), samples);
-  const paced = { ...row.traffic, rate: PARTIAL_LOAD * Math.min(...samples.map((own) => medians(own).rate)) };
-  await turns(1, paced);
-  return resultOf(row, namesOf(contestants), await turns(plan.rounds, paced));
+  // Only the fastest peer takes part, because the rate of a slow one would leave the others almost idle.
+  const rates = samples.map((own) => medians(own).rate);
+  const peerRate = Math.max(...rates.slice(1));
+  const isKept = (_: unknown, i: number): boolean => i === 0 || rates[i] === peerRate;
+  const paced = { ...row.traffic, rate: PARTIAL_LOAD * Math.min(...rates.filter(isKept)) };
+  const pair = contestants.filter(isKept);
+  await turns(1, paced, pair);
+  return resultOf(row, namesOf(pair), await turns(plan.rounds, paced, pair));
 }
