@@ -54,7 +54,7 @@ const YOUNG: Suite<ServerRow> = {
   },
 };
 
-/** The files stay in the system's cache, as they do when a process is restarted. */
+/** The files are in the system's cache, as they usually are when a process is restarted. */
 const RESTARTED: Suite<ServerRow> = {
   rows: [1, 16].map((depth) => ({
     name: `restart-get-${depth}`,
@@ -73,6 +73,7 @@ const RESTARTED: Suite<ServerRow> = {
     for (let round = 0; round < plan.rounds; round++) {
       for (const [i, { traffic }] of selected.entries()) {
         await node.cluster.end(0, "SIGTERM");
+        await readFiles(node.cluster.dataOf(0));
         await node.cluster.restart(0);
         await node.cluster.leader();
         samples[i]![0].push(await own.run({ ...traffic, seconds: RESTARTED_SECONDS * plan.seconds }));
@@ -87,6 +88,13 @@ const RESTARTED: Suite<ServerRow> = {
 };
 
 export const COLD: readonly Suite[] = [FIRST, YOUNG, RESTARTED];
+
+/** Some kernels drop idle files from their cache although memory is free. A round would then measure the disk. */
+async function readFiles(directory: string): Promise<void> {
+  for await (const path of new Bun.Glob("**").scan({ cwd: directory, absolute: true })) {
+    await Bun.file(path).stream().pipeTo(new WritableStream());
+  }
+}
 
 function youngRow(mix: "set" | "get", depth: number, goal: number): ServerRow {
   const work = `${MIXES[mix].text}, ${depth} deep, after ${YOUNG_SECONDS} s of load`;
