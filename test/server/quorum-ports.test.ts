@@ -244,14 +244,12 @@ test("a RESP connection shows its levels, and RESET clears them", async () => {
 
 test("rates, rights and the audit log apply as in other buckets, and a client learns only of its own buckets", async () => {
   using directory = temporaryDirectory();
-  const own = await serve({}, { path: directory.path, shards: 1, logLevel: "silent" });
+  const own = await serve({ rateDelayMs: 0 }, { path: directory.path, shards: 1, logLevel: "silent" });
   await using db = own.database;
   using root = peerOf(own);
   await db.buckets.create("slow", { consistency: "quorum", rate: 1 });
-  const answers = await Promise.all(
-    Array.from({ length: 8 }, () => own.ask("PUT /v1/buckets/slow/keys/k?timeoutMs=50", "1")),
-  );
-  expect(answers.filter(({ status }) => status === 200).length).toBeWithin(1, 4);
+  const answers = await Promise.all(Array.from({ length: 8 }, () => own.ask("PUT /v1/buckets/slow/keys/k", "1")));
+  expect(new Set(answers.map(({ outcome }) => outcome))).toEqual(new Set(["200", "429 RATE_LIMITED"]));
 
   await root.ask("USER ADD root PASSWORD root-password ROLES admin,cluster", "AUTH root root-password");
   await root.ask("BUCKET CREATE q CONSISTENCY quorum", "USE q", "MSET a:1 1 b:1 2");
