@@ -46,6 +46,7 @@ export const checksum: Checksum =
   native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));
 
 const CLIENT_VERSION = "0.1.0";
+const LOOKS_PER_SILENCE = 4;
 const REQUEST_ID_MAX = 0xffff_ffff;
 /** The largest accepted reply. Pages and batches of large values stay below it. */
 const REPLY_BYTES_MAX = 256 * 1024 * 1024;
@@ -83,8 +84,8 @@ export class SocketChannel implements Channel {
   /** Requests that wait because the node's limit is reached, in order. */
   readonly #held = new Map<number, Waiting>();
   #lastId = 0;
-  #heardAt = performance.now();
-  #isPinged = false;
+  /** Silence is counted in looks and not by the clock, so that a pause of this process is not blamed on the node. */
+  #silentLooks = 0;
   #isFlushDue = false;
   #isClosed = false;
 
@@ -159,7 +160,7 @@ export class SocketChannel implements Channel {
   }
 
   #sendNow(id: number, request: BinaryRequest, sink: ReplySink): void {
-    if (this.#sent.size === 0) this.#heardAt = performance.now();
+    if (this.#sent.size === 0) this.#silentLooks = 0;
     const { traceparent } = sink;
     if (typeof traceparent === "string" && traceparent.length <= TRACE_TEXT_LENGTH_MAX) {
       // An older node answers with an error under this unused id, which is ignored.
@@ -228,8 +229,7 @@ export class SocketChannel implements Channel {
   }
 
   #receive(chunk: Uint8Array): void {
-    this.#heardAt = performance.now();
-    this.#isPinged = false;
+    this.#silentLooks = 0;
     this.#frames.feed(chunk);
     try {
       for (let frame = this.#frames.next(); frame !== null && !this.#isClosed; frame = this.#frames.next()) {
@@ -259,7 +259,7 @@ export class SocketChannel implements Channel {
     }
     if (reply.type !== "welcome") throw new ProtocolError(`the node greets with ${reply.type}`);
     this.#welcome = reply;
-    this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / 4));
+    this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / LOOKS_PER_SILENCE));
     this.#frames.frameBytesMax = REPLY_BYTES_MAX;
     this.#events.learned(reply.topology);
     this.#greeting.welcomed();
@@ -284,12 +284,10 @@ export class SocketChannel implements Channel {
 
   #look(): void {
     if (this.#sent.size === 0) return;
-    const silentMs = performance.now() - this.#heardAt;
-    if (silentMs > this.#silenceMs) this.#end(`nothing has come for ${this.#silenceMs} ms`);
-    else if (silentMs > this.#silenceMs / 2 && !this.#isPinged) {
-      this.#isPinged = true;
-      this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
-    }
+    // The first look may come right after the last bytes, so it stands for no time.
+    const silentLooks = this.#silentLooks++;
+    if (silentLooks === LOOKS_PER_SILENCE) this.#end(`nothing has come for ${this.#silenceMs} ms`);
+    else if (silentLooks === LOOKS_PER_SILENCE / 2) this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
   }
 
   #abandon(): void {

@@ -314,6 +314,21 @@ test("a slow answer is waited for as long as the node answers at all", async () 
   expect(increments(node).length).toBe(1);
 });
 
+test("a pause of the client's own process does not count as silence of the node", async () => {
+  const node = await startNode();
+  const db = await open([node], { silenceMs: 200 });
+  let answer = (): void => {};
+  node.intercept = (connection, id, request) => {
+    if (request.type === "operation") {
+      answer = () => node.answer(connection, id, request);
+      if (increments(node).length <= 1) Bun.sleepSync(300);
+    } else if (request.type === "ping") answer();
+    return request.type === "operation";
+  };
+  expect(await db.bucket("b").increment("n")).toBe(1);
+  expect(increments(node).length).toBe(1);
+});
+
 test("more calls than may be pending are refused at once; more than the node takes wait", async () => {
   const node = await startNode();
   node.requestsInflightMax = 3;
