@@ -2228,8 +2228,7 @@ class SocketChannel {
   #watches = new Set;
   #held = new Map;
   #lastId = 0;
-  #heardAt = performance.now();
-  #isPinged = false;
+  #silentLooks = 0;
   #isFlushDue = false;
   #isClosed = false;
   constructor(address, socket, events, settings, credentials, greeting) {
@@ -2292,7 +2291,7 @@ class SocketChannel {
   }
   #sendNow(id, request, sink) {
     if (this.#sent.size === 0)
-      this.#heardAt = performance.now();
+      this.#silentLooks = 0;
     const { traceparent } = sink;
     if (typeof traceparent === "string" && traceparent.length <= TRACE_TEXT_LENGTH_MAX) {
       this.#encode(this.#freeId(), { type: "trace", target: id, traceparent, tracestate: "" });
@@ -2360,8 +2359,7 @@ class SocketChannel {
     return this.#lastId;
   }
   #receive(chunk) {
-    this.#heardAt = performance.now();
-    this.#isPinged = false;
+    this.#silentLooks = 0;
     this.#frames.feed(chunk);
     try {
       for (let frame = this.#frames.next();frame !== null && !this.#isClosed; frame = this.#frames.next()) {
@@ -2394,7 +2392,7 @@ class SocketChannel {
     if (reply.type !== "welcome")
       throw new ProtocolError(`the node greets with ${reply.type}`);
     this.#welcome = reply;
-    this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / 4));
+    this.#watch = setInterval(() => this.#look(), Math.max(1, this.#silenceMs / LOOKS_PER_SILENCE));
     this.#frames.frameBytesMax = REPLY_BYTES_MAX;
     this.#events.learned(reply.topology);
     this.#greeting.welcomed();
@@ -2419,13 +2417,11 @@ class SocketChannel {
   #look() {
     if (this.#sent.size === 0)
       return;
-    const silentMs = performance.now() - this.#heardAt;
-    if (silentMs > this.#silenceMs)
+    const silentLooks = this.#silentLooks++;
+    if (silentLooks === LOOKS_PER_SILENCE)
       this.#end(`nothing has come for ${this.#silenceMs} ms`);
-    else if (silentMs > this.#silenceMs / 2 && !this.#isPinged) {
-      this.#isPinged = true;
+    else if (silentLooks === LOOKS_PER_SILENCE / 2)
       this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
-    }
   }
   #abandon() {
     this.#isClosed = true;
@@ -2463,7 +2459,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var import_crc_32, native, portableChecksum = (bytes, start, end) => import_crc_32.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.1.0", REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var import_crc_32, native, portableChecksum = (bytes, start, end) => import_crc_32.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.1.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
 var init_socket_channel = __esm(() => {
   init_byte_writer();
   init_errors();
