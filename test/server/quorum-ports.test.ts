@@ -250,6 +250,7 @@ test("rates, rights and the audit log apply as in other buckets, and a client le
   await db.buckets.create("slow", { consistency: "quorum", rate: 1 });
   const answers = await Promise.all(Array.from({ length: 8 }, () => own.ask("PUT /v1/buckets/slow/keys/k", "1")));
   expect(new Set(answers.map(({ outcome }) => outcome))).toEqual(new Set(["200", "429 RATE_LIMITED"]));
+  expect(answers.filter(({ status }) => status === 200).length).toBeWithin(1, 4);
 
   await root.ask("USER ADD root PASSWORD root-password ROLES admin,cluster", "AUTH root root-password");
   await root.ask("BUCKET CREATE q CONSISTENCY quorum", "USE q", "MSET a:1 1 b:1 2");
