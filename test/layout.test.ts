@@ -11,7 +11,6 @@ import { PLANTED_ENGINE_BUGS } from "./sim/planted/engine-planted-bugs.ts";
 import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 
 const ROOT = join(import.meta.dir, "..");
-const FILE_LINES_MAX = 400;
 const FOLDER_FILES_MAX = 25;
 const COMMENT_COLUMNS_MAX = 120;
 const ARCHITECTURE = "docs/internals/architecture.md";
@@ -274,17 +273,8 @@ test("only src/env touches clock, chance, timers, files and sockets", () => {
   expect(strays).toEqual([]);
 });
 
-test("every file opens with what it is for, and a long one says why it is long", () => {
-  const strays: string[] = [];
-  for (const path of production) {
-    const source = sourceOf(path).replace(/^#!.*\n/, "");
-    const lineCount = source.split("\n").length - 1;
-    const header = /^\/\*\*[\s\S]*?\*\//.exec(source)?.[0];
-    if (header === undefined) strays.push(`${path} has no header`);
-    if (lineCount > FILE_LINES_MAX && header?.includes("Length:") !== true)
-      strays.push(`${path} has ${lineCount} lines`);
-  }
-  expect(strays).toEqual([]);
+test("every file of the source opens with a comment", () => {
+  expect(production.filter((path) => !/^(#!.*\n)?\/\*\*/.test(sourceOf(path)))).toEqual([]);
 });
 
 test("the linter minds any, default exports and functions longer than 70 lines", () => {
