@@ -41,7 +41,8 @@ export async function backUp(
     throw new EnvelopeError("INVALID_ARGUMENT", "buckets is empty; leave it out to save all");
   const retries = { giveUpAfterMs: GIVE_UP_AFTER_MS, signal, onRetry: () => undefined };
   const key = options.encryptionKey === undefined ? undefined : parseKey(options.encryptionKey, "encryptionKey");
-  const repository = new Repository(locationOf({ ...options, location: checkedText(location) }, retries), key);
+  const given = { ...options, location: checkedText(location) };
+  const repository = new Repository(await locationOf(given, retries, (text) => process.emitWarning(text)), key);
   const node = new LocalSource(core, caller, retries);
   const id = newBackupId();
   const task = { ...retries, repository, progress: { update: (keys: number) => onProgress(keys), finish: onProgress } };

@@ -5,7 +5,8 @@ import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import type { ListedFile, Location } from "./location.ts";
 import { type RetryOptions, withRetries } from "../../env/retries.ts";
 import { type S3Answer, type S3Request, sendToS3 } from "./s3-request.ts";
-import type { S3Settings } from "./s3-settings.ts";
+import type { KeySupply } from "./aws-profile.ts";
+import type { S3Keys, S3Store } from "./s3-settings.ts";
 
 const ADDRESS = /^s3:\/\/([A-Za-z0-9][\w.-]*)(?:\/+(.*?))?\/*$/;
 const SILENCE_MS_MIN = 2_000;
@@ -51,6 +52,7 @@ const REFUSALS: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [/^(4\d\d|501) |^ERR_/, "CONFIG", "the request is refused; check the location and --s3-endpoint"],
   [/^5\d\d /, "UNAVAILABLE", "S3 has failed; run the command again later"],
 ];
+const STALE_KEYS = /Token|InvalidAccessKeyId/;
 const LOST = "no working connection to S3; check the network and --s3-endpoint, then run the command again";
 
 const FAILURE = z.object({ Error: z.object({ Code: z.string(), Message: z.string().default("") }) });
@@ -63,25 +65,37 @@ const PAGE = z.object({
 /** An element without children is parsed as text. */
 const LISTING = z.object({ ListBucketResult: z.preprocess((page) => (typeof page === "string" ? {} : page), PAGE) });
 
+interface S3Address {
+  readonly bucket: string;
+  readonly prefix: string;
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function s3Address(address: string): S3Address {
+  const [, bucket, prefix = ""] = ADDRESS.exec(address) ?? [];
+  if (bucket === undefined) throw new EnvelopeError("INVALID_ARGUMENT", "a location in S3 is s3://bucket/prefix");
+  if (/\\|(^|\/)\.\.?(\/|$)/.test(prefix)) {
+    const why = "they are rewritten in the names of files, so that a listing would not find the backups";
+    throw new EnvelopeError("INVALID_ARGUMENT", `the prefix of ${address} must not contain \\, ./ or ../: ${why}`);
+  }
+  return { bucket, prefix };
+}
+
 export class S3Location implements Location {
   readonly shown: string;
   readonly isLocal = false;
-  readonly #settings: S3Settings;
+  readonly #store: S3Store;
+  readonly #keys: KeySupply;
   readonly #bucket: string;
   readonly #prefix: string;
   readonly #retries: RetryOptions;
   /** After a call has given up, calls are tried only once until one succeeds. So cleaning up does not wait again. */
   #isLost = false;
 
-  constructor(address: string, settings: () => S3Settings, retries: RetryOptions) {
-    const [, bucket, prefix = ""] = ADDRESS.exec(address) ?? [];
-    if (bucket === undefined) throw new EnvelopeError("INVALID_ARGUMENT", "a location in S3 is s3://bucket/prefix");
-    if (/\\|(^|\/)\.\.?(\/|$)/.test(prefix)) {
-      const why = "they are rewritten in the names of files, so that a listing would not find the backups";
-      throw new EnvelopeError("INVALID_ARGUMENT", `the prefix of ${address} must not contain \\, ./ or ../: ${why}`);
-    }
+  constructor({ bucket, prefix }: S3Address, store: S3Store, keys: KeySupply, retries: RetryOptions) {
     this.shown = `s3://${bucket}${prefix === "" ? "" : `/${prefix}`}`;
-    this.#settings = settings();
+    this.#store = store;
+    this.#keys = keys;
     this.#bucket = bucket;
     this.#prefix = prefix === "" ? "" : `${prefix}/`;
     this.#retries = retries;
@@ -128,10 +142,17 @@ export class S3Location implements Location {
   async #call(name: string, request: S3Request, mayBeMissing: boolean): Promise<Uint8Array | null> {
     const giveUpAfterMs = this.#isLost ? 0 : this.#retries.giveUpAfterMs;
     const silenceMs = Math.max(SILENCE_MS_MIN, giveUpAfterMs / 2);
-    const attempt = async (): Promise<Uint8Array | null> => {
-      const answer = await sendToS3(this.#settings, request, silenceMs).catch((cause: NodeJS.ErrnoException) => {
+    const send = (keys: S3Keys): Promise<S3Answer> =>
+      sendToS3({ ...this.#store, ...keys }, request, silenceMs).catch((cause: NodeJS.ErrnoException) => {
         throw this.#refusal(name, String(cause.code ?? cause.name), cause.message);
       });
+    const attempt = async (): Promise<Uint8Array | null> => {
+      const keys = await this.#keys();
+      let answer = await send(keys);
+      if (answer.status >= 400 && STALE_KEYS.test(failureOf(answer).code)) {
+        const renewed = await this.#keys(keys);
+        if (!Bun.deepEquals(renewed, keys)) answer = await send(renewed);
+      }
       if (answer.status < 300) return answer.body;
       const { code, message } = failureOf(answer);
       if (mayBeMissing && /^404 (NoSuchKey|NotFound)?$/.test(code)) return null;

@@ -5,7 +5,7 @@
 import { createHash, createHmac } from "node:crypto";
 import { concatBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { sha256Of } from "../manifest-format.ts";
-import type { S3Settings } from "./s3-settings.ts";
+import type { S3Keys, S3Store } from "./s3-settings.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 /**
@@ -29,7 +29,7 @@ export interface S3Answer {
 }
 
 /** Throws if the connection fails, or if no byte moves for `silenceMs`. */
-export async function sendToS3(settings: S3Settings, request: S3Request, silenceMs: number): Promise<S3Answer> {
+export async function sendToS3(settings: S3Store & S3Keys, request: S3Request, silenceMs: number): Promise<S3Answer> {
   const { method, body = EMPTY_BYTES } = request;
   const silence = new AbortController();
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -71,7 +71,7 @@ function chunksOf(body: Uint8Array, onSent: (byteCount: number) => void): Readab
 }
 
 /** An upload carries two checksums, because some stores check only one, and buckets with Object Lock demand the MD5. */
-function signed(settings: S3Settings, request: S3Request): { url: string; headers: Record<string, string> } {
+function signed(settings: S3Store & S3Keys, request: S3Request): { url: string; headers: Record<string, string> } {
   const { endpoint, region, accessKeyId, secretAccessKey, sessionToken } = settings;
   const { method, body = EMPTY_BYTES } = request;
   const path = `${endpoint.pathname.replace(/\/+$/, "")}/${request.path.split("/").map(escaped).join("/")}`;

@@ -2,9 +2,10 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
 import { ProgressLine } from "../progress.ts";
-import { homePath } from "../surroundings.ts";
+import { homePath, printWarning } from "../surroundings.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
 import { textTable } from "../text-table.ts";
+import type { S3Flags } from "../../backup/locations/s3-settings.ts";
 import { locationOf } from "../../backup/location-of.ts";
 import { Archive } from "./archive.ts";
 import {
@@ -26,11 +27,9 @@ import { repeat, type Schedule } from "./schedule.ts";
 import { takeBackup } from "../../backup/take-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
-export interface CommonFlags {
+export interface CommonFlags extends S3Flags {
   readonly location: string;
   readonly signal: AbortSignal;
-  readonly s3Endpoint?: string;
-  readonly s3Region?: string;
   /** Present if the location is encrypted. */
   readonly key?: Uint8Array | undefined;
   /** Milliseconds, like all durations. */
@@ -48,7 +47,7 @@ export async function runBackup(
 ): Promise<number> {
   const schedule = scheduleOf(flags);
   await repeat(schedule, flags.signal, async (nextMs, isFirst) => {
-    using task = taskOf("backup", flags);
+    using task = await taskOf("backup", flags);
     if (isFirst && flags.keepFor !== undefined) task.progress.note(ruleText(flags));
     const starting = isFirst ? schedule : null;
     const id = newBackupId();
@@ -71,7 +70,7 @@ export async function runArchive(flags: ScheduledFlags & { hold: number; stop: b
   const archive = new Archive(flags.hold, flags.stop);
   let toldOf = "";
   await repeat(scheduleOf(flags), flags.signal, async (nextMs) => {
-    using task = taskOf("archive", flags);
+    using task = await taskOf("archive", flags);
     const id = `archive-${sha256Of(task.repository.location.shown).slice(0, 8)}`;
     await Run.perform(task, { id, kind: "archive", nextMs, targets: targetsOf(flags) }, async (run) => {
       const { segment, backup } = await archive.advance(run);
@@ -93,7 +92,7 @@ export async function runArchive(flags: ScheduledFlags & { hold: number; stop: b
 export async function runRestore(flags: CommonFlags & TargetFlags & RestoreRequest): Promise<number> {
   if (flags.as !== undefined && flags.bucket.length !== 1)
     throw new EnvelopeError("INVALID_ARGUMENT", "--as needs exactly one --bucket");
-  using task = taskOf("restore", flags);
+  using task = await taskOf("restore", flags);
   const point = await RestorePoint.find(task.repository, flags);
   const options = { id: newBackupId(), kind: "restore", nextMs: null, targets: targetsOf(flags) } as const;
   await Run.perform(task, options, async (run) => {
@@ -113,7 +112,7 @@ export async function runRestore(flags: CommonFlags & TargetFlags & RestoreReque
 }
 
 export async function runList(flags: CommonFlags): Promise<number> {
-  using task = taskOf("list", flags);
+  using task = await taskOf("list", flags);
   const { repository } = task;
   const backups: (ReturnType<typeof summaryOf> & { readonly logUntil: string | null })[] = [];
   const problems: string[] = [];
@@ -145,7 +144,7 @@ export async function runList(flags: CommonFlags): Promise<number> {
 }
 
 export async function runVerify(flags: CommonFlags & { backup?: string }): Promise<number> {
-  using task = taskOf("verify", flags);
+  using task = await taskOf("verify", flags);
   const verdicts = await verifyBackups(task, flags.backup);
   const ok = verdicts.every(({ problems }) => problems.length === 0);
   const lines = verdicts.map(({ subject, problems }) =>
@@ -157,7 +156,7 @@ export async function runVerify(flags: CommonFlags & { backup?: string }): Promi
 
 /** Runs `backup prune`, and `backup remove`, which names a backup. */
 export async function runPrune(flags: CommonFlags & Retention & { backup?: string; dryRun: boolean }): Promise<number> {
-  using task = taskOf("prune", flags);
+  using task = await taskOf("prune", flags);
   const named = flags.backup === undefined ? [] : await task.repository.chosenIds(flags.backup);
   const { dryRun, keepFor } = flags;
   const pruned = await prune(task, { ...flags, named });
@@ -170,7 +169,7 @@ export async function runPrune(flags: CommonFlags & Retention & { backup?: strin
   return 0;
 }
 
-function taskOf(label: string, flags: CommonFlags): Task & Disposable {
+async function taskOf(label: string, flags: CommonFlags): Promise<Task & Disposable> {
   const progress = new ProgressLine(label, "keys", process.stderr);
   const retries = {
     giveUpAfterMs: flags.giveUpAfter,
@@ -178,7 +177,7 @@ function taskOf(label: string, flags: CommonFlags): Task & Disposable {
     onRetry: (reason: string) => progress.noteRetry(reason),
   };
   const repository = new Repository(
-    locationOf({ ...flags, location: homePath(flags.location, Folder.backups) }, retries),
+    await locationOf({ ...flags, location: homePath(flags.location, Folder.backups) }, retries, printWarning),
     flags.key,
   );
   return { ...retries, progress, repository, [Symbol.dispose]: () => progress.endLine() };

@@ -73,7 +73,8 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
       const actions = await import("./actions.ts");
       const { loadKey } = await import("../../env/encryption/master-key.ts");
       const key = loadKey({ file: flags.keyFile, command: flags.keyCommand, directory: location });
-      finish(await actions[action]({ ...flags, key, location, signal: stopSignals() }));
+      const isEndpointOfVariable = command.getOptionValueSource("s3Endpoint") === "env";
+      finish(await actions[action]({ ...flags, isEndpointOfVariable, key, location, signal: stopSignals() }));
     });
 }
 

@@ -145,7 +145,7 @@ test("exported credentials win over those of .env, and further variables count w
     const main = join(import.meta.dir, "../../../src/main.ts");
     await Bun.spawn([process.execPath, main, "backup", "list", "s3://safe", ...flags], {
       cwd: folder.path,
-      env,
+      env: { ...env, AWS_EC2_METADATA_DISABLED: "true" },
       stdout: "ignore",
     }).exited;
     return seen;
@@ -154,7 +154,7 @@ test("exported credentials win over those of .env, and further variables count w
   const flags = ["--s3-endpoint", endpoint];
   expect(await signedWith({}, ...flags)).toBe("file,auto,file");
   expect(await signedWith(exported, ...flags)).toBe("shell,eu-west-3,");
-  expect(await signedWith({ ...exported, S3_ACCESS_KEY_ID: "own", AWS_REGION: "r" }, ...flags)).toBe("own,r,file");
+  expect(await signedWith({ ...exported, S3_ACCESS_KEY_ID: "own", AWS_REGION: "r" }, ...flags)).toBe("own,r,");
   const hostOf = (env: object) => s3Settings({}, { ...exported, ...env }, {}).endpoint.host;
   expect(hostOf({})).toBe("s3.eu-west-3.amazonaws.com");
   expect(hostOf({ AWS_ENDPOINT_URL_S3: "http://new:1" })).toBe("new:1");

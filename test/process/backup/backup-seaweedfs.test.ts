@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { S3Location } from "../../../src/backup/locations/s3-location.ts";
+import { S3Location, s3Address } from "../../../src/backup/locations/s3-location.ts";
 import { sendToS3 } from "../../../src/backup/locations/s3-request.ts";
 import { s3Settings } from "../../../src/backup/locations/s3-settings.ts";
 import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
@@ -59,7 +59,11 @@ describe.skipIf(Bun.which("weed") === null)("SeaweedFS", () => {
     s3Endpoint = `http://127.0.0.1:${ports[0]}`;
     for (const path of ["safe", "safe/probe"]) {
       const put = () =>
-        sendToS3(settings(), { method: "PUT", path, body: new Uint8Array(path === "safe" ? 0 : 9_999) }, 5_000);
+        sendToS3(
+          { ...settings(), ...settings().keys },
+          { method: "PUT", path, body: new Uint8Array(path === "safe" ? 0 : 9_999) },
+          5_000,
+        );
       await until(() =>
         put().then(
           ({ status }) => status === 200,
@@ -118,7 +122,7 @@ describe.skipIf(Bun.which("weed") === null)("SeaweedFS", () => {
 
   test("a listing of more than 1,000 files is complete", async () => {
     const retries = { giveUpAfterMs: 20_000, signal: new AbortController().signal, onRetry: () => {} };
-    const location = new S3Location("s3://safe/many", settings, retries);
+    const location = new S3Location(s3Address("s3://safe/many"), settings(), async () => settings().keys, retries);
     for (let i = 0; i < 1_010; i++) await location.write(`files/${i}`, new Uint8Array(0));
     expect(new Set((await location.list("files")).map(({ name }) => name)).size).toBe(1_010);
   });
