@@ -5,6 +5,7 @@
 import type { NodeId } from "../core/ids.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
+import { CatalogRelay, RELAY_MS } from "./catalog-relay.ts";
 import { recoverCommits } from "./commit/recovery.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { GOSSIP_MS } from "./health/gossip.ts";
@@ -26,6 +27,7 @@ export class Ticks {
   readonly #dispatcher: Dispatcher;
   readonly #keyLists: KeyLists;
   readonly #indexes: NodeIndexes;
+  readonly #relay: CatalogRelay;
   readonly #aims: GroupAims;
   readonly #neighbours: Neighbours;
   readonly #isWell = (node: NodeId): boolean => this.#node.health.isWell(node);
@@ -36,6 +38,7 @@ export class Ticks {
     this.#dispatcher = dispatcher;
     this.#keyLists = keyLists;
     this.#indexes = indexes;
+    this.#relay = new CatalogRelay(node, dispatcher);
     this.#aims = new GroupAims(node.members, node.settings.replicationFactor, node.lanes.length);
     this.#neighbours = {
       get members() {
@@ -66,6 +69,7 @@ export class Ticks {
     this.#node.coordinator.waits.tick();
     this.#indexes.tend();
     this.#node.quorum.tick(times.tickMs);
+    if (this.#isDue(RELAY_MS)) this.#relay.compareVersions();
     if (this.#isDue(GOSSIP_MS)) health.round();
     this.#node.comparisons.tick(this.#isDue(GOSSIP_MS));
     if (this.#isDue(GOSSIP_MS)) this.#followCatalog();
@@ -101,6 +105,7 @@ export class Ticks {
     const { health, identity, environment } = this.#node;
     const { voters } = health.configurationOf(0);
     if (voters.length > 0 && !voters.includes(identity.nodeId)) this.#dispatcher.buckets.follow(environment.clock);
+    this.#relay.followBuckets();
   }
 
   #tendCatalog(): void {

@@ -1,6 +1,7 @@
 /**
  * Users, roles, token keys and revocations, as this node knows them: as applied by its own replica of shard 0, or, on a
- * node without one, as last read there (access-admin.ts). The newer of the two views is used.
+ * node without one, as last read there (access-admin.ts), or as a peer knows them (catalog-relay.ts). The newest view
+ * is used.
  *
  * Invariant: the version only grows, and two views of one version are equal. Main thread only.
  */
@@ -113,7 +114,7 @@ export class AccessCatalog {
     this.#look(this.#applied);
   }
 
-  /** Takes a complete, consistent view that was read from shard 0, now or by an earlier process. */
+  /** Takes a complete, consistent view that was read from shard 0, by this process, an earlier one or a peer. */
   adopt(content: AccessContent): void {
     this.#look(content);
   }

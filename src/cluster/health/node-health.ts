@@ -42,6 +42,7 @@ export class NodeHealth {
   readonly #contact: PeerContact;
   /** Whether this node's last report said that its disk had room. */
   #hadRoom = true;
+  #catalog = { usersVersion: 0, settingsRevision: 0 };
   /** This node's address for clients, which others pass on to theirs. */
   clientAddress = "";
   /** These two are fields of this node's report. */
@@ -237,6 +238,7 @@ export class NodeHealth {
       clientAddress: this.clientAddress,
       clientPort: this.clientPort,
       loginFrom: this.loginFrom,
+      ...this.#catalog,
       timeMs: this.#time.wallMs(),
       aheadMs: this.#time.aheadMs,
       stampMs: this.#newestStampMs,
@@ -279,6 +281,21 @@ export class NodeHealth {
       (newest, { group }) => (group.accepting ? Math.max(newest, group.newestStampMs) : newest),
       0,
     );
+  }
+
+  /** Sets these fields of this node's report. The others hear of a change at once. */
+  tellCatalog(usersVersion: number, settingsRevision: number): void {
+    if (usersVersion === this.#catalog.usersVersion && settingsRevision === this.#catalog.settingsRevision) return;
+    this.#catalog = { usersVersion, settingsRevision };
+    this.hasNews = true;
+  }
+
+  /** The connected members that report newer users or settings than this node does. */
+  get peersWithNewerCatalog(): readonly NodeId[] {
+    return this.#connected.filter((node) => {
+      const { usersVersion = 0, settingsRevision = 0 } = this.#gossip.reportOf(node) ?? {};
+      return usersVersion > this.#catalog.usersVersion || settingsRevision > this.#catalog.settingsRevision;
+    });
   }
 
   /** Version of the list of members that a node last reported; this node's own if it has reported none. */

@@ -54,6 +54,9 @@ const REPORT = mapOf(
     clientPort: count,
     /** The first version of the users at which this node requires a login; 0 if it knows of none. */
     loginFrom: count,
+    /** The versions of the users and of the cluster's settings that it knows (catalog-relay.ts). */
+    usersVersion: count,
+    settingsRevision: count,
     /** The cluster's time at the report, and its lead over the node's wall clock (cluster-time.ts). */
     timeMs: count,
     aheadMs: whole(Number.MIN_SAFE_INTEGER),

@@ -6,13 +6,29 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { encodeSettings, SETTINGS_KEY } from "../../record/system/cluster-settings-format.ts";
-import { CATALOG_COPY_FILE } from "../../record/system/ring-format.ts";
+import { CATALOG_COPY_FILE, type CopiedCatalog } from "../../record/system/ring-format.ts";
 import { AccessContent } from "../catalog/access-catalog.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 
 /** The file is written as a whole, so a run of changes to many users may spend only a tenth of its time on it. */
 const PAUSE_FACTOR = 9;
 const PAUSE_MS_MAX = 1_000;
+
+type Catalogs = Pick<QuorumHost, "accessCatalog" | "settingsCatalog">;
+
+export function copyOfCatalog({ accessCatalog, settingsCatalog }: Catalogs): CopiedCatalog {
+  const settings = { key: SETTINGS_KEY, value: encodeSettings(settingsCatalog.record) };
+  return { expectedVersion: accessCatalog.expectedVersion, entries: [...accessCatalog.content.entries(), settings] };
+}
+
+/** Takes the users and the settings of a copy, unless the node knows newer ones. */
+export function adoptCopy({ accessCatalog, settingsCatalog }: Catalogs, copy: CopiedCatalog): void {
+  const content = new AccessContent();
+  for (const { key, value } of copy.entries) content.set(key, value);
+  accessCatalog.adopt(content);
+  accessCatalog.expect(copy.expectedVersion);
+  settingsCatalog.learn(copy.entries.map(({ key, value }) => ({ key: utf8(key), value })));
+}
 
 export class CatalogCopy {
   readonly #node: QuorumHost;
@@ -23,15 +39,11 @@ export class CatalogCopy {
 
   /** Throws CORRUPTION if the file is damaged. */
   constructor(node: QuorumHost) {
-    const { identity, accessCatalog, settingsCatalog } = node;
+    const { identity, accessCatalog } = node;
     this.#node = node;
     const saved = identity.readFile(CATALOG_COPY_FILE);
     if (saved !== null) {
-      const content = new AccessContent();
-      for (const { key, value } of saved.entries) content.set(key, value);
-      accessCatalog.adopt(content);
-      accessCatalog.expect(saved.expectedVersion);
-      settingsCatalog.learn(saved.entries.map(({ key, value }) => ({ key: utf8(key), value })));
+      adoptCopy(node, saved);
       this.#savedVersion = this.#version;
     }
     accessCatalog.onChange(() => this.save());
@@ -39,17 +51,12 @@ export class CatalogCopy {
 
   /** Writes the file if it is out of date. Called at every tick. */
   save(): void {
-    const { ring, identity, accessCatalog, settingsCatalog, environment } = this.#node;
+    const { ring, identity, environment } = this.#node;
     if (ring.current === null || this.#version === this.#savedVersion) return;
     const { clock, log } = environment;
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#nextMs) return;
-    const settings = { key: SETTINGS_KEY, value: encodeSettings(settingsCatalog.record) };
-    const copy = {
-      expectedVersion: accessCatalog.expectedVersion,
-      entries: [...accessCatalog.content.entries(), settings],
-    };
-    const failure = caught(() => identity.saveFile(CATALOG_COPY_FILE, copy));
+    const failure = caught(() => identity.saveFile(CATALOG_COPY_FILE, copyOfCatalog(this.#node)));
     if (!(failure instanceof EnvelopeError)) this.#savedVersion = this.#version;
     else if (!this.#hasFailed) log.error("the copy of the users could not be saved", { why: failure.message });
     this.#hasFailed = failure instanceof EnvelopeError;

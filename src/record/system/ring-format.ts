@@ -58,7 +58,7 @@ const SAVED_RING = mapOf({ ring: RING, retiredIds: arrayOf(whole(1)) });
  * Entries of the catalog that a node needs without a majority (cluster/quorum/catalog-copy.ts). `expectedVersion` is a
  * version of the users that is known to exist. The node is not open before it has read that version.
  */
-const CATALOG_COPY = mapOf({
+export const CATALOG_COPY = mapOf({
   expectedVersion: whole(),
   entries: arrayOf(mapOf({ key: anyText, value: bytesOf(1, Number.POSITIVE_INFINITY) })),
 });
@@ -72,6 +72,7 @@ export interface MetaFile<Content> {
   decode(file: Uint8Array, path: string): Content;
 }
 
+export type CopiedCatalog = Shaped<typeof CATALOG_COPY>;
 export type Layout = Shaped<typeof LAYOUT>;
 export type Host = Layout["hosts"][number];
 export type RingRecord = Shaped<typeof RING>;

@@ -1,0 +1,74 @@
+/** Changes of the catalog reach a node that has no link to the leader of shard 0. */
+import { expect, test } from "bun:test";
+import { QuorumCluster } from "../quorum/quorum-cluster.ts";
+
+const USER = { id: 0, hash: "hash", enabled: true, roles: ["admin"], grants: [], revision: 0 };
+
+function prepared(nodeCount) {
+  const cluster = new QuorumCluster(nodeCount);
+  const nodeOf = (name) => cluster.nodes[name].quorum.node;
+  const leader = cluster.running.find(({ lanes }) => lanes[0].group.accepting).name;
+  const others = Object.keys(cluster.nodes).filter((name) => name !== leader);
+  const { access } = nodeOf(leader);
+  const change = (start) => expect(cluster.call(leader, (_, done) => start(done))?.kind ?? "ok").toBe("ok");
+  const cut = (name, peers) => {
+    for (const peer of peers) {
+      cluster.wire.block(name, peer);
+      cluster.wire.block(peer, name);
+    }
+  };
+  change((done) => access.found("root", USER, done));
+  change((done) => access.change("users", "ann", 0, USER, done));
+  cluster.settle(2_000);
+  const removeAnn = () =>
+    change((done) => access.remove("users", "ann", access.catalog.content.users.get("ann").revision, done));
+  const usersOf = (name) => [...nodeOf(name).accessCatalog.content.users.keys()].sort();
+  return { cluster, nodeOf, leader, others, change, cut, removeAnn, usersOf };
+}
+
+test("users and settings arrive through a peer, and outlast a restart without any peer", () => {
+  const { cluster, nodeOf, leader, others, change, cut, removeAnn, usersOf } = prepared(3);
+  const [far, between] = others;
+  cut(far, [leader]);
+  removeAnn();
+  change((done) => nodeOf(leader).settingsCatalog.change(new Map([["hintBytes", "1234567"]]), done));
+  cluster.settle(2_000);
+  expect(usersOf(far)).toEqual(["root"]);
+  expect(nodeOf(far).settingsCatalog.values.get("hintBytes")).toBe("1234567");
+  cut(far, [between]);
+  cluster.nodes[far].kill();
+  cluster.start(far);
+  cluster.settle(1_000);
+  expect(usersOf(far)).toEqual(["root"]);
+});
+
+test("a removal travels over several nodes, also after the majority is lost", () => {
+  const { cluster, nodeOf, leader, others, cut, removeAnn, usersOf } = prepared(5);
+  const { voters } = nodeOf(leader).health.groupOf(0);
+  const [near, far] = others.filter((name) => !voters.includes(name));
+  for (const name of [near, far]) cut(name, voters);
+  removeAnn();
+  cluster.settle(2_000);
+  expect(usersOf(far)).toEqual(["ann", "root"]);
+  const survivor = voters.find((name) => name !== leader);
+  for (const name of voters) if (name !== survivor) cluster.nodes[name].kill();
+  cluster.wire.heal(near, survivor);
+  cluster.wire.heal(survivor, near);
+  cluster.settle(6_000);
+  expect(usersOf(far)).toEqual(["root"]);
+});
+
+test("new buckets, quotas and drops arrive through a peer", () => {
+  const { cluster, nodeOf, leader, others, cut } = prepared(3);
+  const [far, between] = others;
+  cluster.must(between, ({ buckets }, waiter) => buckets.create("old", {}, waiter, 0));
+  cluster.settle(500);
+  cut(far, [leader]);
+  cluster.must(between, ({ buckets }, waiter) => buckets.create("new", {}, waiter, 0));
+  cluster.must(between, ({ buckets }, waiter) => buckets.alter("0", { quotaKeys: 7 }, waiter, 0));
+  for (const name of ["old", "carts"]) cluster.must(between, ({ buckets }, waiter) => buckets.drop(name, waiter, 0));
+  cluster.settle(6_000);
+  const { catalog } = nodeOf(far);
+  expect(["new", "old", "carts"].filter((name) => catalog.has(name))).toEqual(["new"]);
+  expect(catalog.ref("0").settings.quotaKeys).toBe(7);
+});
