@@ -36,6 +36,7 @@ class SchemaCompiler {
   readonly #nodes = new Map<string, SchemaNode>();
   /** The locations of the schemas with an `$id` or an `$anchor`, by their URI. */
   readonly #named = new Map([[ROOT_URI, "#"]]);
+  readonly #schemas = new Map<string, unknown>();
   readonly #patterns = new Map<string, Pattern>();
   readonly #references: (() => void)[] = [];
   #instructionCount = 0;
@@ -61,6 +62,7 @@ class SchemaCompiler {
     if (known !== undefined) return known;
     const node: SchemaNode = { location, checks: [], inPlace: [] };
     this.#nodes.set(location, node);
+    this.#schemas.set(location, schema);
     const rule = { keyword, location, message: "is not allowed" };
     if (schema === false) node.checks.push((_, run) => run.fail(rule));
     if (typeof schema === "boolean") return node;
@@ -79,8 +81,10 @@ class SchemaCompiler {
 
   #name(location: string, name: string, base: string): string {
     const uri = URL.parse(name, base)?.href ?? refuse(location, "its $id is no URI");
-    if ((this.#named.get(uri) ?? location) !== location) refuse(location, "another schema has the same $id or $anchor");
-    this.#named.set(uri, location);
+    const first = this.#named.getOrInsert(uri, location);
+    // TypeBox repeats a named type wherever it is used.
+    if (!Bun.deepEquals(this.#schemas.get(first), this.#schemas.get(location)))
+      refuse(location, "another schema has the same $id or $anchor");
     return uri;
   }
 

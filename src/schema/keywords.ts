@@ -5,7 +5,8 @@
 import type { Pattern } from "./pattern.ts";
 import { type Check, isObject, type Rule, CheckRun, type SchemaNode } from "./run.ts";
 
-const DIALECT = "https://json-schema.org/draft/2020-12/schema";
+/** The keywords of these drafts do not collide, so one table serves them all. */
+const DIALECTS = /^https?:\/\/json-schema\.org\/(?:draft\/2020-12|draft\/2019-09|draft-0[67])\/schema#?$/;
 const SHOWN_LENGTH_MAX = 120;
 
 /** A keyword at its place in a schema. */
@@ -50,8 +51,7 @@ const countOf = (site: Site): number => argumentOf(site, isCount, "a whole numbe
 const namesOf = (site: Site): string[] => Object.keys(argumentOf(site, isObject, "an object"));
 
 function placesOf(site: Site): number[] {
-  const list = argumentOf(site, isList, "an array");
-  return list.length > 0 ? [...list.keys()] : site.refuse(`${site.keyword} takes at least one schema`);
+  return [...argumentOf(site, isList, "an array").keys()];
 }
 
 function shown(value: unknown): string {
@@ -143,10 +143,20 @@ function uniqueItems(site: Site): Check | null {
   };
 }
 
+/** Earlier drafts and TypeBox write a tuple as an array in `items`, and its rest in `additionalItems`. */
 function items(site: Site): Check {
-  if (isList(site.argument)) site.refuse("items takes one schema; a tuple needs prefixItems");
+  return isList(site.argument) ? prefixItems(site) : itemsAfter(site, site.sibling("prefixItems"));
+}
+
+function additionalItems(site: Site): Check | null {
+  const tuple = site.sibling("items");
+  if (tuple === null && site.sibling("prefixItems") !== null)
+    site.refuse("the rest after prefixItems belongs in items");
+  return isList(tuple?.argument) ? itemsAfter(site, tuple) : null;
+}
+
+function itemsAfter(site: Site, prefix: Site | null): Check {
   const node = site.child();
-  const prefix = site.sibling("prefixItems");
   const first = prefix === null ? 0 : placesOf(prefix).length;
   return (value, run) => !isList(value) || value.every((item, at) => at < first || run.acceptsAt(node, at, item));
 }
@@ -281,13 +291,14 @@ const all = (names: string, keyword: Keyword) => Object.fromEntries(names.split(
 export const KEYWORDS: ReadonlyMap<string, Keyword> = new Map(
   Object.entries<Keyword>({
     $schema: inert(
-      (site) => textOf(site).replace(/#$/, "") === DIALECT || site.refuse(`the only dialect is ${DIALECT}`),
+      (site) =>
+        DIALECTS.test(textOf(site)) || site.refuse("the only dialects are 2020-12, 2019-09, draft-07 and draft-06"),
     ),
     ...all("$dynamicRef $dynamicAnchor $recursiveRef $recursiveAnchor", unsupported("dynamic references")),
     ...all("unevaluatedItems unevaluatedProperties", unsupported("the unevaluated... keywords")),
     $vocabulary: unsupported("vocabularies"),
     ...all("$id $anchor $comment title description format contentEncoding contentMediaType", inert(textOf)),
-    ...all("default examples deprecated readOnly writeOnly contentSchema", () => null),
+    ...all("default example examples discriminator deprecated readOnly writeOnly contentSchema", () => null),
     ...all(
       "$defs definitions",
       inert((site) => namesOf(site).map((name) => site.child(name))),
@@ -300,10 +311,23 @@ export const KEYWORDS: ReadonlyMap<string, Keyword> = new Map(
     type,
     const: (site) => among(site, [site.argument], `must be ${shown(site.argument)}`),
     enum: (site) => among(site, argumentOf(site, isList, "an array"), `must be one of ${shown(site.argument)}`),
-    minimum: bound("at least", (value, limit) => value >= limit),
-    maximum: bound("at most", (value, limit) => value <= limit),
-    exclusiveMinimum: bound("above", (value, limit) => value > limit),
-    exclusiveMaximum: bound("below", (value, limit) => value < limit),
+    // pydantic uses the short names for the bounds of a union, and of a field with a validator.
+    ...all(
+      "minimum ge",
+      bound("at least", (value, limit) => value >= limit),
+    ),
+    ...all(
+      "maximum le",
+      bound("at most", (value, limit) => value <= limit),
+    ),
+    ...all(
+      "exclusiveMinimum gt",
+      bound("above", (value, limit) => value > limit),
+    ),
+    ...all(
+      "exclusiveMaximum lt",
+      bound("below", (value, limit) => value < limit),
+    ),
     multipleOf: bound("a multiple of", isMultiple),
     ...all("minLength maxLength", LENGTH),
     ...all("minItems maxItems", ITEM_COUNT),
@@ -321,6 +345,7 @@ export const KEYWORDS: ReadonlyMap<string, Keyword> = new Map(
     propertyNames,
     prefixItems,
     items,
+    additionalItems,
     contains,
     uniqueItems,
     $ref: (site) => applying(site.target(textOf(site))),

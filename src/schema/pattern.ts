@@ -1,109 +1,237 @@
 /**
- * The patterns of schemas. JSON Schema uses the syntax of JavaScript, whose engine backtracks and can take exponential
- * time. So a pattern is translated for re2js, which matches in linear time. Any thread.
+ * Matches the patterns of schemas in linear time. JavaScript's own engine backtracks, so it only tests single
+ * characters here. A pattern becomes an automaton whose states advance together (Thompson's construction). RE2 does the
+ * same, but it repeats at most 1,000 times and does not report its work, which the budget of a check needs. Any thread.
  */
+import { unreachable } from "../core/assert.ts";
 import { messageOf } from "../core/errors.ts";
+import { type Expression, parsePattern } from "./pattern-syntax.ts";
 import type { CheckRun } from "./run.ts";
 
-/** A character of the text costs one step for this many instructions of the pattern's program. */
-const INSTRUCTIONS_PER_STEP = 8;
+/** A check pays one step for so many visits of states. */
+const VISITS_PER_STEP = 8;
+const KEPT_RUNS_MAX = 16;
+const ASCII_END = 0x80;
 
 /** The instructions of all patterns of a schema. */
-export const INSTRUCTIONS_MAX = 10_000;
+export const INSTRUCTIONS_MAX = 50_000;
 export const TOO_MANY_INSTRUCTIONS = `the patterns need more than ${INSTRUCTIONS_MAX} instructions`;
 
-const TOKEN =
-  /\\(?:u[dD][89abAB]\w\w\\u[dD][c-fC-F]\w\w|u\{\w+\}|u[\da-fA-F]{4}|x[\da-fA-F]{2}|c[a-zA-Z]|[pP]\{[^}]*\}|.)|./gsuy;
-const SPACE = "\\t-\\r \\xa0\\x{1680}\\x{2000}-\\x{200a}\\x{2028}\\x{2029}\\x{202f}\\x{205f}\\x{3000}\\x{feff}";
-const NO_SPACE =
-  "\\x00-\\x08\\x0e-\\x1f!-\\x9f\\xa1-\\x{167f}\\x{1681}-\\x{1fff}\\x{200b}-\\x{2027}\\x{202a}-\\x{202e}" +
-  "\\x{2030}-\\x{205e}\\x{2060}-\\x{2fff}\\x{3001}-\\x{fefe}\\x{ff00}-\\x{10ffff}";
-const EVERYTHING = "\\x00-\\x{10ffff}";
-/** re2js knows the general categories only by their short names. */
-// biome-ignore format: a list
-const CATEGORIES = new Map(Object.entries({
-  Letter: "L", Uppercase_Letter: "Lu", Lowercase_Letter: "Ll", Mark: "M", Number: "N", Decimal_Number: "Nd",
-  digit: "Nd", Punctuation: "P", Symbol: "S", Separator: "Z", Control: "Cc",
-}));
+/** A set of characters, or an assertion such as `^`. */
+class Leaf {
+  readonly #native: RegExp;
+  /** By character: 1 if it is in the set, -1 if not, and 0 before its first test. */
+  readonly #ascii = new Int8Array(ASCII_END);
 
-export interface Pattern {
-  readonly instructionCount: number;
-  /** Whether the pattern matches anywhere in the text. */
-  test(text: string, run: CheckRun): boolean;
+  constructor(source: string, flags: string) {
+    this.#native = new RegExp(source, `${flags}uy`);
+  }
+
+  holdsAt(text: string, at: number): boolean {
+    this.#native.lastIndex = at;
+    return this.#native.test(text);
+  }
+
+  hasCharacterAt(text: string, at: number): boolean {
+    const code = text.charCodeAt(at);
+    if (code >= ASCII_END) return this.holdsAt(text, at);
+    if (this.#ascii[code] === 0) this.#ascii[code] = this.holdsAt(text, at) ? 1 : -1;
+    return this.#ascii[code] === 1;
+  }
+}
+
+/**
+ * One state for a repeated character, such as `[a-z]{1,2000}`, whatever its bounds. All runs in the state read the same
+ * characters, so it is enough to know when each has entered. Times count characters.
+ */
+class Counter {
+  readonly min: number;
+  readonly #max: number;
+  #entered: number[] = [];
+  #oldest = 0;
+  #end = 0;
+
+  constructor(min: number, max: number) {
+    this.min = min;
+    this.#max = max;
+  }
+
+  get hasRuns(): boolean {
+    return this.#oldest < this.#end;
+  }
+
+  enter(time: number): void {
+    this.#entered[this.#end++] = time;
+  }
+
+  /** Counts a character. Returns whether a run may leave the state now. */
+  advance(time: number): boolean {
+    const count = time - this.#entered[this.#oldest]!;
+    if (count === this.#max && ++this.#oldest === this.#end) this.clear();
+    return count >= this.min;
+  }
+
+  clear(): void {
+    if (this.#end > KEPT_RUNS_MAX) this.#entered = [];
+    this.#end = 0;
+    this.#oldest = 0;
+  }
+}
+
+/** `time` is that of the last visit. */
+type State = { time: number } & (
+  | { readonly kind: "match" }
+  | { readonly kind: "fork"; readonly targets: State[] }
+  | { readonly kind: "end"; readonly next: State }
+  | { readonly kind: "assertion"; readonly leaf: Leaf; readonly next: State }
+  | Reading
+);
+interface Reading {
+  readonly kind: "reading";
+  readonly leaf: Leaf;
+  readonly counter: Counter | null;
+  readonly next: State;
 }
 
 /** The pattern, or the reason why it is refused. */
 export function compilePattern(source: string): Pattern | string {
-  // The library is loaded at the first pattern, because most nodes never see one.
-  const { RE2JS } = require("re2js") as typeof import("re2js");
   try {
-    const translated = translate(source);
-    // This only checks the syntax. Without the flag `u`, JavaScript also accepts escapes such as `\_`.
-    new RegExp(source, /\\[pPu]\{/.test(source) ? "u" : "");
-    if (expandedLength(source) > INSTRUCTIONS_MAX) return TOO_MANY_INSTRUCTIONS;
-    const program = RE2JS.compile(translated);
-    const instructionCount = program.programSize();
-    const test = (text: string, run: CheckRun): boolean => {
-      run.spend((text.length + 1) * Math.ceil(instructionCount / INSTRUCTIONS_PER_STEP));
-      return program.test(text);
-    };
-    return { instructionCount, test };
+    return new Pattern(parsePattern(source));
   } catch (cause) {
-    return messageOf(cause);
+    if (cause instanceof SyntaxError) return messageOf(cause);
+    throw cause;
   }
 }
 
-/** The atoms of a valid pattern after its counted repetitions are written out. Compiling takes time for each. */
-function expandedLength(source: string): number {
-  const groups = [0];
-  let last = 0;
-  for (const [atom, least, most] of source.matchAll(/\\.|\[(?:\\.|[^\]\\])*\]|\{(\d+),?(\d*)\}|./gs)) {
-    if (atom === "(") groups.push(0);
-    else {
-      last = atom === ")" ? groups.pop()! : least === undefined ? 1 : last * Math.max(0, Number(most || least) - 1);
-      groups[groups.length - 1]! += last;
+export class Pattern {
+  instructionCount = 0;
+  readonly #leaves = new Map<string, Leaf>();
+  readonly #start: State;
+  readonly #isAnchored: boolean;
+  /** It never starts again, so no visit of an earlier test has to be erased. */
+  #time = 0;
+
+  constructor(expression: Expression) {
+    this.#start = this.#compile(expression, { time: 0, kind: "match" });
+    this.#isAnchored = isAnchored(expression);
+  }
+
+  /** Whether the pattern matches anywhere in the text. */
+  test(text: string, run: CheckRun): boolean {
+    const reached = [this.#start];
+    const reading: Reading[] = [];
+    this.#time += 1;
+    run.spend(1);
+    try {
+      for (let at = 0; ; at += text.codePointAt(at)! > 0xffff ? 2 : 1) {
+        if (this.#follow(reached, reading, text, at, run)) return true;
+        if (at === text.length || (this.#isAnchored && reading.length === 0)) return false;
+        this.#read(reading, reached, text, at);
+        if (!this.#isAnchored) reached.push(this.#start);
+      }
+    } finally {
+      for (const { counter } of reading) counter?.clear();
     }
   }
-  return groups[0]!;
-}
 
-function translate(source: string): string {
-  const tokens: readonly string[] = source.match(TOKEN) ?? [];
-  const ahead = (at: number, count: number): string => tokens.slice(at, at + count).join("");
-  let translated = "";
-  for (let at = 0; at < tokens.length; at++) {
-    const token = tokens[at]!;
-    if (token === "[") {
-      const first = tokens[at + 1] === "^" ? at + 2 : at + 1;
-      const end = tokens.indexOf("]", first);
-      if (end < 0) throw new SyntaxError("a character class is not closed");
-      const members = tokens.slice(first, end).map(classMember).join("");
-      // In JavaScript the empty class matches nothing, and its negation everything.
-      translated += `[${(first === at + 2) !== (members === "") ? "^" : ""}${members || EVERYTHING}]`;
-      at = end;
-    } else if (/^\(\?(?:[=!]|<[=!])/.test(ahead(at, 4))) throw new SyntaxError("lookaround is not supported");
-    else if (/^\\[1-9k]/.test(token)) throw new SyntaxError("backreferences are not supported");
-    else if (token === ".") translated += "[^\\n\\r\\x{2028}\\x{2029}]";
-    else if (token === "\\s" || token === "\\S") translated += `[${classMember(token)}]`;
-    else translated += token.startsWith("\\") && !/^\\[bB]/.test(token) ? classMember(token) : token;
+  /** Follows the reached states to those that read a character. Returns whether one is the match. */
+  #follow(reached: State[], reading: Reading[], text: string, at: number, run: CheckRun): boolean {
+    let visitCount = reading.length;
+    let isMatch = false;
+    while (reached.length > 0) {
+      const state = reached.pop()!;
+      visitCount += 1;
+      if (state.time === this.#time) continue;
+      state.time = this.#time;
+      switch (state.kind) {
+        case "reading":
+          if (state.counter?.hasRuns !== true) reading.push(state);
+          state.counter?.enter(this.#time);
+          if (state.counter?.min === 0) reached.push(state.next);
+          break;
+        case "fork":
+          for (const target of state.targets) reached.push(target);
+          break;
+        case "end":
+          if (at === text.length) reached.push(state.next);
+          break;
+        case "assertion":
+          if (state.leaf.holdsAt(text, at)) reached.push(state.next);
+          break;
+        case "match":
+          isMatch = true;
+          break;
+        default:
+          unreachable(state);
+      }
+    }
+    run.spend(visitCount / VISITS_PER_STEP);
+    return isMatch;
   }
-  return translated;
+
+  /** Reads one character. Only the counters with unfinished runs stay in `reading`. */
+  #read(reading: Reading[], reached: State[], text: string, at: number): void {
+    this.#time += 1;
+    let keptCount = 0;
+    for (const state of reading) {
+      const { leaf, counter, next } = state;
+      if (!leaf.hasCharacterAt(text, at)) counter?.clear();
+      else if (counter === null || counter.advance(this.#time)) reached.push(next);
+      if (counter?.hasRuns === true) reading[keptCount++] = state;
+    }
+    while (reading.length > keptCount) reading.pop();
+  }
+
+  /** The first state of the expression, which continues with `next`. */
+  #compile(expression: Expression, next: State): State {
+    if (++this.instructionCount > INSTRUCTIONS_MAX) throw new SyntaxError(TOO_MANY_INSTRUCTIONS);
+    switch (expression.kind) {
+      case "character":
+        return { time: 0, kind: "reading", leaf: this.#leafOf(expression), counter: null, next };
+      case "assertion":
+        if (isTextEdge(expression, "$")) return { time: 0, kind: "end", next };
+        return { time: 0, kind: "assertion", leaf: this.#leafOf(expression), next };
+      case "sequence":
+        return expression.of.reduceRight((after, one) => this.#compile(one, after), next);
+      case "choice":
+        return { time: 0, kind: "fork", targets: expression.of.map((one) => this.#compile(one, next)) };
+      case "repeat":
+        return this.#repeat(expression, next);
+      default:
+        return unreachable(expression);
+    }
+  }
+
+  #repeat({ of, min, max }: Extract<Expression, { kind: "repeat" }>, next: State): State {
+    if (of.kind === "character" && (max === Infinity ? min : max) > 1)
+      return { time: 0, kind: "reading", leaf: this.#leafOf(of), counter: new Counter(min, max), next };
+    let first = next;
+    let requiredCount = min;
+    if (max === Infinity) {
+      const loop: State = { time: 0, kind: "fork", targets: [next] };
+      const body = this.#compile(of, loop);
+      loop.targets.push(body);
+      first = min === 0 ? loop : body;
+      requiredCount -= 1;
+    } else {
+      for (let i = min; i < max; i++) first = { time: 0, kind: "fork", targets: [this.#compile(of, first), next] };
+    }
+    for (let i = 0; i < requiredCount; i++) first = this.#compile(of, first);
+    return first;
+  }
+
+  #leafOf({ source, flags }: { readonly source: string; readonly flags: string }): Leaf {
+    return this.#leaves.getOrInsertComputed(`${flags}/${source}`, () => new Leaf(source, flags));
+  }
 }
 
-function classMember(token: string): string {
-  if (!token.startsWith("\\")) return token === "[" ? "\\[" : token;
-  const [kind = "", rest] = [[...token][1], token.slice(2).replace(/^\{|\}$/g, "")];
-  if (kind === "s" || kind === "S") return kind === "s" ? SPACE : NO_SPACE;
-  if ("dDwWfnrtv".includes(kind)) return token;
-  if (kind === "0" || kind === "b") return codeOf(kind === "0" ? 0 : 8);
-  if (token.length === 1 + kind.length) return codeOf(kind.codePointAt(0) ?? 0);
-  if (kind === "c") return codeOf(rest.charCodeAt(0) % 32);
-  if (kind === "x" || kind === "u")
-    return codeOf(rest.includes("\\") ? JSON.parse(`"${token}"`).codePointAt(0) : Number.parseInt(rest, 16));
-  const name = rest.replace(/^(?:Script|sc|General_Category|gc)=/, "");
-  return `\\${kind}{${CATEGORIES.get(name) ?? name}}`;
+function isTextEdge(expression: Expression, edge: "^" | "$"): boolean {
+  return expression.kind === "assertion" && expression.source === edge && !expression.flags.includes("m");
 }
 
-function codeOf(codePoint: number): string {
-  return `\\x{${codePoint.toString(16)}}`;
+/** Whether a match can begin only at the start of the text. */
+function isAnchored(expression: Expression): boolean {
+  if (expression.kind === "choice") return expression.of.every(isAnchored);
+  if (expression.kind === "sequence") return expression.of.slice(0, 1).some(isAnchored);
+  return isTextEdge(expression, "^");
 }

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Type } from "@sinclair/typebox";
 import Ajv from "ajv/dist/2020";
 import { z } from "zod";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
@@ -140,6 +141,65 @@ test(`patterns match as those of JavaScript do (seed ${SEED})`, () => {
   expect(count).toBeGreaterThan(10_000);
 });
 
+test.each([
+  [
+    "syntax",
+    String.raw`a b 1 8 _ , - ^ $ [ ] [ ] [^ { } {,2} {1} * \ \c \k \p \u \x \0 \1 \8 \141 \_ \- \w \d \B (?i: (?s: (?m: ) .`,
+    "aAb18_,-{}\\ckpux\0\x01\x11\n",
+  ],
+  ["repetitions", "a b a [ab] . (?:a (?: ) ) | ^ $ {2} {0,3} {2,4} {3,} {0} * + ?", "aaab"],
+])(`patterns without flags match as in JavaScript: %s (seed ${SEED})`, (_, pieces, characters) => {
+  const random = new Random(SEED);
+  let count = 0;
+  for (let i = 0; i < 6000; i++) {
+    const source = some(random, 7, () => pick(random, pieces.split(" "))).join("");
+    const pattern = compilePattern(source);
+    if (typeof pattern === "string") {
+      expect(() => new RegExp(source)).toThrow();
+      continue;
+    }
+    if (source.includes("\\u{1")) continue;
+    for (let k = 0; k < 10; k++, count++) {
+      const text = some(random, 8, () => pick(random, [...characters])).join("");
+      if (pattern.test(text, new CheckRun(1e6)) !== new RegExp(source).test(text))
+        throw new Error(JSON.stringify({ source, text }));
+    }
+  }
+  expect(count).toBeGreaterThan(10_000);
+});
+
+test.each([
+  ["^[a-z]{1,2000}$", "a", 2000],
+  [String.raw`^[\s\S]{1,1000}$`, "é", 1000],
+  ["^.{0,200000}$", "😀", 200_000],
+  [String.raw`^(?:\w{1,63}\.){1,3000}$`, "label.", 3000],
+])("%s counts up to its bound, in linear time", (pattern, piece, count) => {
+  const schema = schemaOf({ pattern });
+  expect(schema.check(utf8(`"${piece.repeat(count)}"`))).toBeNull();
+  expect(schema.stepCount).toBeLessThan(piece.length * count);
+  expect(check({ pattern }, piece.repeat(count + 1)).rule).toBe("pattern");
+});
+
+test.each([
+  ["UUIDs", z.uuid(), crypto.randomUUID()],
+  ["times", z.iso.datetime(), "2024-02-29T10:00:00Z"],
+  ["addresses", z.ipv6(), "2001:db8:85a3::8a2e:370:7334"],
+])("an array of 25,000 %s is within the budget", (_, type, item) => {
+  expect(check(z.toJSONSchema(z.array(type)), Array(25_000).fill(item))).toBeNull();
+});
+
+const Tree = Type.Recursive((self) => Type.Array(self));
+
+test.each([
+  [Type.Tuple([Type.String(), Type.Number()]), ["a", 1], [1, "a"]],
+  [Type.Object({ a: Tree, b: Tree }), { a: [], b: [[]] }, { a: [], b: [[1]] }],
+  [z.toJSONSchema(z.tuple([])), [], [1]],
+  [z.toJSONSchema(z.tuple([z.string()], z.number()), { target: "draft-7" }), ["a", 1], ["a", "b"]],
+])("generated schema %#", (schema, good, bad) => {
+  expect(check(schema, good)).toBeNull();
+  expect(check(schema, bad)).not.toBeNull();
+});
+
 test("a schema from zod works, and a refusal names path and rule", () => {
   const Part = z.object({
     price: z.number().multipleOf(0.01),
@@ -171,9 +231,12 @@ test.each([
   [{ constructor: {} }, "unknown keyword"],
   [{ pattern: "a(?=b)" }, '"#/pattern": lookaround is not supported'],
   [{ patternProperties: { "(a)\\1": true } }, "backreferences are not supported"],
+  [{ pattern: "((){99999}){99999}" }, "instructions"],
+  [{ pattern: "(?<a>.)\\k<a>" }, "backreferences"],
+  [{ anyOf: [{ $id: "a" }, { $id: "a", type: "null" }] }, "the same $id"],
   [{ pattern: "(" }, '"#/pattern"'],
-  [{ pattern: "(a{1000}){1000}" }, '"#/pattern"'],
-  [{ pattern: "a{1000}".repeat(11) }, "more than 10000 instructions"],
+  [{ pattern: "((ab){1000}){1000}" }, '"#/pattern"'],
+  [{ pattern: "(ab){1000}".repeat(20) }, "more than 50000 instructions"],
   [{ $ref: "other.json" }, "remote references are not supported"],
   [{ $ref: "#/$defs/none" }, "points to no schema"],
   [{ anyOf: [{ $ref: "#" }] }, "a loop that never ends"],
