@@ -211,6 +211,7 @@ function statusOf(
       clock: node.environment.clock,
       features,
       shardCount: lanes.length,
+      hasLeader: (shard) => health.groupOf(shard).leader !== null,
       buckets: () => node.catalog.list(),
       submit: (shard, work, done) => dispatcher.submitOwn(shard, work, done),
     }),

@@ -14,6 +14,7 @@ import {
   keyStartOf,
   type Part,
   partsOf,
+  STRAY,
 } from "./entry-format.ts";
 import { documentAt } from "./hash-document.ts";
 import type { Document } from "./json-document.ts";
@@ -106,6 +107,7 @@ export function violationIn(rows: Rows, index: IndexDefinition, writes: readonly
     if (document === null || !hasAllFields(index, document)) continue;
     for (const entry of entriesOf(part, write)) {
       if (isWide(entry)) return { error: tooWide(index), keys: [key] };
+      if (entry.key[HEAD_BYTES] === STRAY) continue;
       const start = entry.key.slice(0, keyStartOf(entry.value));
       const other = owners.get(start) ?? storedOwner(rows, part, start, written);
       if (other !== null) return { error: duplicate(index), keys: [other, key] };

@@ -62,6 +62,8 @@ export interface IndexDefinition {
   readonly isUnique: boolean;
   /** Each field has entries of its own, as in FT.CREATE. Otherwise an entry has the values of all fields. */
   readonly isSeparate: boolean;
+  /** The index has entries for stray documents (entry-format.ts). Indexes from before Feature.strays have none. */
+  readonly listsStrays?: true;
 }
 
 /** A field as replies show it. `parseDefinition` accepts a list of them. */

@@ -9,18 +9,21 @@
  *   head, 00, key        the vector as float32s
  *   head, F0, key        u16 2: a *wide* document, which would have too many entries. Every query of the part reads it
  *   head, F1             empty: the part has had a wide document
+ *   head, F2, field, key u16 4: a *stray* document, which has a value of another type in the field with this u8 number.
+ *                        A query that sorts by the field reads it, so that the index does not change the result
  *
  * The values (value-format.ts) are one of each field, and a document has an entry for each combination. It has none
  * without the first field. An entry expires with its key. Its stamp is that of the version that added it. Any thread.
  */
-import { covers, type IndexDefinition, type IndexField, isOrdered } from "./definition.ts";
+import { covers, type Field, type IndexDefinition, type IndexField, isOrdered } from "./definition.ts";
 import type { Document } from "./json-document.ts";
-import { cutValue, MISSING } from "./value-format.ts";
+import { cutValue, MISSING, TAGS } from "./value-format.ts";
 
 export const HEAD_BYTES = 5;
 export const VECTOR = "\x00";
 export const WIDE = "\xf0";
 export const HAS_WIDE = "\xf1";
+export const STRAY = "\xf2";
 /** The lowest key of the space, and one above all its keys. */
 export const ENTRY_BOUNDS = [Uint8Array.of(0), new Uint8Array(HEAD_BYTES).fill(0xff)] as const;
 
@@ -34,6 +37,8 @@ export interface Part {
   readonly head: string;
   /** Ordered fields, or one vector. */
   readonly fields: readonly IndexField[];
+  /** The fields as they are read from a document: with the values of all types, if the index lists strays. */
+  readonly read: readonly Field[];
 }
 
 export interface Entry {
@@ -59,7 +64,13 @@ export function partsOf(index: IndexDefinition): readonly Part[] {
   const vectors = index.fields.filter(({ type }) => type === "vector").map((field) => [field]);
   const groups = index.isSeparate || ordered.length === 0 ? ordered.map((field) => [field]) : [ordered];
   const headAt = (part: number): string => headOf(index.number) + String.fromCharCode(part);
-  const parts = [...groups, ...vectors].map((fields, part) => ({ index, fields, head: headAt(part) }));
+  const asRead = (field: Field): Field => (index.listsStrays ? { ...field, type: "any" } : field);
+  const parts = [...groups, ...vectors].map((fields, part) => ({
+    index,
+    fields,
+    read: fields.map(asRead),
+    head: headAt(part),
+  }));
   PARTS.set(index, parts);
   return parts;
 }
@@ -69,17 +80,23 @@ export function headOf(number: number): string {
   return String.fromCharCode(number >>> 24, (number >>> 16) & 0xff, (number >>> 8) & 0xff, number & 0xff);
 }
 
-export function entriesOf({ index, head, fields }: Part, { key, document }: KeyedDocument): readonly Entry[] {
+export function entriesOf({ index, head, fields, read }: Part, { key, document }: KeyedDocument): readonly Entry[] {
   if (document === null || !covers(index.prefixes, key)) return NO_ENTRIES;
   if (fields[0]!.type === "vector") {
     const floats = document.vectorOf(fields[0]!);
     return floats === null ? NO_ENTRIES : [{ key: head + VECTOR + key, value: new Uint8Array(floats.buffer) }];
   }
   let rows = [""];
-  for (const field of fields) {
-    const found = document.fewValuesOf(field, ENTRIES_MAX);
+  let strays = NO_ENTRIES;
+  for (let at = 0; at < fields.length; at++) {
+    let found = document.fewValuesOf(read[at]!, ENTRIES_MAX);
     if (found === null) return [wideEntry(head, key)];
-    if (found.length === 0 && field === fields[0]) return NO_ENTRIES;
+    const tag = tagOf(fields[at]!);
+    if (found.some((value) => value[0] !== tag)) {
+      found = found.filter((value) => value[0] === tag);
+      strays = [...strays, { key: head + strayMark(at) + key, value: shapeOf(strayMark(at).length, false) }];
+    }
+    if (found.length === 0 && at === 0) return strays;
     if (found.length <= 1) {
       for (let i = 0; i < rows.length; i++) rows[i] += cutValue(found[0] ?? MISSING);
       continue;
@@ -89,7 +106,19 @@ export function entriesOf({ index, head, fields }: Part, { key, document }: Keye
     if (count > ENTRIES_MAX || (count - 1) * key.length > REPEATED_KEY_BYTES_MAX) return [wideEntry(head, key)];
     rows = rows.flatMap((row) => values.map((value) => row + cutValue(value)));
   }
-  return rows.map((row) => ({ key: head + row + key, value: shapeOf(row.length, rows.length === 1) }));
+  const isOnly = rows.length + strays.length === 1;
+  const entries = rows.map((row) => ({ key: head + row + key, value: shapeOf(row.length, isOnly) }));
+  return strays.length === 0 ? entries : [...entries, ...strays];
+}
+
+/** The first byte of the field's values; null unless they have one type. */
+export function tagOf({ type }: Field): string | null {
+  return type === "string" || type === "number" || type === "boolean" ? TAGS[type] : null;
+}
+
+/** Follows the head in the entries of the documents that are stray in a field of the part. */
+export function strayMark(field: number): string {
+  return STRAY + String.fromCharCode(field);
 }
 
 /** Where the document's key begins in the key of an entry with this value. */

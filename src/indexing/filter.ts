@@ -25,6 +25,8 @@ export interface OrderField {
   readonly intervals: readonly Interval[] | null;
   /** Stands for the value of a document that has none; null leaves such a document out. */
   readonly absent: string | null;
+  /** A document is left out if the value that counts begins with this tag. */
+  readonly exceptTag?: string;
 }
 
 export const EVERYTHING: Filter = { kind: "all", of: [] };
@@ -52,14 +54,14 @@ export function matches(filter: Filter, document: Document): boolean {
  */
 export function sortedBy(order: readonly OrderField[], isReverse: boolean, document: Document): string | null {
   let values = "";
-  for (const { field, intervals, absent } of order) {
+  for (const { field, intervals, absent, exceptTag } of order) {
     let first: string | null = null;
     for (const value of document.valuesOf(field)) {
       if (intervals !== null && !isWithin(intervals, value)) continue;
       const cut = cutValue(value);
       if (first === null || comesBefore(cut, first, isReverse)) first = cut;
     }
-    if ((first ?? absent) === null) return null;
+    if (first === null ? absent === null : first[0] === exceptTag) return null;
     values += first ?? absent;
   }
   return values;

@@ -6,7 +6,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { bytesOfString, byteString, EMPTY_BYTES, text, utf8, viewOf } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Field, IndexDefinition, IndexField } from "./definition.ts";
-import { type Document, documentOf, TESTED_VALUES_MAX, tooManyTested } from "./json-document.ts";
+import { type Document, documentOf, LISTED_VALUES_MAX, TestedValues, type Values } from "./json-document.ts";
 import type { Budget, HashFields, Rows, Version } from "./rows.ts";
 import { foldCase, numberValue, stringValue, wordsOf } from "./value-format.ts";
 
@@ -32,17 +32,16 @@ export function documentAt(rows: Rows, on: IndexDefinition["on"], version: Versi
 export class HashDocument implements Document {
   readonly #hash: Pick<HashFields, "get">;
   readonly #values = new Map<string, readonly string[] | null>();
-  #testedCount = 0;
+  readonly #tested = new TestedValues();
 
   constructor(hash: Pick<HashFields, "get">) {
     this.#hash = hash;
   }
 
-  valuesOf(field: Field): readonly string[] {
-    const values = this.fewValuesOf(field, TESTED_VALUES_MAX);
-    this.#testedCount += values?.length ?? Number.POSITIVE_INFINITY;
-    if (values === null || this.#testedCount > TESTED_VALUES_MAX) throw tooManyTested();
-    return values;
+  valuesOf(field: Field): Values {
+    const values = this.fewValuesOf(field, LISTED_VALUES_MAX);
+    this.#tested.add(values?.length ?? 0);
+    return values ?? this.#tested.piecesOf(text(bytesOfString(this.#hash.get(hashFieldOf(field))!)), field);
   }
 
   fewValuesOf(field: Field, countMax: number): readonly string[] | null {

@@ -14,6 +14,7 @@ import {
   type Children,
   childrenOf,
   CLOSE_BRACKET,
+  COMMA,
   jsonProblem,
   OPEN_BRACE,
   OPEN_BRACKET,
@@ -25,25 +26,54 @@ import type { Field, IndexField } from "./definition.ts";
 import { FALSE, foldCase, numberValue, OBJECT, plainStringValue, stringValue, TRUE, wordsOf } from "./value-format.ts";
 
 /** All conditions of a query together test so many values of one document. No step can end inside a document. */
-export const TESTED_VALUES_MAX = 500_000;
+const TESTED_VALUES_MAX = 10_000_000;
+/** A field with more values is read anew for each condition, so that they are never all in memory. */
+export const LISTED_VALUES_MAX = 100_000;
 const LONG_BYTES = 4096;
+const FIRST_PATH_ELEMENTS_MAX = 500_000;
 const VECTOR_PATH_ELEMENTS_MAX = 256;
 /** An element of a vector with the white space around it. */
 const NUMBER_BYTES_MAX = 128;
 const [LETTER_T, LETTER_F, LETTER_N] = [0x74, 0x66, 0x6e];
 
+export type Values = Iterable<string> & { some(test: (value: string) => boolean): boolean };
+
 /** The values of a key, as an index reads them. hash-document.ts has the other implementation. */
 export interface Document {
   /** The values of the field (value-format.ts), or its `wordsOf` if it has the type `text`. Throws TOO_LARGE. */
-  valuesOf(field: Field): readonly string[];
+  valuesOf(field: Field): Values;
   /** Null if the arrays on the field's path have more elements than this together. */
   fewValuesOf(field: Field, countMax: number): readonly string[] | null;
   /** Null unless the field is a list of as many finite numbers as it has dimensions. */
   vectorOf(field: IndexField): Float32Array | null;
 }
 
-export function tooManyTested(): EnvelopeError {
-  return new EnvelopeError("TOO_LARGE", `the query would test more than ${TESTED_VALUES_MAX} elements of one value`);
+/** Counts the values of one document that a query tests. */
+export class TestedValues {
+  #count = 0;
+
+  /** Throws TOO_LARGE. */
+  add(count: number): void {
+    this.#count += count;
+    if (this.#count > TESTED_VALUES_MAX)
+      throw new EnvelopeError(
+        "TOO_LARGE",
+        `the query would test more than ${TESTED_VALUES_MAX} elements of one value; use fewer conditions on its arrays`,
+      );
+  }
+
+  /** The values of a text in a field with a separator, one at a time. */
+  *piecesOf(text: string, { folds, separator }: Field): Generator<string> {
+    const whole = folds ? foldCase(text) : text;
+    for (let start = 0; start < whole.length; ) {
+      this.add(1);
+      const found = whole.indexOf(separator!, start);
+      const end = found < 0 ? whole.length : found;
+      const piece = whole.slice(start, end).trim();
+      if (piece !== "") yield stringValue(piece);
+      start = end + separator!.length;
+    }
+  }
 }
 
 /** Null if the bytes are no JSON. They must not change while the document is used. */
@@ -60,7 +90,7 @@ class JsonDocument implements Document {
   readonly #kept: { children: Map<number, Children>; values: Map<string, readonly string[] | null> } | null;
   /** The elements of arrays that the present reading may still visit. */
   #elementsLeft = 0;
-  #testedCount = 0;
+  readonly #tested = new TestedValues();
 
   constructor(bytes: Uint8Array, start: number, children: Children) {
     this.#bytes = bytes;
@@ -69,11 +99,10 @@ class JsonDocument implements Document {
     this.#kept = bytes.length < LONG_BYTES ? null : { children: new Map(), values: new Map() };
   }
 
-  valuesOf(field: Field): readonly string[] {
-    const values = this.fewValuesOf(field, TESTED_VALUES_MAX);
-    this.#testedCount += values?.length ?? Number.POSITIVE_INFINITY;
-    if (values !== null && this.#testedCount <= TESTED_VALUES_MAX) return values;
-    throw tooManyTested();
+  valuesOf(field: Field): Values {
+    const values = this.fewValuesOf(field, LISTED_VALUES_MAX);
+    this.#tested.add(values?.length ?? 0);
+    return values ?? this.#stream(field, this.#start, 0);
   }
 
   fewValuesOf(field: Field, countMax: number): readonly string[] | null {
@@ -102,7 +131,7 @@ class JsonDocument implements Document {
 
   /** A view of the JSON of the first value at the path. */
   firstAt(path: readonly PathStep[]): Uint8Array | undefined {
-    this.#elementsLeft = TESTED_VALUES_MAX;
+    this.#elementsLeft = FIRST_PATH_ELEMENTS_MAX;
     const [at] = this.#find(this.#start, path, 0, []);
     return at === undefined ? undefined : this.#bytes.subarray(at, valueEnd(this.#bytes, at));
   }
@@ -125,12 +154,41 @@ class JsonDocument implements Document {
     else if (first === OPEN_BRACKET && typeof step === "string") {
       for (const element of this.#elements(at)) this.#find(element, path, depth, found);
     } else if (first === OPEN_BRACKET || first === OPEN_BRACE) {
-      const children = this.#childrenOf(at);
-      let member = first === OPEN_BRACKET ? 2 * Number(step) : children.length - 2;
-      while (first === OPEN_BRACE && member >= 0 && !isNamed(this.#bytes, children[member]!, String(step))) member -= 2;
-      if (member >= 0 && member < children.length) this.#find(children[member + 1]!, path, depth + 1, found);
+      const member = this.#member(at, this.#childrenOf(at), step);
+      if (member !== undefined) this.#find(member, path, depth + 1, found);
     }
     return found;
+  }
+
+  #member(at: number, children: Children, step: PathStep): number | undefined {
+    if (this.#bytes[at] === OPEN_BRACKET) return children[2 * Number(step) + 1];
+    let member = children.length - 2;
+    while (member >= 0 && !isNamed(this.#bytes, children[member]!, String(step))) member -= 2;
+    return children[member + 1];
+  }
+
+  /** The values that `#read` would list, one at a time. A depth beyond the path stands for an element at its end. */
+  *#stream(field: Field, at: number, depth: number): Generator<string> {
+    const bytes = this.#bytes;
+    const step = field.path[depth];
+    if (bytes[at] === OPEN_BRACKET && (typeof step === "string" || depth === field.path.length)) {
+      for (let element = skipSpace(bytes, at + 1); bytes[element] !== CLOSE_BRACKET; ) {
+        this.#tested.add(1);
+        yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
+        element = skipSpace(bytes, valueEnd(bytes, element));
+        if (bytes[element] === COMMA) element = skipSpace(bytes, element + 1);
+      }
+    } else if (step !== undefined) {
+      const isNested = bytes[at] === OPEN_BRACKET || bytes[at] === OPEN_BRACE;
+      const member = isNested ? this.#member(at, childrenOf(bytes, at), step) : undefined;
+      if (member !== undefined) yield* this.#stream(field, member, depth + 1);
+    } else if (bytes[at] === QUOTE && field.separator !== undefined) {
+      yield* this.#tested.piecesOf(stringAt(bytes, at), field);
+    } else {
+      const values: string[] = [];
+      this.#addValue(at, field, values);
+      if (values.length > 0) yield values[0]!;
+    }
   }
 
   #childrenOf(at: number): Children {

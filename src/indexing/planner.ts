@@ -20,13 +20,13 @@ import {
   pathText,
   quoted,
 } from "./definition.ts";
-import { type Part, partsOf } from "./entry-format.ts";
+import { type Part, partsOf, strayMark, tagOf } from "./entry-format.ts";
 import type { Filter, OrderField, Within } from "./filter.ts";
 import type { HitFields } from "./hash-document.ts";
 import type { PageTerms } from "./query-run.ts";
 import type { Plan } from "./query-step.ts";
 import { type Range, rangeOfPrefix } from "./rows.ts";
-import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, TAGS, unionOf } from "./value-format.ts";
+import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, unionOf } from "./value-format.ts";
 import { conjunctsOf, isSameField, parseWhere } from "./where.ts";
 
 export const LIMIT_MAX = 10_000;
@@ -55,6 +55,8 @@ interface Restrictions {
   pointCount: number;
   /** Whether the walk gives the order of the query. */
   isInOrder: boolean;
+  /** The field that gives the order only for the values of its type; -1 if there is none. */
+  strayField: number;
 }
 
 /** The parts of a query that all its plans share. */
@@ -79,18 +81,19 @@ export function planQuery(
   const options = optionsOf(given, "a query", OPTIONS);
   const { index: name, after } = options;
   const indexes = usableIndexes(all, name);
+  const named = name === undefined ? undefined : indexes[0];
   const hashFields = indexes[0]?.on === "hash" ? (wanted ?? []) : undefined;
   if (hashFields !== undefined && wanted === undefined && !flagOf(options, "keysOnly"))
     throw invalidArgument(`the index ${quoted(String(name))} is on hashes; give the option keysOnly, or use FT.SEARCH`);
   const asked = commonPrefixes(parsePrefixes(options["prefix"]), readable);
   const prefixes = name === undefined ? asked : commonPrefixes(asked, indexes[0]!.prefixes);
   const filter = parseWhere(options["where"], (fieldName) => {
-    const field = fieldNamed(indexes, fieldName, name !== undefined);
+    const field = fieldNamed(named, fieldName);
     // The bytes in a hash do not tell their type.
     return hashFields === undefined ? { ...field, type: "any" } : field;
   });
   const isReverse = flagOf(options, "reverse");
-  const terms = { filter, order: orderOf(indexes, options, filter, isReverse), isReverse, prefixes, hashFields };
+  const terms = { filter, order: orderOf(named, options, filter, isReverse), isReverse, prefixes, hashFields };
   const mayScan = flagOf(options, "scan");
   const covering = indexes.filter((index) => prefixes.every((prefix) => covers(index.prefixes, prefix)));
   const scored = covering.flatMap(partsOf).flatMap((part) => planOn(part, terms, mayScan) ?? []);
@@ -127,18 +130,18 @@ export function indexNamed(indexes: readonly IndexDefinition[], name: unknown): 
 
 /**
  * A name is a path, so the result of a query does not depend on which indexes exist. Only a query that names its index
- * gets the names and options of that index's fields. Otherwise an index only tells the type to sort by.
+ * gets the names, types and options of that index's fields.
  */
-function fieldNamed(indexes: readonly IndexDefinition[], name: string, isNamed: boolean): Field {
-  const own = isNamed ? indexes[0]!.fields.find((field) => field.name === name) : undefined;
+function fieldNamed(named: IndexDefinition | undefined, name: string): Field {
+  const own = named?.fields.find((field) => field.name === name);
   const field: Field = own ?? { path: fieldPath(name), type: "any" };
-  const indexed = own ?? indexes.flatMap(({ fields }) => fields).find((one) => isSameField(one, field));
+  const indexed = own ?? named?.fields.find((one) => isSameField(one, field));
   const { path, folds, separator } = field;
   return { path, type: indexed !== undefined && isOrdered(indexed) ? indexed.type : "any", folds, separator };
 }
 
 function orderOf(
-  indexes: readonly IndexDefinition[],
+  named: IndexDefinition | undefined,
   options: Readonly<Record<string, unknown>>,
   filter: Filter,
   isReverse: boolean,
@@ -146,7 +149,7 @@ function orderOf(
   const { orderBy } = options;
   if (orderBy === undefined) return null;
   if (typeof orderBy !== "string") throw invalidArgument("orderBy is the name of a field");
-  const field = fieldNamed(indexes, orderBy, options["index"] !== undefined);
+  const field = fieldNamed(named, orderBy);
   const intervals = conditionOn(field, filter)?.intervals ?? null;
   const last = isReverse ? MISSING : ABOVE_ALL;
   return { field, intervals, absent: intervals === null && flagOf(options, "includeMissing") ? last : null };
@@ -162,14 +165,11 @@ function conditionOn(field: Field, filter: Filter): Within | undefined {
   );
 }
 
-function tagOf({ type }: Field): string | null {
-  return type === "string" || type === "number" || type === "boolean" ? TAGS[type] : null;
-}
-
 /** Null if the part is of no use. A higher score means fewer entries to visit. */
 function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): (IndexPlan & { score: number }) | null {
   const { filter, order, isReverse, prefixes, hashFields } = terms;
-  const walk = restrictions(fields, terms);
+  // An older index cannot find values of other types. It still gives the order to a query that may not scan.
+  const walk = restrictions(fields, terms, index.listsStrays === true || !mayScan);
   const conditionCount = conjunctsOf(filter).length;
   if (walk.walked[0]!.intervals === null) return null;
   // An index that only gives the order would be walked as a whole to test the conditions.
@@ -187,20 +187,32 @@ function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): 
   const isSingle = index.isUnique && pointCount === fields.length;
   const score = (isSingle ? 100 : 0) + 4 * (usedCount + pointCount) + (isInOrder ? 2 : 0) - fields.length / 100;
   const plan = { number: index.number, head, ranges, walked, sorted, isReverse, filter, isExact, prefixes, hashFields };
-  return { plan, index, score };
+  return { plan: index.listsStrays && walk.strayField >= 0 ? withStrays(plan, walk.strayField) : plan, index, score };
+}
+
+/** The plan sorts by the values of all types in a field. Its ranges find only those of the field's own type. */
+function withStrays(plan: Plan, at: number): Plan {
+  const { field } = plan.walked[at]!;
+  const untyped: OrderField = { field: { ...field, type: "any" }, intervals: null, absent: null };
+  const sorted = plan.walked.with(at, { ...untyped, exceptTag: tagOf(field)! });
+  const range = rangeOfPrefix(plan.head + strayMark(at));
+  return { ...plan, walked: plan.walked.with(at, untyped), strays: { range, sorted } };
 }
 
 /** Restricts the leading fields to points, and at most one more to ranges. */
-function restrictions(fields: readonly Field[], { filter, order }: Terms): Restrictions {
-  const walk: Restrictions = { walked: [], usedCount: 0, pointCount: 0, isInOrder: order === null };
+function restrictions(fields: readonly Field[], { filter, order }: Terms, mayStray: boolean): Restrictions {
+  const walk: Restrictions = { walked: [], usedCount: 0, pointCount: 0, isInOrder: order === null, strayField: -1 };
   let rangeCount = 1;
   for (const [at, field] of fields.entries()) {
     const isOpen = at === walk.pointCount && isOrdered(field);
     const found = isOpen ? conditionOn(field, filter)?.intervals : undefined;
     const used = found !== undefined && rangeCount * found.length <= RANGES_MAX ? found : null;
-    const isOrder = order?.absent === null && order.field.type === field.type && isSameField(order.field, field);
+    const isOrder = order?.absent === null && order.intervals === used && isSameField(order.field, field);
+    const hasAllValues = used !== null || order?.field.type === field.type;
+    const isComplete = hasAllValues || (mayStray && order?.field.type === "any");
     // The walk is in the order of this field if all fields before it have one value.
-    const givesOrder = isOpen && isOrder && rangeCount <= 1;
+    const givesOrder = isOpen && isOrder && isComplete && rangeCount <= 1;
+    if (givesOrder && !hasAllValues) walk.strayField = at;
     const intervals = used ?? (givesOrder ? [intervalOf(tagOf(field)!)] : null);
     walk.walked.push({ field, intervals, absent: intervals === null ? MISSING : null });
     walk.isInOrder ||= givesOrder;

@@ -3,10 +3,10 @@
  * keeps no more hits than the page has. Any thread.
  */
 import { byteString } from "../core/bytes/bytes.ts";
-import { HEAD_BYTES, WIDE } from "./entry-format.ts";
-import { comesBefore } from "./filter.ts";
+import { WIDE } from "./entry-format.ts";
+import { comesBefore, type OrderField } from "./filter.ts";
 import { type Hit, type Plan, type QueryAnswer, type QueryStep, sortHits } from "./query-step.ts";
-import { rangeOfPrefix } from "./rows.ts";
+import { type Range, rangeOfPrefix } from "./rows.ts";
 
 /** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */
 export const PAGE_BYTES_MAX = 4 * 1024 * 1024;
@@ -61,13 +61,19 @@ export function* runQuery(
   return { hits: roundCount > 1 ? distinct(hits) : hits, hasMore: before !== null, matchCount };
 }
 
-function nextSources({ shard, plan }: Source, { reached, hasWide }: QueryAnswer, before: string | null): Source[] {
+function nextSources(
+  { shard, plan }: Source,
+  { reached, hasWide, hasStrays }: QueryAnswer,
+  before: string | null,
+): Source[] {
   const isPast = (from: string): boolean =>
     plan.sorted === null && before !== null && !comesBefore(from.slice(plan.head.length), before, plan.isReverse);
-  const next = reached === null || isPast(reached) ? [] : [{ shard, plan, from: reached }];
-  if (!hasWide || plan.ranges[0]?.low[HEAD_BYTES] === WIDE) return next;
-  const ranges = [rangeOfPrefix(plan.head + WIDE)];
-  return [...next, { shard, plan: { ...plan, ranges, walked: [], sorted: plan.sorted ?? plan.walked }, from: null }];
+  const next: Source[] = reached === null || isPast(reached) ? [] : [{ shard, plan, from: reached }];
+  const aside = (range: Range, sorted: readonly OrderField[]): void =>
+    void next.push({ shard, plan: { ...plan, ranges: [range], walked: [], sorted, strays: undefined }, from: null });
+  if (hasWide && plan.walked.length > 0) aside(rangeOfPrefix(plan.head + WIDE), plan.sorted ?? plan.walked);
+  if (hasStrays && plan.strays) aside(plan.strays.range, plan.strays.sorted);
+  return next;
 }
 
 function merged(lists: readonly (readonly Hit[])[], isReverse: boolean): readonly Hit[] {

@@ -33,6 +33,8 @@ export interface Plan {
   readonly prefixes: readonly string[];
   /** Present if the documents are hashes. */
   readonly hashFields?: HitFields | undefined;
+  /** The entries of the documents that sort by a value of another type than the part has, and their order. */
+  readonly strays?: { readonly range: Range; readonly sorted: readonly OrderField[] } | undefined;
 }
 
 export interface QueryStep {
@@ -63,6 +65,8 @@ export interface QueryAnswer {
   readonly reached: string | null;
   /** The part has wide documents, which need a walk of their own. Only a first step tells. */
   readonly hasWide: boolean;
+  /** The same for the strays of the plan. */
+  readonly hasStrays?: boolean;
 }
 
 /** An entry whose key the query may return. */
@@ -73,7 +77,7 @@ interface Candidate extends Pick<Version, "stampHigh" | "stampLow"> {
 }
 
 export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
-  const { head, ranges, isReverse, sorted } = step.plan;
+  const { head, ranges, isReverse, sorted, strays } = step.plan;
   const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
   const found = new StepHits(rows, step);
   const reached =
@@ -81,8 +85,9 @@ export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
       ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found)
       : walkEntries(rows, { space: "entries", ranges, isReverse, from }, step, found);
   const hasWide = head !== "" && step.from === null && rows.get("entries", bytesOfString(head + HAS_WIDE), 0) !== null;
+  const hasStrays = !!strays && step.from === null && !rows.walk("entries", strays.range, false, () => false);
   const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
-  return { hits, matchCount: found.matchCount, reached, hasWide };
+  return { hits, matchCount: found.matchCount, reached, hasWide, hasStrays };
 }
 
 /** The hits of a step. When there are enough, it uses up the step's budget. */

@@ -101,3 +101,11 @@ test.each([
 ])("the definition %j is refused", (given, message) => {
   expect(() => parseDefinition("by", given)).toThrow(message);
 });
+
+test("a field with very many values gives the same ones as a short one", () => {
+  const items = '{"a": [1, [2], "x, y"]}, [{"a": true}], {"b": 1}, 3';
+  const field = { path: ["list", "a"], type: "any", separator: "," };
+  const read = (padding) => [...documentOf(utf8(`{"list": [ ${"0,".repeat(padding)}${items} ]}`)).valuesOf(field)];
+  expect(read(0)).toHaveLength(5);
+  expect(read(100_000)).toEqual(read(0));
+});

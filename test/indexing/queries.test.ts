@@ -18,7 +18,9 @@ const INDEXES = [
   { fields: { n: "number" } },
   { fields: { b: "boolean", s: "string", n: "number" } },
   { fields: { s: "string", n: "number", b: "boolean" }, separate: true },
-].map((given, at) => ({ ...parseDefinition(`index${at}`, given), number: at + 1 }));
+  { fields: { n: "string" }, prefix: "k1" },
+  { fields: { b: "number" }, prefix: "other" },
+].map((given, at) => ({ ...parseDefinition(`index${at}`, given), number: at + 1, listsStrays: true }));
 const OPERANDS = {
   s: fc.constantFrom("", "a", "ab", "b", "é", `${LONG}a`, `${LONG}b`),
   n: fc.constantFrom(-2, -0.5, 0, 1, 1.5, 10),
@@ -89,6 +91,7 @@ function fieldValue(name: string) {
     { weight: 12, arbitrary: OPERANDS[name] },
     { weight: 3, arbitrary: fc.array(OPERANDS[name], { minLength: 1, maxLength: 3 }) },
     { weight: 2, arbitrary: fc.constantFrom(undefined, null, name === "s" ? 1 : "1") },
+    { weight: 1, arbitrary: fc.constant([true, 1, "1"]) },
     ...wide,
   );
 }
@@ -140,14 +143,13 @@ function run(shards, plan, terms, visitsMax) {
 /** The value by which a document is sorted: NaN if it has none. */
 function rank({ where, orderBy, reverse }, value): number {
   const condition = where[orderBy] === null || where[orderBy]?.ne !== undefined ? undefined : where[orderBy];
-  const type = orderBy === "n" ? "number" : "boolean";
-  const own = listOf(value, orderBy).filter(
-    (one) => typeof one === type && (condition === undefined || meets(one, condition)),
-  );
+  const own = listOf(value, orderBy)
+    .filter((one) => condition === undefined || meets(one, condition))
+    .map((one) => Number(one) + { boolean: -1000, number: 0, string: 1000 }[typeof one]);
   return own.length === 0 ? Number.NaN : (reverse ? Math.max : Math.min)(...own);
 }
 
-test("all plans agree with a filter over all documents, also beside stale entries", () => {
+test("no unnamed index changes a result: all plans agree with a filter over all documents, also beside stale entries", () => {
   const writes = fc.array(fc.tuple(fc.nat(24), document), { maxLength: 40, size: "max" });
   const sizes = fc.record({ limit: fc.constantFrom(1, 3, 100), visitsMax: fc.constantFrom(1, 9, 1000) });
   let planCount = 0;
@@ -186,6 +188,23 @@ test("all plans agree with a filter over all documents, also beside stale entrie
   expect(planCount).toBeGreaterThan(100);
 });
 
+test("an index without strays gives the order only to a query that may not scan", () => {
+  const older = [{ ...INDEXES[1], listsStrays: undefined }];
+  expect(planQuery(older, { orderBy: "n" }, [""]).plans[0].plan.sorted).toBeNull();
+  expect(planQuery(older, { orderBy: "n", scan: true }, [""]).plans.map(({ index }) => index)).toEqual([null]);
+});
+
+test("a value with 500,001 elements is tested like any other", () => {
+  const rows = new MemoryRows();
+  rows.put("long", { n: [...Array(500_000).fill(0), 2] });
+  rows.put("short", { n: 1 });
+  const keysOf = (n) =>
+    run([rows], planQuery(INDEXES, { where: { n } }, [""]).plans[0].plan, { after: null, limit: 9 }, 100).hits.map(
+      ({ key }) => byteString(key),
+    );
+  expect([keysOf(1), keysOf(2)]).toEqual([["short"], ["long"]]);
+});
+
 test("the best plan has the most equalities, and then the order", () => {
   const best = (options) => planQuery(INDEXES.slice(0, 3), options, [""]).plans[0];
   expect(best({ where: { s: "a", n: { gt: 1 } }, orderBy: "n" })).toMatchObject({
@@ -208,7 +227,7 @@ test("a check finds missing and stale entries", () => {
   rows.put("other", { n: "1" });
   const pass = (pass) => auditStep(rows, INDEXES[1], { pass, from: null, visitsMax: 100 });
   expect(pass("values")).toMatchObject({ faultyKey: "changed", counts: { keys: 3, notIndexed: 1, missing: 1 } });
-  expect(pass("entries")).toMatchObject({ faultyKey: "changed", counts: { entries: 2, stale: 1 } });
+  expect(pass("entries")).toMatchObject({ faultyKey: "changed", counts: { entries: 3, stale: 1 } });
 });
 
 test("any options are planned or refused with an error of ours", () => {

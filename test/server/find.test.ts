@@ -145,9 +145,9 @@ test("the event loop runs during a long query, and a query cannot test one value
   const counted = bucket.find({ where: { n: { gte: 0 } }, scan: true }).count();
   setImmediate(() => (hasRun = true));
   expect([await counted, hasRun]).toEqual([12_000, true]);
-  await bucket.put("wide", { n: Array.from({ length: 20_000 }, (_, n) => n) });
-  const where = { $and: Array.from({ length: 30 }, (_, n) => ({ n: { gte: n } })) };
-  await expect(bucket.find({ where, prefix: "wide", scan: true }).count()).rejects.toThrow("500000 elements");
+  await bucket.put("wide", { n: Array.from({ length: 50_000 }, (_, n) => n) });
+  const where = { $and: Array.from({ length: 201 }, (_, n) => ({ n: { gte: n } })) };
+  await expect(bucket.find({ where, prefix: "wide", scan: true }).count()).rejects.toThrow("10000000 elements");
 });
 
 test("a migration keeps the digits of long numbers, and new calls refuse what they would ignore", async () => {

@@ -75,6 +75,10 @@ export const Feature = {
   leaderScripts: 31,
   /** Hashes, lists, sets, sorted sets and streams: their commands, reads, results, events and tables. */
   collections: COLLECTIONS_FEATURE,
+  /** A new index lists the documents that have a value of another type in one of its fields. */
+  strays: 38,
+  /** The profile of a bucket tells the limits that its tenant has set from those of an operator. */
+  ownLimits: 39,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

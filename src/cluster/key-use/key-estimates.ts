@@ -14,9 +14,10 @@ import type { BucketRef } from "../api/request.ts";
 
 /** Only the oldest buckets up to this number have an estimate. */
 const BUCKETS_MAX = 500;
-/** A caller waits at most this long for a new estimate, and longer if there is no older one. */
+/** A caller waits at most this long for a new estimate, and longer for a shard in which no key is known yet. */
 const WAIT_MS = 200;
-const FIRST_WAIT_MS = 1_000;
+const FIRST_WAIT_MS = 5_000;
+const NO_LEADER_WAIT_MS = 1_000;
 /** An estimate is followed by a pause of so many times its duration. */
 const PAUSE_FACTOR = 20;
 const PAUSE_MS_MAX = 30_000;
@@ -27,6 +28,7 @@ interface Host {
   readonly clock: Clock;
   readonly features: Features;
   readonly shardCount: number;
+  hasLeader(shard: number): boolean;
   buckets(): readonly BucketRef[];
   submit(shard: number, work: Work, done: Done): void;
 }
@@ -59,7 +61,7 @@ export class KeyEstimates {
   refresh(done: () => void): void {
     if (this.#waiting !== null) return void this.#waiting.push(done);
     const { clock, features } = this.#host;
-    const due = [...this.#shards.keys()].filter((shard) => this.#shards[shard]!.nextMs <= clock.monotonicMs());
+    const due = [...this.#shards.keys()].filter((shard) => this.#isDue(shard));
     if (due.length === 0 || !features.isAgreed(Feature.keyCounts)) return done();
     const waiting = [done];
     this.#waiting = waiting;
@@ -68,12 +70,26 @@ export class KeyEstimates {
       timer.cancel();
       for (const waiter of waiting.splice(0)) waiter();
     };
-    const isFirst = this.#shards.every(({ nextMs }) => nextMs === -Infinity);
-    const timer = clock.after(isFirst ? FIRST_WAIT_MS : WAIT_MS, end);
+    const timer = clock.after(Math.max(...due.map((shard) => this.#waitMs(shard))), end);
     const buckets = this.#host.buckets().filter(({ settings }) => settings.consistency !== "quorum");
     const oldest = buckets.sort((a, b) => a.seed - b.seed).slice(0, BUCKETS_MAX);
     let left = due.length;
     for (const shard of due) this.#ask(shard, oldest, () => --left === 0 && end());
+  }
+
+  /** An old estimate of no keys would report a filled database as empty, so it gets no pause. */
+  #isDue(shard: number): boolean {
+    const { nextMs } = this.#shards[shard]!;
+    return nextMs <= this.#host.clock.monotonicMs() || (nextMs !== Infinity && this.#knowsNoKey(shard));
+  }
+
+  #waitMs(shard: number): number {
+    if (this.#host.hasLeader(shard)) return this.#knowsNoKey(shard) ? FIRST_WAIT_MS : WAIT_MS;
+    return this.#shards[shard]!.nextMs === -Infinity ? NO_LEADER_WAIT_MS : WAIT_MS;
+  }
+
+  #knowsNoKey(shard: number): boolean {
+    return this.#shards[shard]!.counts.values().every(({ keys }) => keys === 0);
   }
 
   #ask(shard: number, all: readonly BucketRef[], done: () => void): void {

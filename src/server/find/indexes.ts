@@ -1,4 +1,5 @@
 /** The administration of indexes, for all ports. Main thread only. */
+import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { IndexChange } from "../../cluster/indexes/node-indexes.ts";
 import { kindName } from "../../core/bucket-settings.ts";
@@ -57,6 +58,7 @@ export function createIndex(
 ): void {
   performing(asker, act(asker, "index|create", name), done, function* (bucket) {
     const definition = parseDefinition(name, given);
+    const listsStrays = definition.on === "json" && asker.actor.coordinator.status.features.isAgreed(Feature.strays);
     const failed = (yield* statuses(asker, bucket)).find(
       (one) => one.status.name === name && one.status.state === "failed",
     );
@@ -71,8 +73,12 @@ export function createIndex(
         );
       const same = indexes.find((index) => index.name === name);
       if (same === undefined || same.number === failed?.number)
-        return [...indexes.filter((index) => index !== same), { ...definition, number }];
-      if (!mustBeNew && JSON.stringify({ ...same, number: 0 }) === JSON.stringify(definition)) return indexes;
+        return [
+          ...indexes.filter((index) => index !== same),
+          { ...definition, number, ...(listsStrays && { listsStrays }) },
+        ];
+      if (!mustBeNew && JSON.stringify({ ...same, number: 0, listsStrays: undefined }) === JSON.stringify(definition))
+        return indexes;
       throw new EnvelopeError(
         "CONFLICT",
         `the index ${quoted(name)} exists already${mustBeNew ? "" : " with another definition; drop it first"}`,

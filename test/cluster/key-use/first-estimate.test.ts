@@ -1,0 +1,34 @@
+/** A slow shard delays the first estimate of its keys, and does not make the database look empty. */
+import { expect, test } from "bun:test";
+import { KeyEstimates } from "../../../src/cluster/key-use/key-estimates.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { KEY_COUNTS } from "../../../src/record/key-count.ts";
+
+test("callers wait for a shard that takes two seconds, until it has reported a key", () => {
+  const bucket = { id: 1, seed: 1, shard: null, settings: {} };
+  const timers = [];
+  let nowMs = 0;
+  let keys = 0;
+  const after = (ms, run) => {
+    timers.push({ atMs: nowMs + ms, run });
+    return { cancel: () => undefined };
+  };
+  const estimates = new KeyEstimates({
+    clock: { monotonicMs: () => nowMs, after },
+    features: { isAgreed: () => true },
+    shardCount: 1,
+    hasLeader: () => true,
+    buckets: () => [bucket],
+    submit: (_shard, _work, done) =>
+      after(2000, () => done({ kind: "bytes", bytes: encodeWhole(KEY_COUNTS, [{ keys, expiring: 0, ttlMs: 0 }]) })),
+  });
+  const seen = [];
+  for (keys of [0, 5, 9]) {
+    estimates.refresh(() => seen.push(estimates.of(bucket)?.keys));
+    for (const { atMs, run } of timers.splice(0).sort((a, b) => a.atMs - b.atMs)) {
+      nowMs = atMs;
+      run();
+    }
+  }
+  expect(seen).toEqual([0, 5, 5]);
+});
