@@ -4,6 +4,7 @@ import {
   type BucketSetting,
   type BucketSettings,
   CHANGEABLE_SETTINGS,
+  DEFAULT_BATCH,
   type GivenSettings,
   isLimit,
   isSet,
@@ -33,7 +34,8 @@ import type {
 import { BucketExistsError, InvalidArgumentError, ProtocolError } from "./errors.ts";
 import { fetchTrust } from "./integrity/proof-calls.ts";
 import { ask, KeyCalls } from "./key-calls.ts";
-import { checkOptions } from "./known-options.ts";
+import { DEFAULT_REPLICAS } from "../core/levels.ts";
+import { checkOptions, warnOnce } from "./known-options.ts";
 import { HeldSnapshot } from "./past/held-snapshot.ts";
 import { Transactions } from "./transaction/transactions.ts";
 import { Values } from "./values.ts";
@@ -119,13 +121,26 @@ class ChannelBuckets implements Buckets {
       });
     } catch (cause) {
       if (given.ifAbsent !== true || !(cause instanceof BucketExistsError)) throw cause;
-      if ((settings.integrity ?? "none") === "none") return;
-      // Otherwise a program would write its audit trail into a bucket in which anybody can change it.
-      const buckets = await this.#list(given);
-      const integrity = buckets.find((one) => one.name === name)?.integrity ?? "none";
-      if (integrity !== settings.integrity)
-        throw new BucketExistsError(`the bucket ${name} exists with integrity ${integrity}, not ${settings.integrity}`);
+      await this.#compare(name, settings, given);
     }
+  }
+
+  /** Tells the program if the existing bucket is not the one that it has asked for. */
+  async #compare(name: string, wanted: Partial<BucketSettings>, options: CallOptions): Promise<void> {
+    const needsIntegrity = (wanted.integrity ?? "none") !== "none";
+    const buckets = await this.#list(options).catch((cause: unknown) => {
+      if (needsIntegrity) throw cause;
+      warnOnce(`unread ${name}`, `EnvelopeDB could not read the settings of the existing bucket ${name}: ${cause}`);
+      return [];
+    });
+    const found = buckets.find((one) => one.name === name);
+    const integrity = found?.integrity ?? "none";
+    // Otherwise a program would write its audit trail into a bucket in which anybody can change it.
+    if (needsIntegrity && integrity !== wanted.integrity)
+      throw new BucketExistsError(`the bucket ${name} exists with integrity ${integrity}, not ${wanted.integrity}`);
+    const differences = found === undefined ? "" : differencesOf(found, wanted).join("; ");
+    const text = `EnvelopeDB keeps the existing bucket ${name}, which has ${differences}`;
+    if (differences !== "") warnOnce(text, text);
   }
 
   async alter(name: string, given: AlterOptions): Promise<void> {
@@ -170,6 +185,21 @@ class ChannelBuckets implements Buckets {
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
     return buckets[0]?.keyCount ?? 0;
   }
+}
+
+/** A ledger or a quorum bucket also differs from a bucket for which no kind is named. */
+function differencesOf(found: BucketInfo, wanted: Partial<BucketSettings>): string[] {
+  const defaults: Partial<BucketSettings> = { replicas: DEFAULT_REPLICAS, batch: DEFAULT_BATCH };
+  const asked = { consistency: "raft", ...(found.integrity === "ledger" && { integrity: "none" }), ...wanted };
+  return BUCKET_SETTINGS.flatMap(({ field, name, type }) => {
+    const value = asked[field];
+    if (value === undefined) return [];
+    const unset = defaults[field] ?? type.unset;
+    const present = found[field] ?? type.show(unset);
+    const expected = type.show(value === type.unset ? unset : value);
+    const shown = (one: number | string): string => (one === 0 ? type.unsetText : type.display(one));
+    return present === expected ? [] : `${name} ${shown(present)}, not ${shown(expected)}`;
+  });
 }
 
 /** The settings among the options of a call. Each may also have the name under which `list` reports it. */

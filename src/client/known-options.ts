@@ -167,7 +167,7 @@ function warnOfUnknown(of: keyof typeof OPTIONS, name: string): void {
   warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
 }
 
-function warnOnce(subject: string, text: string): void {
+export function warnOnce(subject: string, text: string): void {
   if (warned.has(subject) || warned.size >= WARNINGS_MAX) return;
   warned.add(subject);
   // `process.emitWarning` does not exist in browser-like runtimes.

@@ -179,7 +179,8 @@ function callReply(reply: Reply): OperationReply {
   if (reply === null) return ABSENT;
   if (typeof reply !== "object") return { type: "integer", value: BigInt(reply) };
   if (!isFormed(reply)) return { type: "list", items: reply.map(callReply) };
-  if (reply.form === "status" || reply.form === "double") return callReply(reply.items[0]!);
+  if (reply.form === "status") return DONE.sync;
+  if (reply.form === "double") return callReply(reply.items[0]!);
   return reply.form === "nullArray" ? ABSENT : callReply(reply.items);
 }
 
