@@ -3,6 +3,7 @@
  * forwards it to the leader. Each request is resolved exactly once: during the call (a read from memory) or later. Main
  * thread only.
  */
+import type { KeyRight } from "./api/operation.ts";
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../core/bucket-settings.ts";
 import type { Level } from "../core/levels.ts";
@@ -194,7 +195,8 @@ export interface Status {
 
 /** The order, sessions and back-pressure of client connections. */
 export interface Clients {
-  newOrdering(): Ordering;
+  /** An error describes a stored value only if `mayRead` permits its key. */
+  newOrdering(mayRead?: KeyRight): Ordering;
   /**
    * Sets how this connection's reads of single keys are answered; linearizable at first. `staleMs` is the age that a
    * value may have in the mode `stale`.

@@ -5,7 +5,7 @@ import { ownedSession } from "../core/sessions.ts";
 import { CommandType, rangeOf } from "../record/command-format.ts";
 import { type Done, errorAmong, integerResult, OK } from "../record/result.ts";
 import { encodeSessionTtl } from "../record/system/session-format.ts";
-import { ConnectionOrdering } from "./api/operation.ts";
+import { ConnectionOrdering, type KeyRight } from "./api/operation.ts";
 import type { QuorumTerms, ReadMode, Waiter } from "./api/request.ts";
 import { NO_BYTES, Write } from "./api/write.ts";
 import type { Clients } from "./coordinator.ts";
@@ -26,9 +26,9 @@ export class NodeClients implements Clients {
     this.#dispatcher = dispatcher;
   }
 
-  newOrdering(): ConnectionOrdering {
+  newOrdering(mayRead?: KeyRight): ConnectionOrdering {
     this.#lastOrdering = (this.#lastOrdering % 0xffff_ffff) + 1;
-    return new ConnectionOrdering(this.#node.lanes.length, this.#lastOrdering);
+    return new ConnectionOrdering(this.#node.lanes.length, this.#lastOrdering, mayRead);
   }
 
   setReadMode(ordering: ConnectionOrdering, mode: ReadMode, staleMs: number): void {

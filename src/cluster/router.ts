@@ -14,7 +14,13 @@ import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record
 import { onlyCall } from "../record/collections/call-format.ts";
 import { NO_ENTRIES, type Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
-import { encodePuts, encodeTransaction, type Transaction, type Words } from "../record/transaction-format.ts";
+import {
+  encodePuts,
+  encodeTransaction,
+  type Transaction,
+  type TransactionOperation,
+  type Words,
+} from "../record/transaction-format.ts";
 import { Commits, type KeyOrigin } from "./commit/commits.ts";
 import {
   type BucketWork,
@@ -49,6 +55,7 @@ import {
 } from "./routing/transaction-command.ts";
 import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
 import { LONG_BYTES_MIN } from "./writes/copy-weight.ts";
+import { shownToWriter, valueOrigin } from "./writes/schema-gate.ts";
 
 const WORD = { ...NO_BYTES };
 
@@ -82,9 +89,14 @@ export class Router implements Keys {
       return ownWaiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
     if (ordering.writeLevel === "all" && bucket.id !== 0 && bucket.settings.consistency === "raft")
       return ownWaiter.resolve(tag, ALL_NEEDS_QUORUM_BUCKET);
+    const isComputed = write.type !== CommandType.put && write.type !== CommandType.transaction;
+    if (
+      isComputed &&
+      isCheckedLate(bucket, write.type, write.value) &&
+      this.#node.features.isAgreed(Feature.twoPhaseCommit)
+    )
+      return this.#writeLocked(ordering, bucket, write, ownWaiter, tag);
     if (bucket.schema !== null) {
-      if (write.type !== CommandType.transaction && isCheckedLate(bucket, write.type))
-        return this.#writeLocked(ordering, bucket, write, ownWaiter, tag);
       const refusal = this.dispatcher.schemaRefusal(bucket, write);
       if (refusal !== null) return ownWaiter.resolve(tag, refusal);
     }
@@ -182,11 +194,18 @@ export class Router implements Keys {
     const ownedKeys = transactionKeys(owned);
     const terms = termsOf(ordering);
     const start = (done: () => void): void => withTerms(ordering, terms, () => begin(done));
+    const isKnown = (one: TransactionOperation): boolean =>
+      one.kind === "read" ||
+      valueOrigin(one.type) !== "computed" ||
+      ordering.mayRead(one.bucket ?? bucket.name, one.key);
     const begin = (done: () => void): void => {
       if (!isFree && this.#transactAtOnce(origin, owned, ownedKeys, options)) return done();
       this.keyUse.countTransaction(bucket.name, owned);
       this.commits.run(ordering, transactionJob(bucket.name, owned, options), (result) => {
-        waiter.resolve(tag, result);
+        waiter.resolve(
+          tag,
+          shownToWriter(result, () => owned.operations.every(isKnown)),
+        );
         done();
       });
     };
@@ -220,8 +239,8 @@ export class Router implements Keys {
   ): boolean {
     const { ordering, bucket, waiter, tag } = origin;
     const { tokens, time, features } = this.#node;
-    if (!isEncodable(bucket.name, transaction) || hasLateChecks(bucket, transaction)) return false;
     const hasLocks = features.isAgreed(Feature.twoPhaseCommit);
+    if (!isEncodable(bucket.name, transaction) || (hasLocks && hasLateChecks(bucket, transaction))) return false;
     if (hasLocks && isUnlogged(transaction, options)) return this.#readAtOnce(origin, transaction);
     // The shards of an unknown bucket are unknown too. Without locks, `splitRefusal` checks the keys later.
     if (bucket.id === 0 ? hasLocks && keys.length > 1 : !areTogether(tokens, bucket, keys)) return false;

@@ -86,7 +86,10 @@ export class ConnectionOrdering implements Ordering {
   /** A u32 that is unique among this node's connections; 0 stands for none. */
   readonly id: number;
 
-  constructor(shardCount: number, id: number) {
+  readonly mayRead: KeyRight;
+
+  constructor(shardCount: number, id: number, mayRead: KeyRight = () => false) {
+    this.mayRead = mayRead;
     this.id = id;
     this.#shardCount = shardCount;
   }
@@ -126,6 +129,9 @@ export class ConnectionOrdering implements Ordering {
     return this.#followerReads.length > 0 && this.#followerReads[shard]! > 0;
   }
 }
+
+/** Whether a user has a right on a key now. */
+export type KeyRight = (bucket: string, key: Uint8Array) => boolean;
 
 const NO_TERMS: QuorumTerms = { readLevel: null, writeLevel: null, fixedStamp: null };
 

@@ -19,13 +19,15 @@ import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
-import { isPatch, measurePatch } from "../../record/collections/patch-format.ts";
+import { decodePatch, isPatch, measurePatch } from "../../record/collections/patch-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
+import { eventCode } from "../../record/notice-format.ts";
 
 /** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
 /** Larger transactions are staged. */
 export const DECISION_BYTES_MAX = 256 * 1024;
+const NEW_CONSUMER = eventCode("xgroup-createconsumer");
 const GROWTH_MARGIN = 1 + 1 / 32;
 const GROWTH_MARGIN_BYTES = 16;
 
@@ -145,6 +147,8 @@ function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
       const valueBytes = isPatch(cause) ? measurePatch(rangeOf(value)).valueBytes : value.length;
       const byteCount = valueBytes + (before !== undefined && "valueBytes" in before ? -before.valueBytes : key.length);
       if (byteCount <= addedBytes) continue;
+      // A read of a group announces no growth, and its pending entries pass a quota (writes/group-reads.ts).
+      if (addedBytes === 0 && isPatch(cause) && !decodePatch(rangeOf(value)).events.includes(NEW_CONSUMER)) continue;
       outgrows = true;
       const ofBucket = growths.get(ref.name) ?? new Map<string, number>();
       growths.set(ref.name, ofBucket.set(byteString(key), Math.ceil(byteCount * GROWTH_MARGIN) + GROWTH_MARGIN_BYTES));

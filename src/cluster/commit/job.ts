@@ -190,7 +190,7 @@ function* usesOf(ownBucket: string, { conditions, operations }: Transaction): Ge
         key: keys[i]!,
         isExclusive: true,
         wanted: wantedBy(type, modifiers),
-        addedBytes,
+        addedBytes: i === 0 && toBucket !== bucket ? 0 : addedBytes,
         mark: null,
       };
   }

@@ -21,6 +21,8 @@ export interface TransactionTerms {
    * such keys.
    */
   mayLock(bucket: string, key: Uint8Array): boolean;
+  /** An error describes a value only if this permits its key. */
+  mayRead?(bucket: string, key: Uint8Array): boolean;
   /** Called at the timeout unless the transaction was committed or rolled back, even if it has failed before. */
   expired?(): void;
 }

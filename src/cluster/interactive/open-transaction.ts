@@ -5,16 +5,18 @@
  * true. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
+import { awaited } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Once } from "../../record/command-format.ts";
+import { shownToWriter } from "../writes/schema-gate.ts";
 import { type Done, errorResult, OK, okAt, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
-import type { Ordering } from "../api/request.ts";
+import { type Ordering, waiterOf } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
-import { askAll, type Host, KEY_COST_BYTES, raftBucket, throwIfError } from "./host.ts";
+import { type Host, KEY_COST_BYTES, raftBucket, throwIfError } from "./host.ts";
 import type { InteractiveTransaction, PageQuery, TransactionTerms } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
@@ -218,11 +220,12 @@ export class OpenTransaction implements InteractiveTransaction {
       throwIfError(this.#ending);
       this.#isCommitSent = true;
       const bucket = coordinator.buckets.ref(writes[0]!.bucket);
-      yield* askAll(1, (waiter) =>
+      const result = yield* awaited<Result>((done) =>
         coordinator
           .keysOf(bucket)
-          .transact(this.#ordering, bucket, transaction, waiter, 0, { once, isVersioned: false }),
+          .transact(this.#ordering, bucket, transaction, waiterOf(done), 0, { once, isVersioned: false }),
       );
+      throwIfError(shownToWriter(result, () => writes.every((one) => this.#terms.mayRead?.(one.bucket, one.key))));
     }
     this.#timer.cancel();
     this.#end(COMMITTED);

@@ -5,11 +5,12 @@
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { encodedKeys, transactionKeys } from "../../keys/command-keys.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { type Command, CommandType } from "../../record/command-format.ts";
+import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { BucketPlace, TokenTable } from "../../core/token-table.ts";
 import type { BucketRef } from "../api/request.ts";
+import { hasUnknownGrowth } from "../writes/write-growth.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
 import type { Write } from "../api/write.ts";
 import { LONG_BYTES_MIN } from "../writes/copy-weight.ts";
@@ -41,13 +42,18 @@ export function isEncodable(bucket: string, { conditions, operations, ranges = [
   );
 }
 
-/** Whether a schema has to judge a value that exists only once the command has run (writes/schema-gate.ts). */
-export function isCheckedLate({ schema }: BucketRef, type: number): boolean {
+/**
+ * Whether a schema (writes/schema-gate.ts) or a byte quota has to judge a value that exists only once the command has
+ * run. Such a command runs as a two-phase commit.
+ */
+export function isCheckedLate({ schema, settings }: BucketRef, type: number, value: ByteRange): boolean {
+  if (settings.quotaBytes > 0 && hasUnknownGrowth(type, value)) return true;
   return schema !== null && schema.text !== null && valueOrigin(type) === "computed";
 }
 
 export function hasLateChecks(bucket: BucketRef, { operations }: Transaction): boolean {
-  return bucket.schema !== null && operations.some((one) => one.kind === "write" && isCheckedLate(bucket, one.type));
+  if (bucket.schema === null && bucket.settings.quotaBytes === 0) return false;
+  return operations.some((one) => one.kind === "write" && isCheckedLate(bucket, one.type, rangeOf(one.value)));
 }
 
 /** Tells the admission what it would otherwise have to decode the transaction for. */

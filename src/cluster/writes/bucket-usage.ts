@@ -20,9 +20,10 @@ import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import type { Clock } from "../../env/clock.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import type { WriteRow } from "../../keys/command.ts";
-import type { Command } from "../../record/command-format.ts";
+import { type Command, CommandType } from "../../record/command-format.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
 import { type BucketQuota, type Waiter, waiterOf } from "../api/request.ts";
+import { ConsumerAllowance, groupReadsIn } from "./group-reads.ts";
 import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
 import type { ShardLimits } from "../members/log-limits.ts";
 import { type Growth, WriteGrowth } from "./write-growth.ts";
@@ -74,6 +75,8 @@ interface Usage {
   /** Writes wait for a count until then; null if none has waited since the last write was admitted. */
   patienceEndMs: number | null;
   readonly lengths: KeyLengths;
+  /** Null unless a group is read while the bucket is full. */
+  consumers: ConsumerAllowance | null;
 }
 
 export interface UsageLimits {
@@ -117,7 +120,8 @@ export class BucketUsage {
   /** Whether a write has to wait, because the size of its bucket or of its keys is still being read. */
   mustWait(command: Command): boolean {
     const quota = this.#quotas.quotaOf(command.bucket);
-    if (quota === null || !this.#growth.of(command).isAny) return false;
+    if (quota === null) return false;
+    if (!this.#growth.of(command).isAny) return groupReadsIn(command).length > 0 && this.awaitsCount(command.bucket);
     const usage = this.#usageOf(command.bucket);
     if (this.#isFull(usage, quota)) return usage.isCounted && this.awaitsCount(command.bucket);
     const hasCopies = this.#growth.copyCount > 0 && quota.bytes > 0;
@@ -149,7 +153,9 @@ export class BucketUsage {
     if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(writeRow(type)?.growth))
       return TOO_LARGE;
     const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
-    if (quota === null || !this.#growth.of(command).isAny) return null;
+    if (quota === null) return null;
+    if (type !== CommandType.put && quota.bytes > 0 && !this.#admitsGroupReads(command, quota)) return FULL;
+    if (!this.#growth.of(command).isAny) return null;
     const growth = this.#growth;
     const { lengths } = this.#usageOf(bucket);
     if (!lengths.sweep() && growth.copyCount === 0) return this.#admit(bucket, quota, { gross: growth, net: growth });
@@ -165,6 +171,19 @@ export class BucketUsage {
     const growth = { byteCount, keyCount: 1, largestBytes: byteCount };
     this.#usageOf(bucket).lengths.lengthen(key, byteCount);
     return this.#admit(bucket, quota, { gross: growth, net: growth });
+  }
+
+  #admitsGroupReads(command: Command, quota: BucketQuota): boolean {
+    for (const read of groupReadsIn(command)) {
+      const usage = this.#usageOf(command.bucket);
+      // Only a count finds the pending entries.
+      this.#count(command.bucket, usage);
+      usage.consumers = this.#isFull(usage, quota) ? (usage.consumers ?? new ConsumerAllowance()) : null;
+      if (usage.consumers?.admits(read, quota.bytes) === false) return false;
+      usage.since.byteCount += read.byteCount;
+      usage.underway.byteCount += read.byteCount;
+    }
+    return true;
   }
 
   #admit(bucket: number, quota: BucketQuota, { gross, net }: SizedGrowth): Result | null {
@@ -211,7 +230,7 @@ export class BucketUsage {
         this.#group.readLatest({ type: "get", bucket, key, metadataOnly: true }, waiterOf(done));
       usage = {
         ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
-        ...{ isCounted: false, isCounting: false, pauseUntilMs: 0, restUntilMs: 0 },
+        ...{ isCounted: false, isCounting: false, pauseUntilMs: 0, restUntilMs: 0, consumers: null },
         patienceEndMs: this.#clock.monotonicMs() + COUNT_WAIT_MS,
         lengths: new KeyLengths(read, this.#clock, () => this.#limits.valueBytesMax),
       };

@@ -34,6 +34,19 @@ const OLDER_SCHEMA = errorResult(
   "the node that was asked does not know the bucket's new schema yet; it is safe to retry",
 );
 
+const UNEXPLAINED = errorResult(
+  "SCHEMA_VIOLATION",
+  "the schema refuses a resulting value; only a user who may read its key learns why; nothing was done",
+);
+
+/**
+ * The path and the rule in a refusal tell what the value contains. `mayRead` says whether the user may read all keys
+ * whose new values may come from stored ones.
+ */
+export function shownToWriter(result: Result, mayRead: () => boolean): Result {
+  return result.kind === "error" && result.code === "SCHEMA_VIOLATION" && !mayRead() ? UNEXPLAINED : result;
+}
+
 /** Every shard has its own copy of a schema, and they share the compiled one. */
 const RECENT = new Map<string, Schema>();
 const COMPILED = new WeakMap<BucketSchema, Schema | EnvelopeError>();

@@ -4,9 +4,9 @@
  */
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
-import { type Command, CommandType } from "../../record/command-format.ts";
+import { type ByteRange, type Command, CommandType } from "../../record/command-format.ts";
 import { isCollectionWrite } from "../../keys/collections/writes.ts";
-import { collectionGrowth, storesResult } from "./collection-growth.ts";
+import { collectionGrowth, hasUnknownSize, storesResult } from "./collection-growth.ts";
 
 export interface Growth {
   /** `byteCount` counts the bytes of keys and values. */
@@ -14,6 +14,12 @@ export interface Growth {
   readonly keyCount: number;
   /** The most bytes that one key adds. */
   readonly largestBytes: number;
+}
+
+/** Whether a command may store far more than `WriteGrowth` can tell from its arguments. */
+export function hasUnknownGrowth(type: number, value: ByteRange): boolean {
+  // A stored 1e4000 is written out in full by the next increment.
+  return type === CommandType.incrementFloat || hasUnknownSize(type, value);
 }
 
 export class WriteGrowth implements Growth {

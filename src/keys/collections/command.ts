@@ -21,7 +21,7 @@ export interface CollectionCommand {
   readonly arity: number;
   readonly summary: string;
   /**
-   * Redis's flags, with `write` or `readonly`. Only a write with `denyoom` is refused above a quota. These four fields
+   * Redis's flags, with `write` or `readonly`. A write with `denyoom` is refused above a quota. These four fields
    * are explained in server/command/command-info.ts.
    */
   readonly flags: string;
@@ -36,6 +36,16 @@ export interface CollectionCommand {
   readonly keys?: readonly [first: number, last: number, step: number] | ((args: Args) => readonly number[]);
   /** The position of the only key that the command writes, if it just reads the others. It needs no other rights. */
   readonly target?: number | ((args: Args) => number);
+  /**
+   * What the command may add to its bucket, for quotas. `denyoom` implies "arguments", and a `target` "unknown".
+   *
+   *   arguments   about as much as it carries
+   *   scored      that, and a score for each member
+   *   unknown     it shows only when the command has run
+   */
+  readonly growth?: "arguments" | "scored" | "unknown";
+  /** The names of the group and the consumer, for a command that delivers the entries of a stream. */
+  readonly consumer?: (args: Args) => Args;
   /** Whether the reply shows contents of the key, for a write whose `keySpecs` do not say `access`. */
   readonly showsContents?: (args: Args) => boolean;
   /**

@@ -28,7 +28,7 @@ export const DUMP_COMMANDS: readonly CollectionCommand[] = [
     flags: "readonly @keyspace", docs: "generic 2.6.0 O(N)", tips: "nondeterministic_output", run: dump },
   { number: 181, syntax: "restore <key> <ttl> <payload> [REPLACE] [ABSTTL] [APPEND]", arity: -4,
     summary: "Creates a key from the result of DUMP", flags: "write denyoom @keyspace @dangerous",
-    docs: "generic 2.6.0 O(N)", keySpecs: "OW update", run: restore },
+    docs: "generic 2.6.0 O(N)", keySpecs: "OW update", growth: "unknown", run: restore },
 ];
 
 function dump(keys: Keyspace, [, key = ""]: Args): Reply {

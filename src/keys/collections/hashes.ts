@@ -38,7 +38,7 @@ export const HASH_COMMANDS: readonly CollectionCommand[] = [
   { number: 5, syntax: "hincrby <key> <field> <increment>", arity: 4, summary: "Adds an integer to a field",
     flags: WRITE, docs: "hash 2.0.0 O(1)", run: addInteger },
   { number: 6, syntax: "hincrbyfloat <key> <field> <increment>", arity: 4, summary: "Adds a decimal number to a field",
-    flags: WRITE, docs: "hash 2.6.0 O(1)", run: addFloat },
+    flags: WRITE, docs: "hash 2.6.0 O(1)", growth: "unknown", run: addFloat },
   { number: 7, syntax: "hget <key> <field>", arity: 3, summary: "The value of a field",
     flags: READ, docs: "hash 2.0.0 O(1)", run: fieldValue },
   { number: 8, syntax: "hmget <key> <field> [<field> ...]", arity: -3, summary: "The values of several fields",

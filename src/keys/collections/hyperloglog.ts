@@ -26,7 +26,8 @@ const ALPHA = 1 / (2 * Math.LN2);
 // biome-ignore format: a table
 export const HYPERLOGLOG_COMMANDS: readonly CollectionCommand[] = [
   { number: 170, syntax: "pfadd <key> [<element> ...]", arity: -2, summary: "Adds elements to a HyperLogLog",
-    flags: "write denyoom fast @hyperloglog", docs: "hyperloglog 2.8.9 O(1)", keySpecs: "RW insert", run: add },
+    flags: "write denyoom fast @hyperloglog", docs: "hyperloglog 2.8.9 O(1)", keySpecs: "RW insert", growth: "unknown",
+    run: add },
   { number: 171, syntax: "pfcount <key> [<key> ...]", arity: -2, summary: "Estimates the number of distinct elements",
     flags: "readonly @hyperloglog", docs: "hyperloglog 2.8.9 O(1)", keys: [1, -1, 1], run: count,
     keySpecs: "RW access (RW because it may change the internal representation of the key, and propagate to replicas)" },

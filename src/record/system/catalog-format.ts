@@ -36,6 +36,8 @@ export interface Profile extends Partial<BucketSettings> {
   readonly ifId?: number;
   /** Like `ifId`, for the revision of the entry. Builds without indexes would store it instead. */
   readonly ifRevision?: number;
+  /** For each limit that a tenant has set, the operator's limit that it has replaced; 0 if there was none. */
+  readonly operatorLimits?: Partial<BucketSettings>;
   /** In the order of their numbers. */
   readonly indexes?: readonly IndexDefinition[];
   /** Only the command changeSchema sets it. */

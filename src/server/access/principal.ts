@@ -11,7 +11,7 @@ import { byteString, utf8 } from "../../core/bytes/bytes.ts";
 import { globMatches } from "../../core/text/glob.ts";
 import { commonPrefixes, leastPrefixes } from "../../indexing/definition.ts";
 import { ALL_RIGHTS, type Grant, Right } from "../../record/system/access-format.ts";
-import type { ByteRange } from "../../record/command-format.ts";
+import { type ByteRange, rangeOf } from "../../record/command-format.ts";
 
 export class Principal {
   /** The user's name; empty before a login. */
@@ -47,6 +47,10 @@ export class Principal {
     let granted = this.#everywhere;
     for (const grant of this.#of(bucket)) if (reaches(grant.prefix, key)) granted |= grant.rights;
     return (granted & rights) === rights;
+  }
+
+  mayRead(bucket: string, key: Uint8Array): boolean {
+    return this.may(Right.read, bucket, rangeOf(key));
   }
 
   /** The prefixes of the keys that the user may read in a bucket, as byte strings. */

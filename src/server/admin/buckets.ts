@@ -1,6 +1,7 @@
 /**
  * The administration of buckets. RESP, the binary protocol, REST and gRPC all call these functions. Main thread only.
  */
+import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import {
   BUCKET_SETTINGS,
@@ -47,8 +48,10 @@ export function createBucket(actor: Actor, name: string, given: GivenSettings, d
           isLimit(row) && (isOperator(actor.principal) || present === 0 || (wanted !== 0 && Number(wanted) < present))
         );
       });
-      if (error !== null || Object.keys(limits).length === 0) done(error);
-      else buckets.alter(name, limits, waiterFor(done), 0);
+      if (error !== null || Object.keys(limits).length === 0) return done(error);
+      const isOwn = !isOperator(actor.principal) && actor.coordinator.status.features.isAgreed(Feature.ownLimits);
+      const operatorLimits = settingsWhere(buckets.ref(name).settings, ({ field }) => field in limits);
+      buckets.alter(name, isOwn ? { ...limits, operatorLimits } : limits, waiterFor(done), 0);
     };
     const others = settingsWhere(settings, (row) => !isLimit(row));
     buckets.create(name, others, waiterFor(created), 0);

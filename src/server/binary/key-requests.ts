@@ -93,7 +93,7 @@ export class KeyRequests implements Waiter {
     this.#sink = sink;
     this.#guard = guard;
     this.#bucket = coordinator.buckets.ref(FIRST_BUCKET);
-    this.ordering = coordinator.clients.newOrdering();
+    this.ordering = coordinator.clients.newOrdering((bucket, key) => guard.principal.mayRead(bucket, key));
   }
 
   get bucketName(): string {

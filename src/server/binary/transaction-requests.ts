@@ -102,6 +102,7 @@ export class TransactionRequests {
       timeoutMs,
       owner: this.#session.guard.sessionOwner,
       mayLock: (bucket, key) => this.#session.guard.mayLock(bucket, key),
+      mayRead: (bucket, key) => this.#session.guard.principal.mayRead(bucket, key),
       expired: () => this.#open.delete(number),
     };
     const transaction = this.#open.get(number)?.repeated(terms) ?? this.#session.coordinator.interactive.begin(terms);

@@ -72,7 +72,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       bucket: port.coordinator.buckets.ref(FIRST_BUCKET),
       read: LINEARIZABLE,
       levels: BUCKET_LEVELS,
-      ordering: port.coordinator.clients.newOrdering(),
+      ordering: port.coordinator.clients.newOrdering((bucket, key) => this.login.principal.mayRead(bucket, key)),
       version: 2,
       name: "",
       libraryName: "",

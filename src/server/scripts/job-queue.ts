@@ -11,6 +11,7 @@
  * so the wait for locks is short. Transactions over several shards ignore these locks, so a further conflict leads to
  * locked-batch.ts. A batch is repeated only if it certainly had no effect. Main thread only.
  */
+import { shownToWriter } from "../../cluster/writes/schema-gate.ts";
 import { type Ordering, type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
@@ -130,7 +131,11 @@ export class JobQueue extends ScriptLane {
     this.#heavyCount = batch.isHeavy && !this.owner.isSharing(bucket) ? this.#heavyCount + 1 : 0;
     if (refusal === null) return this.#heavyCount > 1 && this.way === "together" ? this.scatter(bucket) : undefined;
     if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
-    else if (!(yield* this.#repeats(refusal, jobs))) this.#fail(refusal, results.length);
+    else if (!(yield* this.#repeats(refusal, jobs))) {
+      const { principal } = jobs[0]!.caller.login;
+      const mayRead = () => view.workspace.writtenNames().every((one) => principal.mayRead(one.bucket, one.key));
+      this.#fail(shownToWriter(refusal, mayRead), results.length);
+    }
   }
 
   /** Whether the jobs run again after this error, as during a failover. Guests do so through their own nodes. */

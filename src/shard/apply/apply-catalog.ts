@@ -5,7 +5,7 @@
  * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
 import { decode, encode } from "@msgpack/msgpack";
-import { BUCKET_SETTINGS, isLimit, quorumConflictIn } from "../../core/bucket-settings.ts";
+import { BUCKET_SETTINGS, isLimit, quorumConflictIn, settingsWhere } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, readU32, text, utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -114,7 +114,7 @@ export function applyDropBucket(context: CommandContext): Result | null {
   const removed = setBucket(context, name, known.profile, null);
   if (removed !== OK) return removed;
   for (const version of versions) context.setSystem(schemaKey(known.seed, version), null);
-  const limits = Object.entries(isRecord(known.profile) ? known.profile : {}).filter(
+  const limits = Object.entries({ ...known.profile, ...known.profile?.operatorLimits }).filter(
     ([field, limit]) => QUOTA_FIELDS.includes(field) && limit !== 0,
   );
   if (keepsQuota && limits.length > 0)
@@ -151,7 +151,10 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   const { ifId = id, ifRevision = revision, ...changed } = changes.value;
   if (ifId !== id) return OTHER_ID;
   if (ifRevision !== revision) return OTHER_REVISION;
-  const profile = { ...(isRecord(known.profile) ? known.profile : {}), ...changed };
+  const profile: Record<string, unknown> = { ...(isRecord(known.profile) ? known.profile : {}), ...changed };
+  // Only an operator changes a limit later.
+  if (isRecord(profile["operatorLimits"]) && !("operatorLimits" in changed))
+    profile["operatorLimits"] = settingsWhere(profile["operatorLimits"], ({ field }) => !(field in changed));
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   const schemaBytes = "schema" in profile ? encode(profile["schema"]).length : 0;
   const bytesMax = PROFILE_BYTES_MAX + schemaBytes + ("indexes" in profile ? DEFINITIONS_BYTES_MAX : 0);

@@ -105,7 +105,34 @@ test("a quota passes to the next bucket of its name, unless an operator drops th
   await buckets.create("shop");
   expect(await limitsAfter(ann, "USE shop", "FLUSHDB")).toBe(given);
   expect(await limitsAfter(ann, "BUCKET DROP shop", "BUCKET CREATE shop KEYS 7")).toBe(given.replace("50", "7"));
+  expect(await limitsAfter(ann, "BUCKET DROP shop", "BUCKET CREATE shop")).toBe(given);
   expect(await limitsAfter(root, "BUCKET DROP shop", "BUCKET CREATE shop")).toBe("quota-bytes 0 quota-keys 0 rate 0");
+  await ann.ask("BUCKET DROP shop", "BUCKET CREATE shop QUOTA 900 KEYS 7");
+  await root.ask("BUCKET QUOTA shop 900");
+  expect(await limitsAfter(ann, "BUCKET DROP shop", "BUCKET CREATE shop")).toBe("quota-bytes 900 quota-keys 0 rate 0");
+});
+
+test("a schema's refusal describes a stored value only to a user who may read it", async () => {
+  const { root, user } = await house({ shards: 2 });
+  await root.ask("BUCKET CREATE shop", "USE shop", 'SET k {"secret":1}', 'SET old {"secret":9}');
+  await root.ask('BUCKET SCHEMA ADD shop {"additionalProperties":{"maximum":5}}');
+  const ways = [
+    ["SETRANGE k 10 9"],
+    ["MULTI", "SETRANGE k 10 9", "EXPIRE k 99", "EXEC"],
+    ["BEGIN", "SETRANGE k 10 9", "COMMIT"],
+    ["BEGIN", "EXPIRE old 99", "COMMIT"],
+    ["EVAL redis.call('setrange','k',10,9) 0"],
+    ["EVAL redis.call('expire','old',99) 0"],
+  ];
+  for (const rights of ["write", "read,write"]) {
+    const peer = await user(rights.replace(",", ""), `GRANT shop * ${rights} GRANT shop other* read`);
+    const call = (await peer.binary()).bucket("shop").call("setrange", "k", ["10", "9"]);
+    const errors = [await call.catch(({ message }) => message)];
+    for (const way of ways) errors.push(await peer.ask("USE shop", ...way));
+    for (const error of errors) expect(error).toContain("schema refuses");
+    expect(errors.filter((error) => error.includes("secret"))).toEqual(rights === "write" ? [] : errors);
+    expect(await peer.ask('SET k {"own":9}')).toContain("$.own");
+  }
 });
 
 test("the locks of a transaction end with the right to their keys", async () => {

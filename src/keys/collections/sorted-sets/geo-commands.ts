@@ -28,7 +28,7 @@ const AREA = "FROMMEMBER <member>|FROMLONLAT <longitude> <latitude> BYRADIUS <ra
 export const GEO_COMMANDS: readonly CollectionCommand[] = [
   { number: 150, syntax: "geoadd <key> [NX|XX] [CH] <longitude> <latitude> <member> ...", arity: -5,
     summary: "Adds places to a sorted set", flags: "write denyoom @geo", docs: "geo 3.2.0 O(log(N))",
-    keySpecs: "RW update", run: add },
+    keySpecs: "RW update", growth: "scored", run: add },
   { number: 151, syntax: "geopos <key> [<member> ...]", arity: -2,
     summary: "Returns the longitude and latitude of members", flags: "readonly @geo", docs: "geo 3.2.0 O(N)",
     run: (keys, args) => placesOf(keys, args[1]!, args.slice(2)).map(placeReply) },

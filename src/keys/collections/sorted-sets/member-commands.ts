@@ -15,7 +15,7 @@ export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
   { number: 70, syntax: "zadd <key> [NX|XX] [GT|LT] [CH] [INCR] <score> <member> ...", arity: -4,
     summary: "Adds members to a sorted set, or changes their scores", flags: "write denyoom fast @sortedset",
     docs: "sorted-set 1.2.0 O(log(N))", keySpecs: "RW update",
-    showsContents: (args) => optionsIn(args).includes("incr"), run: addScored },
+    showsContents: (args) => optionsIn(args).includes("incr"), growth: "scored", run: addScored },
   { number: 71, syntax: "zincrby <key> <increment> <member>", arity: 4, summary: "Adds to the score of a member",
     flags: "write denyoom fast @sortedset", docs: "sorted-set 1.2.0 O(log(N))",
     run: (keys, args) => addScored(keys, args, ["incr"]) },

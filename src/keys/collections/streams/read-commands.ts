@@ -19,7 +19,7 @@ export const STREAM_READ_COMMANDS: readonly CollectionCommand[] = [
   { number: 128, syntax: `xreadgroup GROUP <group> <consumer> ${OPTIONS} [NOACK] STREAMS <key> ... <id> ...`, arity: -7,
     summary: "Delivers entries to a consumer of a group, or waits for some",
     flags: "write blocking movablekeys @stream @blocking", docs: "stream 5.0.0 O(M)", keySpecs: "RO access",
-    keys: streamKeys, run: readStreams },
+    keys: streamKeys, consumer: readerIn, run: readStreams },
 ];
 
 export interface StreamRead {
@@ -70,6 +70,11 @@ function parseStreamRead(args: Args): StreamRead {
     throw refusal("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
   if (hasGroup && read.group === null) throw refusal("Missing GROUP option for XREADGROUP");
   return read;
+}
+
+function readerIn(args: Args): Args {
+  const read = streamReadIn(args);
+  return read === null ? [] : [read.group!, read.consumer];
 }
 
 function streamKeys(args: Args): readonly number[] {

@@ -59,7 +59,12 @@ function begin(client: ConnectedClient, request: RequestArguments): void {
 
 export function termsOf({ login }: ConnectedClient, timeoutMs: number): TransactionTerms {
   const mayLock = (bucket: string, key: Uint8Array) => login.principal.may(keyRights("lock"), bucket, rangeOf(key));
-  return { timeoutMs, owner: login.sessionOwner, mayLock };
+  return {
+    timeoutMs,
+    owner: login.sessionOwner,
+    mayLock,
+    mayRead: (bucket, key) => login.principal.mayRead(bucket, key),
+  };
 }
 
 function commit(client: ConnectedClient): void {
