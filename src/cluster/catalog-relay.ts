@@ -1,8 +1,8 @@
 /**
  * Brings changes of the catalog to a node that cannot reach the leader of shard 0, but reaches another member.
  *
- * Users, roles, token keys, revocations and cluster settings have versions, which every node's report names. A node that
- * stays behind a peer copies that peer's view. This needs no leader, and works over any number of nodes.
+ * Users, roles, token keys, revocations and cluster settings have versions, which every node's report names. A node
+ * that stays behind a peer copies that peer's view. This needs no leader, and works over any number of nodes.
  *
  * The list of buckets has no version, so a peer that reaches the leader reads it on this node's behalf. Quorum buckets
  * also travel in the ring (quorum/replica-links.ts). Main thread only.
