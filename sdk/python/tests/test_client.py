@@ -4,10 +4,13 @@ import asyncio
 import gc
 import os
 import signal
+import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 
@@ -45,6 +48,14 @@ def test_children_of_fork_and_their_busy_parent_count_exactly(db, bucket):
     for pid in children:
         os.waitpid(pid, 0)
     assert bucket.increment("n", 0) == 700
+
+
+@pytest.mark.parametrize("forker", ["Python", "C"])
+@pytest.mark.parametrize("client", ["blocking", "open loop", "ended loop"])
+def test_every_write_of_a_child_is_stored(node, bucket, client, forker):
+    program = Path(__file__).with_name("forking.py")
+    subprocess.run([sys.executable, program, node.address, bucket.name, client, forker], check=True, timeout=120)
+    assert len(list(bucket.scan())) == 55
 
 
 def test_a_client_that_is_dropped_ends_its_thread(node):

@@ -50,6 +50,11 @@ pub use tokio_rustls::rustls;
 pub use transaction::Transaction;
 pub use watch::{Change, Event, StartWatch, Watch};
 
+#[cfg(not(test))]
+use std::process::id as process_id;
+#[cfg(test)]
+use tests::process_id;
+
 /// Locks a mutex. No code of the caller runs under these locks, so a poisoned one still guards valid data.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)

@@ -258,6 +258,28 @@ async fn a_write_in_doubt_keeps_its_sequence_and_stays_unknown() {
     assert_eq!(node.onces(), [[0, 1], [0, 1], [0, 1], [0, 2], [0, 2], [0, 3], [1, 1]]);
 }
 
+thread_local! {
+    static PROCESS_ID: std::cell::Cell<u32> = const { std::cell::Cell::new(1) };
+}
+
+/// It replaces the id from the system, because a real fork needs unsafe code.
+pub fn process_id() -> u32 {
+    PROCESS_ID.get()
+}
+
+#[tokio::test]
+async fn a_child_of_fork_has_its_own_connection_and_session() {
+    let (node, db) = Node::with_client(|_, _| Act::Send(reply::INTEGER, body![7_u8])).await;
+    db.bucket("b").increment("n", 1).await.unwrap();
+    PROCESS_ID.set(2);
+    db.bucket("b").increment("n", 1).await.unwrap();
+    assert_eq!(node.onces(), [[0, 1], [1, 1]]);
+    assert_eq!(node.requests(request::HELLO).len(), 2);
+    PROCESS_ID.set(3);
+    db.close().await;
+    assert!(node.requests(request::CLOSE_SESSION).is_empty());
+}
+
 #[tokio::test]
 async fn a_lost_write_without_a_session_is_not_sent_again() {
     let node = Node::start(|_, _| Act::Cut).await;

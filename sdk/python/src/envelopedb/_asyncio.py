@@ -1,6 +1,8 @@
 """The runtime of the asyncio client. _threads.py has the same interface. Deadlines are times of `monotonic`."""
 
 import asyncio
+import os
+import socket
 import ssl
 from collections import deque
 from collections.abc import Callable, Coroutine
@@ -23,7 +25,7 @@ def spawn(work: Callable[..., Coroutine[Any, Any, None]], *arguments: Any) -> No
 
 
 def guard(client: object, close: Callable[[], None]) -> None:
-    """An event loop does not survive a fork, and it ends the connections when it ends."""
+    """The event loop ends the connections when it ends, and the next call notices a fork."""
 
 
 class _Queue(Generic[T]):
@@ -55,7 +57,7 @@ class _Queue(Generic[T]):
         return self._items.popleft() if self._items else None
 
     def _wake(self) -> None:
-        if self._waiter is not None and not self._waiter.done():
+        if self._waiter is not None and not self._waiter.done() and not self._waiter.get_loop().is_closed():
             self._waiter.set_result(None)
 
 
@@ -85,6 +87,7 @@ class Stream(asyncio.Protocol):
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
+        self._process = os.getpid()
         self._received: _Queue[bytes] = _Queue()
         self._queued: list[bytes] = []
 
@@ -111,7 +114,12 @@ class Stream(asyncio.Protocol):
                 return data
 
     def close(self) -> None:
-        self._transport.abort()
+        if self._process == os.getpid():
+            self._transport.abort()
+        elif (inherited := self._transport.get_extra_info("socket")) is not None and inherited.fileno() >= 0:
+            # A child of fork shares the loop's epoll, so `abort` would unregister the socket for the parent too.
+            with socket.socket() as unconnected:
+                os.dup2(unconnected.fileno(), inherited.fileno(), inheritable=False)
 
     interrupt = close
 
@@ -120,7 +128,7 @@ class Stream(asyncio.Protocol):
 
     def _flush(self) -> None:
         frames, self._queued = self._queued, []
-        if not self._transport.is_closing():
+        if not self._transport.is_closing() and self._process == os.getpid():
             self._transport.write(b"".join(frames))
 
 

@@ -27,21 +27,21 @@ def spawn(work: Callable[..., None], *arguments: Any) -> None:
 
 
 class _Forkable(Protocol):
-    def after_fork(self) -> None: ...
+    def notice_fork(self) -> None: ...
 
 
 _clients: weakref.WeakSet[_Forkable] = weakref.WeakSet()
 
 
 def guard(client: _Forkable, close: Callable[[], None]) -> None:
-    """Calls `after_fork` in a child process, and `close` when the program has dropped the client."""
+    """Calls `notice_fork` right after `os.fork`, and `close` when the program has dropped the client."""
     _clients.add(client)
     weakref.finalize(client, close)
 
 
 def _after_fork() -> None:
     for client in list(_clients):
-        client.after_fork()
+        client.notice_fork()
 
 
 if hasattr(os, "register_at_fork"):

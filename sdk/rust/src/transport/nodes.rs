@@ -1,6 +1,6 @@
 //! The nodes that a client knows, from its settings and from other nodes, with one connection to each.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 
 use super::routes::{Place, Topology, murmur3};
 use super::{Address, Connection, Dial, Route, pause_of};
-use crate::{Code, Error, Result, Retry, lock};
+use crate::{Code, Error, Result, Retry, lock, process_id};
 
 const NODES_MAX: usize = 1024;
 /// A caller without a connection looks this often for a node whose pause has ended.
@@ -42,6 +42,7 @@ struct State {
     nodes: Vec<Node>,
     topology: Topology,
     turn: usize,
+    process: u32,
     is_closed: bool,
 }
 
@@ -54,7 +55,21 @@ pub struct Nodes {
 impl Nodes {
     pub fn new(dial: Dial) -> Arc<Self> {
         let nodes = dial.seeds.iter().map(|address| Node::new(address.clone(), String::new())).collect();
-        Arc::new(Self { dial, state: Mutex::new(State { nodes, ..State::default() }), changed: Notify::new() })
+        Arc::new(Self {
+            dial,
+            state: Mutex::new(State { nodes, process: process_id(), ..State::default() }),
+            changed: Notify::new(),
+        })
+    }
+
+    /// A child of fork forgets its parent's connections. Aborting their tasks would unregister the shared sockets.
+    fn own_state(&self) -> MutexGuard<'_, State> {
+        let process = process_id();
+        let mut state = lock(&self.state);
+        if std::mem::replace(&mut state.process, process) != process {
+            state.nodes = state.nodes.drain(..).map(|node| Node::new(node.address, node.name)).collect();
+        }
+        state
     }
 
     pub fn is_quorum(&self, bucket: &str) -> bool {
@@ -63,7 +78,7 @@ impl Nodes {
 
     /// An open connection: to the node of the key if possible, otherwise to another, which forwards the request.
     pub fn pick(self: &Arc<Self>, route: Route, place: Option<Place>, avoided: &[Arc<str>]) -> Option<Arc<Connection>> {
-        let State { nodes, topology, turn, is_closed: false } = &mut *lock(&self.state) else { return None };
+        let State { nodes, topology, turn, is_closed: false, .. } = &mut *self.own_state() else { return None };
         let usable = |node: &mut Node| self.connection_to(node).filter(|open| !avoided.contains(&open.node));
         let is_quorum = topology.quorum_buckets.contains(route.bucket);
         if let Some(leader) = route.key.filter(|_| !is_quorum).and_then(|key| topology.leader_of(place, key))
@@ -120,7 +135,7 @@ impl Nodes {
     }
 
     pub fn close(&self) {
-        let mut state = lock(&self.state);
+        let mut state = self.own_state();
         state.is_closed = true;
         state.nodes.drain(..).filter_map(|node| node.task).for_each(|task| task.abort());
     }

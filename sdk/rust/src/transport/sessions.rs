@@ -1,13 +1,13 @@
 //! Sessions and sequences, with which the cluster executes a write once however often it is sent.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::lock;
 use crate::wire::Body;
+use crate::{lock, process_id};
 
 pub const TTL: Duration = Duration::from_secs(120);
 const SESSIONS_MAX: usize = 16;
@@ -15,6 +15,7 @@ const WINDOW: u64 = 128;
 
 struct Session {
     number: u64,
+    process: u32,
     opened_at: Instant,
     next_sequence: u64,
     /// One bit for each place of the window.
@@ -36,9 +37,17 @@ pub struct Sessions {
 }
 
 impl Sessions {
+    /// A child of fork that kept its parent's sessions would use the same sequences, and its writes would be dropped.
+    fn own(&self) -> MutexGuard<'_, Vec<Session>> {
+        let process = process_id();
+        let mut open = lock(&self.open);
+        open.retain(|session| session.process == process);
+        open
+    }
+
     /// Returns `None` if all windows are full. A sequence is used only after the one 128 below it has ended.
     pub fn grant(self: &Arc<Self>) -> Option<Grant> {
-        let (mut open, now) = (lock(&self.open), Instant::now());
+        let (mut open, now) = (self.own(), Instant::now());
         let session = open.iter_mut().find(|one| one.is_young(now) && one.busy & bit_of(one.next_sequence) == 0)?;
         let sequence = session.next_sequence;
         session.next_sequence += 1;
@@ -54,12 +63,12 @@ impl Sessions {
     }
 
     pub fn add(&self, number: u64, opened_at: Instant) {
-        lock(&self.open).push(Session { number, opened_at, next_sequence: 1, busy: 0 });
+        lock(&self.open).push(Session { number, process: process_id(), opened_at, next_sequence: 1, busy: 0 });
     }
 
     /// Drops all sessions, and returns those without an open write. The cluster must remember the others.
     pub fn take_idle(&self) -> Vec<u64> {
-        lock(&self.open).drain(..).filter(|session| session.busy == 0).map(|session| session.number).collect()
+        self.own().drain(..).filter(|session| session.busy == 0).map(|session| session.number).collect()
     }
 }
 

@@ -211,6 +211,7 @@ class Bucket(Keys[T]):
             stored = await self._prove(raw, deadline)
         else:
             # Two heads of a ledger could extend the last one and still contradict each other, so reads take turns.
+            caller.notice_fork()
             turn = caller.verifying.setdefault(self.name, runtime.Mutex())
             if not await turn.acquire(deadline):
                 raise too_late(False)

@@ -4,6 +4,8 @@ import contextlib
 import enum
 import itertools
 import math
+import os
+import threading
 from collections.abc import Callable, Iterable
 from time import monotonic
 from typing import Any
@@ -50,13 +52,24 @@ class Caller:
         self.nodes = Nodes(settings)
         self.trust, self.heads = trust, heads
         self.transaction_numbers = itertools.count(1)
+        self._process = os.getpid()
+        self._fork_locks: dict[int, threading.RLock] = {}
         self._reset()
         runtime.guard(self, self.nodes.close)
 
-    def after_fork(self) -> None:
-        """A child that kept the parent's sessions would use the same sequences, and its writes would be dropped."""
-        self._reset()
-        self.nodes.after_fork()
+    def notice_fork(self) -> None:
+        """Call it before using a session or a connection. It goes by the process id, because a fork in C runs no hooks.
+
+        A child that kept the parent's sessions would use the same sequences, and its writes would be dropped.
+        """
+        if (process := os.getpid()) == self._process:
+            return
+        # Each process has its own lock, because a thread of the parent may have held one during the fork.
+        with self._fork_locks.setdefault(process, threading.RLock()):
+            if process != self._process:
+                self._reset()
+                self.nodes.after_fork()
+                self._process = process
 
     def _reset(self) -> None:
         self.sessions = Sessions()
@@ -131,6 +144,7 @@ class Caller:
 
     async def grant(self, deadline: float) -> Grant:
         """Waits for a free sequence, and opens another session if all are full."""
+        self.notice_fork()
         if grant := self.sessions.grant():
             return grant
         opening = self._opening
@@ -152,6 +166,7 @@ class Caller:
             opening.release()
 
     async def close(self) -> None:
+        self.notice_fork()
         sessions = self.sessions.take_idle()
         calls = [Call(self, Effect.ADMIN, wire.CLOSE_SESSION, [one.number], _ASK_TIMEOUT) for one in sessions]
         try:
@@ -176,6 +191,7 @@ class Attempts:
 
     def _pick(self) -> Connection | None:
         caller, bucket, key = self._caller, self._bucket, self.key
+        caller.notice_fork()
         leader = None if bucket is None or key is None else caller.leader_of(bucket, key)
         return caller.nodes.pick(leader, self._avoided) or caller.nodes.pick(None)
 
@@ -322,6 +338,7 @@ class Pages(Attempts):
     async def next(self, timeout: float | None) -> wire.Reply:
         """Without a timeout, it waits as long as it takes, also for a cluster that is down."""
         deadline = math.inf if timeout is None else monotonic() + timeout
+        self._caller.notice_fork()
         while not self._is_closed:
             if (sent := self._sent) is None:
                 connection = self._pick() or await self._caller.nodes.wait(min(deadline, monotonic() + _ASK_TIMEOUT))

@@ -34,9 +34,10 @@ _RATE_PAUSE = 0.05
 class Transaction:
     """One run of a transaction's function. The first request that fails ends it, even if the function catches that."""
 
-    def __init__(self, connection: Connection, number: int, deadline: float, attempt: int) -> None:
+    def __init__(self, caller: Caller, connection: Connection, number: int, deadline: float, attempt: int) -> None:
         self.attempt = attempt
         """The number of this run, from 1."""
+        self._caller = caller
         self._connection, self._number, self._deadline = connection, number, deadline
         self._turn = runtime.Mutex()
         self._failure: EnvelopeError | None = None
@@ -56,6 +57,7 @@ class Transaction:
 
     async def _exchange(self, kind: int, fields: list[Any]) -> wire.Reply:
         """Sends a request, and repeats it while the user is over the rate limit."""
+        self._caller.notice_fork()
         inbox = runtime.Inbox()
         while monotonic() < self._deadline:
             self._connection.send(kind, [0, self._number, *fields], inbox.put)
@@ -91,7 +93,7 @@ class Transaction:
         finally:
             self._turn.release()
 
-    async def _run(self, caller: Caller, work: Callable[["Transaction"], Awaitable[R]]) -> R:
+    async def _run(self, work: Callable[["Transaction"], Awaitable[R]]) -> R:
         await self._ask(wire.BEGIN, [remaining_ms(self._deadline)], wire.DONE)
         result = await work(self)
         if hasattr(result, "__await__"):
@@ -106,13 +108,13 @@ class Transaction:
         # A transaction without writes needs no commit, because its reads were those of one moment.
         if self._has_written:
             try:
-                await self._commit(caller, await caller.grant(self._deadline))
+                await self._commit(await self._caller.grant(self._deadline))
             except EnvelopeError as error:
                 self._failure = error
                 raise
         return result
 
-    async def _commit(self, caller: Caller, grant: Grant) -> None:
+    async def _commit(self, grant: Grant) -> None:
         try:
             wire.expect(await self._exchange(wire.COMMIT, [grant.once]), wire.DONE)
         except EnvelopeError as doubt:
@@ -122,7 +124,7 @@ class Transaction:
                 grant.retire_session()
                 raise UnavailableError("the session had ended; nothing was done") from doubt
             try:
-                settled = await caller.ask(
+                settled = await self._caller.ask(
                     Effect.READ, wire.SETTLE, [grant.once], wire.FLAG, self._deadline - monotonic()
                 )
             except EnvelopeError as cause:
@@ -167,15 +169,16 @@ class TransactionBucket(Keys[T]):
 
 
 async def run(caller: Caller, work: Callable[[Transaction], Awaitable[R]], timeout: float) -> R:
+    caller.notice_fork()
     deadline, number = monotonic() + timeout, next(caller.transaction_numbers)
     nodes, attempt, outages = caller.nodes, 0, 0
     last: EnvelopeError | None = None
     connection = nodes.pick(None) or await nodes.wait(deadline)
     while connection is not None:
         attempt += 1
-        transaction = Transaction(connection, number, deadline, attempt)
+        transaction = Transaction(caller, connection, number, deadline, attempt)
         try:
-            result = await transaction._run(caller, work)
+            result = await transaction._run(work)
         except BaseException as error:
             transaction._has_ended = True
             last = transaction._failure if isinstance(error, Exception) else None
