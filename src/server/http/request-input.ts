@@ -26,9 +26,16 @@ export function bodyBytesMax({ keyBytesMax, valueBytesMax }: ClientPortSettings)
 
 /** Every route that has the parameter `timeoutMs` gets its deadline from it. */
 export function queryOf({ path, query: schema }: Route, query: string): { readonly timeoutMs?: number } {
-  if (!isApiPath(path) && Object.keys(schema.shape).length === 0) return {};
+  if (!isApiPath(path)) return knownParameters(schema, query);
   const pairs = [...queryPairs(query)].map(([name, value]) => [name, typed(value, schema.shape[name])]);
   return validated(schema, Object.fromEntries(pairs), "parameter");
+}
+
+/** Supervisors and load balancers add parameters of their own, so routes outside the API ignore invalid ones. */
+function knownParameters({ shape }: z.ZodObject, query: string): object {
+  const isKnown = ([name, value]: [string, string]): boolean =>
+    Object.hasOwn(shape, name) && z.safeParse(shape[name], value).success;
+  return Object.fromEntries([...new URLSearchParams(query)].filter(isKnown));
 }
 
 export async function bodyOf(

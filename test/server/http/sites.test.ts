@@ -45,6 +45,10 @@ test("supervisors may use any host name", async () => {
   }
 });
 
+test.each(["for=lb", "for=", "for=a&for=b", "any=%", "a=1&a=2"])("readiness ignores the query %s", async (query) => {
+  expect((await served.ask(`GET /health/ready?${query}`)).status).toBe(200);
+});
+
 test("a setting that could never match is refused", () => {
   for (const origin of ["app.example", `${APP}/`, "null"])
     expect(parseSetting("httpCorsOrigins", origin)).toHaveProperty("problem");
