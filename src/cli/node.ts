@@ -18,6 +18,7 @@ import {
   memberFlags,
   prepareDirectory,
   refuseBesideMembers,
+  refuseInsideDatabase,
 } from "./cluster/cluster-layout.ts";
 import { type GivenSettings, hasDatabase, settingsOf } from "./node-settings.ts";
 import { stopSignals, whenAborted } from "./stop-signals.ts";
@@ -48,6 +49,7 @@ export async function runNode(command: NodeCommand): Promise<number> {
   try {
     settings = settingsOf({ flags, configFile }, (why) => warnings.push(why));
     refuseBesideMembers(settings.data);
+    if (member !== null) refuseInsideDatabase(settings.data);
   } catch (cause) {
     for (const why of warnings) printWarning(why);
     throw cause;

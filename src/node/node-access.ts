@@ -233,7 +233,7 @@ async function openAuditFile(
 }
 
 /** The user in the settings, with the hash of its password; null if there is none. Throws CONFIG. */
-async function firstUserOf(settings: NodeSettings): Promise<UserRecord | null> {
+export async function firstUserOf(settings: NodeSettings): Promise<UserRecord | null> {
   const { initialUser, initialPasswordFile } = settings;
   if (initialUser === "" && initialPasswordFile === undefined) return null;
   if (initialUser === "" || initialPasswordFile === undefined) {

@@ -54,12 +54,17 @@ export interface Claim {
 
 /**
  * Locks the directory, and joins a cluster if the node is to join one. Throws DIRECTORY_IN_USE, FOREIGN_DIRECTORY,
- * NEWER_FORMAT, CORRUPTION, IO, CONFIG for a wrong key, or the reason why it cannot join.
+ * NEWER_FORMAT, CORRUPTION, IO, CONFIG for a wrong key, or the reason why it cannot join. `beforeJoin` throws if the
+ * node could not serve, because a failure after joining leaves a dead member.
  */
-export async function claimDirectory(given: NodeSettings, environment: Environment): Promise<Claim> {
+export async function claimDirectory(
+  given: NodeSettings,
+  environment: Environment,
+  beforeJoin: () => Promise<void>,
+): Promise<Claim> {
   const lock = lockedDirectory(given, environment, masterKeyOf(given, given.data));
   try {
-    const identity = await memberOf(given, underLock(lock, environment));
+    const identity = await memberOf(given, underLock(lock, environment), beforeJoin);
     return { settings: settingsForShards(given, identity.shardCount), identity, lock, isEmbedded: false };
   } catch (cause) {
     lock.release();
@@ -312,12 +317,17 @@ function claimedBy(settings: NodeSettings, { disk, seed }: Environment, adopts: 
 }
 
 /** The node's identity, after joining the cluster if it is to join one. */
-async function memberOf(settings: NodeSettings, environment: Environment): Promise<Identity> {
+async function memberOf(
+  settings: NodeSettings,
+  environment: Environment,
+  beforeJoin: () => Promise<void>,
+): Promise<Identity> {
   const { join, joinTimeoutMs, requestTimeoutMs, rack, valueBytesMax, electionMs, replicationFactor } = settings;
   const identity = claimedBy(settings, environment, false);
   if (identity.nodeId !== NO_NODE || join === undefined) return identity;
   const peerAddress = settings.peers.find(({ name }) => name === settings.id)?.address ?? settings.peer;
   if (splitAddress(peerAddress).port === 0) throw new EnvelopeError("CONFIG", "peer must say the port: others dial it");
+  await beforeJoin();
   const { nodeName: name, incarnation } = identity;
   const shared = { valueBytesMax, electionMs, replicationFactor };
   const request = { name, incarnation, peerAddress, rack, ...shared };

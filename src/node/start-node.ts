@@ -6,6 +6,8 @@ import type { Identity } from "../cluster/members/identity.ts";
 import type { NodeSettings } from "./config.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
+import { ReservingNetwork } from "../env/network/reserving-network.ts";
+import { firstUserOf } from "./node-access.ts";
 import { claimDirectory, openCore } from "./node-core.ts";
 import { NodeLogs } from "./node-logs.ts";
 import { connectionsWithin, openPorts, withPort } from "./node-ports.ts";
@@ -39,9 +41,20 @@ export async function startNode(
 ): Promise<RunningNode> {
   const logs = new NodeLogs(outside.log, given);
   const environment = { ...outside, log: logs.of("node") };
-  const networks = openNetworks(given, { ...outside, log: logs.of("access") }, descriptorsMax());
+  const opened = openNetworks(given, { ...outside, log: logs.of("access") }, descriptorsMax());
+  using forClients = new ReservingNetwork(opened.client, outside.clock);
+  using forPeers = new ReservingNetwork(opened.peer, outside.clock);
+  using forHttp = new ReservingNetwork(opened.http, outside.clock);
+  const networks = { ...opened, client: forClients, peer: forPeers, http: forHttp };
   const peerEnvironment = { ...environment, network: networks.peer };
-  const claim = await claimDirectory(given, peerEnvironment);
+  const claim = await claimDirectory(given, peerEnvironment, async () => {
+    forPeers.reserve(given.peer);
+    forClients.reserve(given.client);
+    forHttp.reserve(given.http);
+    await firstUserOf(given);
+    // Only the cluster knows the number of shards, so this checks the least need.
+    connectionsWithin({ ...given, shards: 1, connectionsMax: 1 }, 1, networks.handshakesMax, environment.log);
+  });
   const { settings, identity } = claim;
   const memberCount = identity.members.members.length;
   if (settings.join !== undefined && identity.founders.length > 0) warnOfJoin(settings.join, identity, environment);

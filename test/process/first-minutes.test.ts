@@ -99,9 +99,20 @@ test("--clear deletes nothing if the running members would not take the member b
   expect(existsSync(join(folder.path, "data/n3/node.meta"))).toBe(true);
 });
 
-test("a single node's database opens beside members, and a dead leader has no lag", async () => {
+test("no cluster is created inside the directory of a single node", async () => {
   await start(["node", ...ANY_PORTS]).out.until(/ready/);
   await stopAll();
+  for (const words of [["cluster"], ["cluster", "--clear"], ["node", `${base}`]])
+    await refused([...words, "--base-port", `${base}`], /holds the database of one node.*--join/);
+  expect(existsSync(join(folder.path, "data/n1"))).toBe(false);
+});
+
+test("a single node's database opens beside members, and a dead leader has no lag", async () => {
+  await start(["node", "--data", "single", ...ANY_PORTS]).out.until(/ready/);
+  await member(0);
+  await stopAll();
+  renameSync(join(folder.path, "data/n1"), join(folder.path, "single/n1"));
+  renameSync(join(folder.path, "single"), join(folder.path, "data"));
   const nodes = await Promise.all([0, 1, 2].map((index) => member(index)));
   await start(["node", ...ANY_PORTS]).out.until(/ready/);
   await answers(0, "SET a 1", "OK");

@@ -3,7 +3,7 @@
  * above. `cluster` starts all of its members, and `node <port>` one.
  */
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
 import { isNodeFile } from "../../env/disk/private-files.ts";
 import { RealDisk } from "../../env/disk/real-disk.ts";
@@ -91,11 +91,27 @@ export function establishedOthers({ port, nodes, basePort }: LocalMember, data: 
  * were lost.
  */
 export function refuseBesideMembers(data: string): void {
-  const members = ["n1", "n2", "n3"].filter((name) => hasDatabase(join(data, name)));
+  const members = membersIn(data);
   if (members.length === 0 || hasDatabase(data)) return;
   const found = `${data} holds the members of a cluster (${members.join(", ")}), and no database of a single node`;
   const starts = `Start them all with "${typedCommand("cluster")}", or one with "${typedCommand("node 9001")}"`;
   throw new EnvelopeError("CONFIG", `${found}. ${starts}. For a new single node, give another --data`);
+}
+
+/** Throws CONFIG if this member would begin an empty cluster inside the directory of a database. */
+export function refuseInsideDatabase(memberData: string): void {
+  const data = dirname(memberData);
+  if (!hasDatabase(data) || hasDatabase(memberData) || membersIn(data).length > 0) return;
+  const found = `${data} holds the database of one node, and a new cluster inside it would have none of its data`;
+  const first = typedCommand(`node --data ${data}`);
+  const ports = `--client ${HOST}:9002 --peer ${HOST}:9102 --http ${HOST}:9202`;
+  const further = typedCommand(`node --id n2 --data NEW_DIRECTORY ${ports} --join ${HOST}:9101`);
+  const growth = `To add nodes to it, start it with "${first}", and each further node like "${further}"`;
+  throw new EnvelopeError("CONFIG", `${found}. ${growth}. For a new cluster, give another --data`);
+}
+
+function membersIn(data: string): string[] {
+  return ["n1", "n2", "n3"].filter((name) => hasDatabase(join(data, name)));
 }
 
 /**

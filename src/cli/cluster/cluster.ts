@@ -10,7 +10,14 @@ import { join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
 import { standardError } from "../../env/log-output.ts";
 import { authorityFile, certificateFlags, writeCertificates } from "../security/certs.ts";
-import { layOutCluster, type NodePlace, nodeFlags, prepareDirectory, requireFreePorts } from "./cluster-layout.ts";
+import {
+  layOutCluster,
+  type NodePlace,
+  nodeFlags,
+  prepareDirectory,
+  refuseInsideDatabase,
+  requireFreePorts,
+} from "./cluster-layout.ts";
 import { type ShardLeader, shardLeaders } from "./cluster-status.ts";
 import { launcherGone } from "../launcher.ts";
 import { ownProcess, typedCommand } from "../own-command.ts";
@@ -52,6 +59,7 @@ export interface ClusterOptions extends Partial<Record<"shards" | "workers" | "c
 /** Runs until a signal arrives or every node has died. Returns the exit code. A second signal kills the nodes. */
 export async function runCluster(options: ClusterOptions): Promise<number> {
   const places = layOutCluster(options.nodes, options.basePort, options.data);
+  refuseInsideDatabase(places[0]!.data);
   await requireFreePorts(places);
   requireKey(places, options);
   for (const { data } of places) prepareDirectory(data, options.clear);

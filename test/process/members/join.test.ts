@@ -73,6 +73,19 @@ test("a name belongs to one data directory: who comes with another one is told s
   expect(readFileSync(join(cluster.dataOf(1), "node.meta")).equals(kept)).toBe(false);
 });
 
+test("a node that cannot serve does not become a member", async () => {
+  cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0 });
+  using other = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const taken = ["--client", "--http", "--peer"].map((flag) => [flag, `127.0.0.1:${other.port}`]);
+  for (const flags of [...taken, ["--initial-user", "ann"]]) {
+    const { code, errors } = await cluster.startInVain(1, flags);
+    expect([code, errors]).toEqual([2, expect.stringMatching(/listen|go together/)]);
+    expect([...(await membersAt(0)).keys()]).toEqual(["n1"]);
+  }
+  await cluster.restart(1);
+  await allConnected([0, 1], 2);
+});
+
 test("of two that join at once under one name, one is taken in and the other is told so", async () => {
   cluster = await TestCluster.start({ nodes: 3, founders: 1, shards: 1, workers: 0 });
   // Their standard input is closed, so a node that starts to serve stops again.
