@@ -1583,6 +1583,13 @@ export declare type BucketRequest = Message<"envelopedb.v1.BucketRequest"> & {
    * @generated from field: bool force = 2;
    */
   force: boolean;
+
+  /**
+   * Only for DropBucket, which then fails with UNKNOWN_OUTCOME unless all nodes of a quorum bucket confirm the drop.
+   *
+   * @generated from field: bool confirmed = 3;
+   */
+  confirmed: boolean;
 };
 
 /**

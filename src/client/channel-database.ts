@@ -13,6 +13,7 @@ import {
   settingTexts,
   showSettings,
 } from "../core/bucket-settings.ts";
+import { dropRequest } from "../wire/binary-request-format.ts";
 import { durabilityText } from "../core/durability.ts";
 import type { Trust, VerifiedHead } from "../proofs/proof.ts";
 import { TypedBucket } from "./bucket.ts";
@@ -153,10 +154,12 @@ class ChannelBuckets implements Buckets {
     await this.#caller.perform(plainCall("admin", request), options, ["done"]);
   }
 
-  async drop(name: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<void> {
+  async drop(
+    name: string,
+    options: CallOptions & { readonly force?: boolean; readonly confirmed?: boolean } = {},
+  ): Promise<void> {
     checkOptions("buckets.drop", options);
-    const type = options.force === true ? "forceDropBucket" : "dropBucket";
-    await this.#caller.perform(plainCall("admin", { type, bucket: checkedText(name) }), options, ["done"]);
+    await this.#caller.perform(plainCall("admin", dropRequest(checkedText(name), options)), options, ["done"]);
   }
 
   async empty(name: string, options: CallOptions = {}): Promise<void> {

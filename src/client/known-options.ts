@@ -103,7 +103,7 @@ const OPTIONS = {
   bucket: { codec: true, schema: true, read: true, level: true, keys: true } satisfies Names<BucketOptions<unknown>>,
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
-  "buckets.drop": { ...CALL, force: true },
+  "buckets.drop": { ...CALL, force: true, confirmed: true },
   backup: {
     buckets: true,
     full: true,

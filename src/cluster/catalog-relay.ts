@@ -17,7 +17,7 @@ import { bytesOf, ignoringNil, mapOf } from "../record/shapes.ts";
 import { CATALOG_COPY } from "../record/system/ring-format.ts";
 import { BucketAdmin, type SystemAccess } from "./catalog/bucket-admin.ts";
 import type { NodeParts } from "./node-parts.ts";
-import { adoptCopy, copyOfCatalog } from "./quorum/catalog-copy.ts";
+import { adoptCopy, copyOfCatalog } from "./catalog/catalog-copy.ts";
 
 const COPY_TOPIC = "catalogCopy";
 const READ_TOPIC = "catalogRead";

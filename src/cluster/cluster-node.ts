@@ -103,7 +103,7 @@ export class ClusterNode implements NodeParts {
     this.random = new Random(environment.seed);
     this.tokens = new TokenTable(shardCount, identity.pointsPerShard);
     this.catalog = new Catalog(settings.durability, identity.hasSingleDatabases ? shardCount : null);
-    this.ring = new KnownRing(identity, settings.rack, this.catalog, log);
+    this.ring = new KnownRing(identity, settings.rack, this.catalog, environment);
     this.#openShard = openShard;
     this.members = new Members(identity, settings.peers, log);
     this.features = new FeatureAgreement(identity, this.members, settings.valueBytesMax, log);

@@ -143,8 +143,11 @@ export interface Buckets {
   lookUp(name: string, waiter: Waiter, tag: number): void;
   /** Reads the whole catalog, linearizably: ok once `list()` is up to date. */
   refresh(waiter: Waiter, tag: number): void;
-  /** Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. */
-  create(name: string, settings: Partial<BucketSettings>, waiter: Waiter, tag: number): void;
+  /**
+   * Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. With `replacedId`, which needs the
+   * feature `bucketReplacement`, it drops the bucket with that name and id in the same step; ok, CONFLICT or NO_BUCKET.
+   */
+  create(name: string, settings: Partial<BucketSettings>, waiter: Waiter, tag: number, replacedId?: number): void;
   /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
   alter(name: string, changes: Profile, waiter: Waiter, tag: number): void;
   /** Drops a bucket; ok, or NO_BUCKET. */

@@ -121,13 +121,18 @@ function bucketsOf(
     return features.isAgreed(Feature.tenantShares) ? { ...terms, isForced: false } : {};
   };
   // Every node serves a quorum bucket by its own copy of the ring, so a change is spread before it is answered. Only
-  // emptying the bucket fails without all confirmations, because a node that misses it still shows the old keys.
-  const changed = (name: string, waiter: Waiter, tag: number, needsAll = false): Done => {
+  // emptying it and a confirmed drop fail without all confirmations; released programs expect the others to succeed.
+  const changed = (
+    name: string,
+    waiter: Waiter,
+    tag: number,
+    { discardsKeys = false, needsAll = false } = {},
+  ): Done => {
     const isQuorum = (): boolean => catalog.ref(name).settings.consistency === "quorum";
     const wasQuorum = isQuorum();
     return (result) => {
       if (isError(result) || !(wasQuorum || isQuorum())) waiter.resolve(tag, result);
-      else keeper.spread((spread) => waiter.resolve(tag, needsAll ? spread : result));
+      else keeper.spread(name, discardsKeys && wasQuorum, (spread) => waiter.resolve(tag, needsAll ? spread : result));
     };
   };
   return {
@@ -141,7 +146,7 @@ function bucketsOf(
       else buckets.lookUp(name, resolving(waiter, tag));
     },
     refresh: (waiter, tag) => buckets.refresh(resolving(waiter, tag)),
-    create(name, given, waiter, tag) {
+    create(name, given, waiter, tag, replacedId) {
       const isQuorum = given.consistency === "quorum";
       const isState =
         defaultIntegrity === "state" &&
@@ -155,11 +160,13 @@ function bucketsOf(
         (row, value) => (row.isChangeable && row.feature !== Feature.quorum) || isSet(row, value),
       );
       const refusal = refusalOf(settings);
-      const done = changed(name, waiter, tag);
+      const done = changed(name, waiter, tag, { discardsKeys: replacedId !== undefined });
       if (refusal !== null) return done(refusal);
-      if (!isQuorum) return buckets.create(name, settings, done);
+      if (!isQuorum) return buckets.create(name, settings, done, replacedId);
       keeper.found((founded) =>
-        isError(founded) ? done(founded) : buckets.create(name, { replicas: DEFAULT_REPLICAS, ...settings }, done),
+        isError(founded)
+          ? done(founded)
+          : buckets.create(name, { replicas: DEFAULT_REPLICAS, ...settings }, done, replacedId),
       );
     },
     alter(name, changes, waiter, tag) {
@@ -167,8 +174,14 @@ function bucketsOf(
       if (refusal === null) buckets.alter(name, changes, changed(name, waiter, tag));
       else waiter.resolve(tag, refusal);
     },
-    drop: (name, waiter, tag, terms) => buckets.drop(name, changed(name, waiter, tag), agreed(terms)),
-    renew: (name, waiter, tag, terms) => buckets.renew(name, changed(name, waiter, tag, true), agreed(terms)),
+    drop: (name, waiter, tag, terms) =>
+      buckets.drop(
+        name,
+        changed(name, waiter, tag, { discardsKeys: true, needsAll: terms?.isConfirmed === true }),
+        agreed(terms),
+      ),
+    renew: (name, waiter, tag, terms) =>
+      buckets.renew(name, changed(name, waiter, tag, { discardsKeys: true, needsAll: true }), agreed(terms)),
   };
 }
 

@@ -6,8 +6,8 @@
  *   2  node.meta: a new branch, so that this node and former members ignore each other
  *   3  the log of every shard: a configuration with only this node. It commits all earlier entries, including some
  *      that no majority had. One of these may be an acknowledged write
- *   4  the catalog: it gets the node's ring (ring-recovery.ts), and the other members are removed, so that their names
- *      are free
+ *   4  the catalog: it gets the node's ring and users (ring-recovery.ts), and the other members are removed, so that
+ *      their names are free
  */
 import { raftBoot } from "../cluster/group/group-core.ts";
 import { Identity } from "../cluster/members/identity.ts";
@@ -16,7 +16,7 @@ import { layoutForMembers } from "../cluster/quorum/layouts.ts";
 import type { ShardBoot, ShardReply } from "../bridge/shard-protocol.ts";
 import type { NodeSettings } from "./config.ts";
 import { assert } from "../core/assert.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { caught, EnvelopeError } from "../core/errors.ts";
 import { logIndex, term } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { Environment } from "../env/environment.ts";
@@ -25,8 +25,8 @@ import { shardsOnThisThread } from "./node-shards.ts";
 import * as local from "./shard-code.ts";
 import { encodeConfiguration } from "../record/configuration-format.ts";
 import { configurationEntry } from "../record/entry-format.ts";
-import { CATALOG_COPY_FILE } from "../record/system/ring-format.ts";
-import { restoreRing } from "./ring-recovery.ts";
+import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
+import { restoreCopy, restoreRing } from "./ring-recovery.ts";
 import { type KeySettings, masterKeyOf } from "./directory-keys.ts";
 
 const POLL_MS = 5;
@@ -85,12 +85,10 @@ export async function recoverDirectory(
       if (missing !== undefined) {
         throw new EnvelopeError(
           "INVALID_ARGUMENT",
-          `shard ${missing.shard}: ${missing.objection}; nothing was changed`,
+          `shard ${missing.shard}: ${missing.objection}; nothing was changed. If no survivor has all shards, see cluster recover --help`,
         );
       }
-      // The copy of the users may be ahead of the catalog, whose versions would then mean something else.
-      const copy = `${given.data}/${CATALOG_COPY_FILE.name}`;
-      if (environment.disk.exists(copy)) environment.disk.remove(copy);
+      prepareCopy(claim, environment);
       identity.branchOff(String(environment.seed));
       for (const opened of shards) await becomeOnlyVoter(opened, identity, environment);
       return found;
@@ -101,6 +99,15 @@ export async function recoverDirectory(
   } finally {
     if (!isLockKept) claim.lock.release();
   }
+}
+
+/** Users that the node only expected will never arrive. A copy that is damaged, or has lost its ring, is removed. */
+function prepareCopy({ identity, settings }: Claim, { disk }: Environment): void {
+  const copy = caught(() => identity.readFile(CATALOG_COPY_FILE));
+  if (copy === null) return;
+  if (copy instanceof EnvelopeError || !disk.exists(`${settings.data}/${RING_FILE.name}`))
+    disk.remove(`${settings.data}/${CATALOG_COPY_FILE.name}`);
+  else identity.saveFile(CATALOG_COPY_FILE, { ...copy, expectedVersion: 0 });
 }
 
 /**
@@ -239,6 +246,7 @@ async function forgetOthers(claim: Claim, environment: Environment): Promise<voi
     if (ring.current !== null) {
       await core.until(() => node.hasLeaders && !quorum.local.isStarting);
       await restoreRing(node);
+      await restoreCopy(node);
       // No other owner is left to restore what the local shard has lost, so the loss is accepted.
       identity.saveLackingBuckets([]);
     }

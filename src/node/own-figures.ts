@@ -2,6 +2,7 @@
  * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
  */
 import { quorumStatus } from "../cluster/quorum/quorum-status.ts";
+import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 import { at } from "../core/assert.ts";
 import type {
   ConnectionFigures,
@@ -82,7 +83,12 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
       return count === null ? [] : { bucket: bucket.name, keys: count.keys, expiring: count.expiring };
     }),
     ...quorumFigures(core, local),
+    ...dropFigures(core.node.quorum.retired.unconfirmed),
   };
+}
+
+function dropFigures(unconfirmedDrops: readonly UnconfirmedDrop[]): Pick<NodeFigures, "unconfirmedDrops"> {
+  return unconfirmedDrops.length === 0 ? {} : { unconfirmedDrops };
 }
 
 function quorumFigures(

@@ -1,7 +1,8 @@
 /**
  * The part of `cluster recover` that concerns quorum buckets. A node gets rings from its peers too, so its ring.meta
  * may be ahead of its replica of the catalog. The recovered catalog would then lack buckets that have keys, and would
- * give out their ids, epochs and layout numbers a second time. Part of the composition root; main thread.
+ * give out their ids, epochs and layout numbers a second time. The same holds for the users in its catalog.meta.
+ * Part of the composition root; main thread.
  */
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { EMPTY_BYTES, utf8 } from "../core/bytes/bytes.ts";
@@ -17,6 +18,8 @@ import {
   NEXT_BUCKET_KEY,
   PENDING_PREFIX,
 } from "../record/system/catalog-format.ts";
+import { ACCESS_CENSUS_KEY } from "../record/system/access-format.ts";
+import { decodeSettings, encodeSettings, SETTINGS_KEY } from "../record/system/cluster-settings-format.ts";
 import { decodeRing, encodeRingPart, RING_KEY } from "../record/system/ring-format.ts";
 
 /**
@@ -24,12 +27,7 @@ import { decodeRing, encodeRingPart, RING_KEY } from "../record/system/ring-form
  * run yet, or it would change the ring meanwhile. The ring is written last, so an interrupted run can be repeated.
  */
 export async function restoreRing(node: ClusterNode): Promise<void> {
-  const { dispatcher } = node.coordinator;
-  const get = (key: Uint8Array) => answerTo((done) => dispatcher.get(CATALOG_SHARD, key, done));
-  const set = (key: Uint8Array, value: Uint8Array | null) => {
-    const type = value === null ? CommandType.delete : CommandType.put;
-    return answerTo((done) => dispatcher.command(CATALOG_SHARD, type, key, value ?? EMPTY_BYTES, done));
-  };
+  const { get, set } = catalogOf(node);
   const stored = decodeRing(await get(utf8(RING_KEY)));
   const ring = node.ring.current;
   if (ring === null || ring.epoch <= (stored?.epoch ?? 0)) return;
@@ -47,6 +45,34 @@ export async function restoreRing(node: ClusterNode): Promise<void> {
     await set(bucketKey(name), entries.get(name) ?? null);
   }
   await set(utf8(RING_KEY), encodeRingPart(ring.record));
+}
+
+/**
+ * Writes the users and settings that the node has from its peers into the catalog if they are newer, so that no deleted
+ * user returns. The version of the users is written last, so an interrupted run can be repeated.
+ */
+export async function restoreCopy(node: ClusterNode): Promise<void> {
+  const { get, set } = catalogOf(node);
+  const storedSettings = await get(utf8(SETTINGS_KEY));
+  const { record } = node.settingsCatalog;
+  if (record.revision > ((storedSettings && decodeSettings(storedSettings)?.revision) ?? 0))
+    await set(utf8(SETTINGS_KEY), encodeSettings(record));
+  const { content, applied } = node.accessCatalog;
+  if (content.version <= applied.version) return;
+  const wanted = new Map(content.entries().map(({ key, value }) => [key, value]));
+  const keys = new Set([...applied.entries().map(({ key }) => key), ...wanted.keys()]);
+  keys.delete(ACCESS_CENSUS_KEY);
+  for (const key of [...keys, ACCESS_CENSUS_KEY]) await set(utf8(key), wanted.get(key) ?? null);
+}
+
+function catalogOf(node: ClusterNode) {
+  const { dispatcher } = node.coordinator;
+  const get = (key: Uint8Array) => answerTo((done) => dispatcher.get(CATALOG_SHARD, key, done));
+  const set = (key: Uint8Array, value: Uint8Array | null) => {
+    const type = value === null ? CommandType.delete : CommandType.put;
+    return answerTo((done) => dispatcher.command(CATALOG_SHARD, type, key, value ?? EMPTY_BYTES, done));
+  };
+  return { get, set };
 }
 
 /** The value that a request returns, or null if it returns none. Rejects with its error. */

@@ -4,7 +4,8 @@ import { showBytes, showCount, showMs } from "../core/text/quantities.ts";
 import { error, type Finding, warning } from "./finding.ts";
 import { sumOf } from "./latencies.ts";
 import { intervalOf, isSilent } from "./overview.ts";
-import { quorumFindings, startOrRemove } from "./quorum-findings.ts";
+import { dropFindings, quorumFindings, startOrRemove } from "./quorum-findings.ts";
+import { recoverySteps, START_OR_RECOVER } from "./recovery-steps.ts";
 import { type RingView, ringOf } from "./ring-view.ts";
 import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
 
@@ -52,10 +53,13 @@ const CHECKS: Readonly<Record<string, (evidence: Evidence) => Iterable<Finding>>
 export function diagnose(earlier: Figures | null, figures: Figures): readonly CheckResult[] {
   const nodes = figures.nodes.flatMap(({ name, report }) => (report === null ? [] : { ...report, name }));
   const ring = ringOf(figures);
-  const evidence = { earlier, figures, nodes, shards: shardRows(figures), ring };
+  const shards = shardRows(figures);
+  const evidence = { earlier, figures, nodes, shards, ring };
+  const drops = dropFindings(figures);
   const checks = {
     ...CHECKS,
-    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring) }),
+    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring, lacksLeader(shards)) }),
+    ...(drops.length > 0 && { "dropped-buckets": () => drops }),
     ...(nodes.some((node) => node.encryption !== undefined) && { encryption }),
   };
   return Object.entries(checks).map(([check, find]) => {
@@ -68,14 +72,20 @@ export function statusOf(findings: readonly Finding[]): CheckResult["status"] {
   return findings.some(({ severity }) => severity === "error") ? "error" : findings.length > 0 ? "warning" : "ok";
 }
 
-function* members({ figures, nodes, ring }: Evidence): Iterable<Finding> {
+function lacksLeader(shards: readonly ShardRow[]): boolean {
+  return shards.some(({ leader }) => leader === null);
+}
+
+function* members({ figures, nodes, ring, shards }: Evidence): Iterable<Finding> {
   for (const { name } of figures.nodes.filter(({ problem }) => isSilent(problem))) {
     yield error(
       name,
       `${name} does not answer.`,
-      ring?.holders.some((holder) => holder.name === name)
-        ? startOrRemove(name)
-        : `Start it, or check the network. If it is gone for good: envelopedb cluster remove ${name}`,
+      lacksLeader(shards)
+        ? START_OR_RECOVER
+        : ring?.holders.some((holder) => holder.name === name)
+          ? startOrRemove(name)
+          : `Start it, or check the network. If it is gone for good: envelopedb cluster remove ${name}`,
     );
   }
   for (const { name, peers } of nodes) {
@@ -85,14 +95,18 @@ function* members({ figures, nodes, ring }: Evidence): Iterable<Finding> {
   }
 }
 
-function* replication({ shards, nodes }: Evidence): Iterable<Finding> {
+function* replication({ shards, nodes, ring }: Evidence): Iterable<Finding> {
   yield* differences(nodes);
   const orphans = shards.filter(({ leader }) => leader === null).map(({ shard }) => shard);
   if (orphans.length > 0) {
     yield error(
       null,
       `Shards without a leader: ${orphans.join(", ")}.`,
-      "Bring back a majority of their replicas. If those are lost, see envelopedb cluster recover --help",
+      [
+        "Bring back a majority of their replicas. If those are lost, see envelopedb cluster recover --help",
+        ...recoverySteps(ring !== null),
+        ...(ring === null ? [] : [`The quorum buckets are: ${ring.buckets.map(({ name }) => name).join(", ")}`]),
+      ].join("\n"),
     );
   }
   if (shards.some(({ replicas }) => replicas.length === 2)) {

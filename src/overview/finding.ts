@@ -5,6 +5,7 @@ export interface Finding {
   /** Null if it concerns the whole cluster. */
   readonly node: string | null;
   readonly message: string;
+  /** It may have several lines. */
   readonly advice: string;
 }
 

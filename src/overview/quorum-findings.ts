@@ -1,10 +1,11 @@
 /** The check of `doctor` for quorum buckets. */
 import type { NodeQuorumFigures } from "../core/reports/node-figures.ts";
-import { hintTotals } from "../core/reports/quorum-report.ts";
+import { hintTotals, UNCONFIRMED_RISK } from "../core/reports/quorum-report.ts";
 import { showBytes, showCount, showMs } from "../core/text/quantities.ts";
 import { error, type Finding, warning } from "./finding.ts";
+import { EXPORT_COMMAND, START_OR_RECOVER } from "./recovery-steps.ts";
 import type { RingView } from "./ring-view.ts";
-import type { Figures } from "./shard-rows.ts";
+import { type Figures, figuresOf } from "./shard-rows.ts";
 
 const HINT_SHARE_MAX = 0.8;
 /** Three quarters of the hour by which clocks may differ. */
@@ -16,8 +17,8 @@ export function startOrRemove(name: string): string {
   return `Start it. If it is gone for good: envelopedb cluster remove ${name} --force ${name}`;
 }
 
-export function* quorumFindings(figures: Figures, ring: RingView): Iterable<Finding> {
-  yield* stalledMove(ring);
+export function* quorumFindings(figures: Figures, ring: RingView, lacksLeader = false): Iterable<Finding> {
+  yield* stalledMove(ring).map((finding) => (lacksLeader ? { ...finding, advice: START_OR_RECOVER } : finding));
   const short = ring.placements.filter(({ replicas }) => replicas > ring.hosts.length);
   // The default of three replicas on a single node is no mistake, as for shards.
   if (short.length > 0 && ring.hosts.length > 1) {
@@ -35,6 +36,25 @@ export function stalledMove({ holders }: RingView): readonly Finding[] {
   return holders
     .filter(({ isUp, isDone }) => !isUp && isDone === false)
     .map(({ name }) => error(name, `The move of keys waits for ${name}, which is down.`, startOrRemove(name)));
+}
+
+/** For each silent member, the dropped or emptied buckets that it may still serve. */
+export function unconfirmedDrops(figures: Figures): ReadonlyMap<string, ReadonlySet<string>> {
+  const buckets = new Map<string, Set<string>>();
+  for (const { bucket, nodes } of figures.nodes.flatMap(({ report }) => report?.unconfirmedDrops ?? []))
+    for (const node of nodes)
+      if (figuresOf(figures, node) === null) buckets.set(node, new Set(buckets.get(node)).add(bucket));
+  return buckets;
+}
+
+export function dropFindings(figures: Figures): readonly Finding[] {
+  return Array.from(unconfirmedDrops(figures), ([name, buckets]) =>
+    error(
+      name,
+      `${name} has not confirmed that these quorum buckets were dropped or emptied: ${[...buckets].join(", ")}.`,
+      `${UNCONFIRMED_RISK} If ${name} is running, stop its clients. To keep their writes, run there before you connect it: ${EXPORT_COMMAND}`,
+    ),
+  );
 }
 
 function* ofNode(name: string, quorum: NodeQuorumFigures): Iterable<Finding> {

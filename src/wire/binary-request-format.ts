@@ -255,6 +255,8 @@ export const BUCKET_REQUESTS = {
   dropBucket: [9, { deadlineMs, bucket }],
   /** Also drops a ledger, which `dropBucket` refuses. */
   forceDropBucket: [50, { deadlineMs, bucket }],
+  /** The reply is UNKNOWN_OUTCOME unless every node that stores keys of a quorum bucket confirms the drop. */
+  confirmedDropBucket: [64, { deadlineMs, bucket, isForced: bool }],
   emptyBucket: [10, { deadlineMs, bucket }],
   /** `buckets`. */
   listBuckets: [11, { deadlineMs }],
@@ -389,4 +391,13 @@ export function decodeRequest(type: number, from: PackReader, operationsMax: num
   const request = CODEC.read(type, from, operationsMax);
   if (request !== null) from.finish();
   return request;
+}
+
+/** The oldest request that drops a bucket with these options, without its deadline. */
+export function dropRequest(
+  bucket: string,
+  { force = false, confirmed = false }: { force?: boolean; confirmed?: boolean },
+) {
+  if (confirmed === true) return { type: "confirmedDropBucket", bucket, isForced: force === true } as const;
+  return { type: force === true ? "forceDropBucket" : "dropBucket", bucket } as const;
 }

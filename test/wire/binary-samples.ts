@@ -171,6 +171,7 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
     ],
   },
   { type: "dropBucket", deadlineMs: 0, bucket: "orders" },
+  { type: "confirmedDropBucket", deadlineMs: 0, bucket: "orders", isForced: true },
   { type: "forceDropBucket", deadlineMs: 0, bucket: "orders" },
   { type: "emptyBucket", deadlineMs: 0, bucket: "orders" },
   { type: "listBuckets", deadlineMs: 0 },

@@ -27,13 +27,15 @@ import {
   isAccepted,
   isLedger,
   kindOfPresent,
-  makeEmpty,
+  resetNumbered,
 } from "./saved-catalog.ts";
 import { textsOf } from "../resp/reply.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 import { toolCaller } from "../load/session-writer.ts";
 import { buildIndexes, dropIndexes } from "./restore-indexes.ts";
 import { isPageSpace, pageSpaceOf } from "../../core/companions.ts";
+import { createAnew, identityOf, type Links } from "./restore-bucket.ts";
+import { checkMembers, unconfirmedNotes } from "./restore-members.ts";
 import { RestoredRows } from "./restore-collections.ts";
 
 const WINDOW = 2_048;
@@ -44,6 +46,8 @@ export interface RestoreRequest extends RestoreMoment {
   readonly replace: boolean;
   /** With `replace`: a ledger that has records is replaced too. */
   readonly force?: boolean;
+  /** Fails unless every node that stores keys of a quorum bucket confirms its replacement. */
+  readonly confirmed?: boolean;
   readonly users: boolean;
 }
 
@@ -69,10 +73,13 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const { buckets, notes } = await planQuorumBuckets(run, point, named);
   await checkFiles(run, point, buckets);
   if (point.hasCollections) await requireCollections(run);
+  await checkMembers(run, buckets, request.confirmed === true);
   await refuseFilled(run, buckets, request);
   if (!request.replace) notes.push(...(await changedKinds(run, buckets)));
   const incomplete = "The restore is incomplete: run it again with --replace";
-  notes.push(...(await explained(loadAll(run, point, buckets, catalog, isWhole), incomplete)));
+  notes.push(...(await explained(loadAll(run, point, buckets, catalog, { ...request, isWhole }), incomplete)));
+  const unfinished = "All buckets are restored, but no users";
+  notes.push(...(await explained(unconfirmedNotes(run, buckets, request.confirmed === true), unfinished)));
   run.task.progress.finish(run.keys);
   // The first user ends the rights of a connection without a login.
   await run.end();
@@ -156,9 +163,9 @@ async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], requ
   if (request.replace && request.force === true) return;
   const present = await bucketNames(link);
   for (const { name } of buckets) {
-    if (!present.has(name) || !(await hasKeys(link, name))) continue;
+    if (!present.has(name)) continue;
     const isKept = await isLedger(link, name);
-    if (request.replace && !isKept) continue;
+    if ((request.replace && !isKept) || !(await hasKeys(link, name))) continue;
     const replacing = isKept ? "it is a ledger, which only --replace --force deletes" : "--replace deletes them first";
     const advice = `${replacing}; --bucket NAME --as OTHER restores beside them`;
     throw new EnvelopeError("BUCKET_EXISTS", `bucket ${name} has keys, so nothing was restored: ${advice}`);
@@ -183,26 +190,42 @@ async function loadAll(
   point: RestorePoint,
   buckets: readonly SavedBucket[],
   catalog: readonly Row[],
-  isWhole: boolean,
+  { isWhole, replace }: { readonly isWhole: boolean; readonly replace: boolean },
 ): Promise<string[]> {
   const caller = await toolCaller({ ...run.task, ...DEFAULT_TIMES, targets: run.link.targets, bucket: null });
   await using _caller = { [Symbol.asyncDispose]: () => caller.close() };
   const notes: string[] = [];
+  const links = { link: run.link, caller };
   for (const bucket of buckets) {
     checkInterrupt(run.task.signal);
-    await makeEmpty(run.link, bucket);
-    if (NUMBERED_BUCKETS.includes(bucket.name)) await dropIndexes(caller, bucket.name);
+    await makeEmpty(links, bucket, replace);
+    const { id } = await identityOf(links, bucket.name);
     if (bucket.profile.integrity === "ledger") await loadLedger(run, point, bucket);
     else await load(run, point, bucket);
     await applySettings(run.link, bucket);
     notes.push(...(await buildIndexes(caller, run.task, bucket)));
     await addSchemas(run.link, bucket, catalog);
+    if ((await identityOf(links, bucket.name)).id !== id)
+      throw new EnvelopeError("CONFLICT", `a client has dropped or emptied the bucket ${bucket.name} meanwhile`);
   }
   for (const { name, profile } of isWhole ? buckets : []) {
     const selected = buckets.find((other) => other.name === profile.selects);
     if (selected !== undefined) await run.link.change(null, ["BUCKET", "NUMBER", selected.name, name]);
   }
   return notes;
+}
+
+/** Loading the earlier buckets may have taken long, so the bucket is checked for keys again. */
+async function makeEmpty(links: Links, bucket: SavedBucket, mayHaveKeys: boolean): Promise<void> {
+  const { name } = bucket;
+  const checkPresent = async (): Promise<void> => {
+    if (!mayHaveKeys && (await hasKeys(links.link, name)))
+      throw new EnvelopeError("BUCKET_EXISTS", `a client has written to the bucket ${name} since the restore began`);
+  };
+  if (!NUMBERED_BUCKETS.includes(name)) return createAnew(links, bucket, checkPresent);
+  await checkPresent();
+  await resetNumbered(links.link, name);
+  await dropIndexes(links.caller, name);
 }
 
 /** The pages of collections follow when all heads are final. */

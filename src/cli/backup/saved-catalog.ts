@@ -13,7 +13,6 @@ import type { SavedBucket } from "../../backup/saved-buckets.ts";
 import { equalBytes, text } from "../../core/bytes/bytes.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import type { ClusterLink } from "../resp/cluster-link.ts";
 import { outcomeOf } from "../../env/retries.ts";
 import { textsOf } from "../resp/reply.ts";
@@ -47,24 +46,6 @@ export async function kindOfPresent(link: ClusterLink, name: string): Promise<st
   return kindName(Object.fromEntries(fields.map((field) => [field, info[info.lastIndexOf(field) + 1]])));
 }
 
-/**
- * A named bucket is created again with its fixed settings. Changeable settings, such as a quota, could hinder the load,
- * so they are applied after it.
- */
-export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
-  if (NUMBERED_BUCKETS.includes(name)) return resetNumbered(link, name);
-  const exists = async (): Promise<boolean> => (await bucketNames(link)).has(name);
-  if (await exists()) {
-    const force = (await isLedger(link, name)) ? ["FORCE"] : [];
-    await link.change(null, ["BUCKET", "DROP", name, ...force], async () => !(await exists()));
-  }
-  const fixed = settingsWhere(profile, (row, value) => !row.isChangeable && isSet(row, value));
-  const create = (settings: Partial<BucketSettings>) =>
-    link.change(null, ["BUCKET", "CREATE", name, ...optionWords(settings)], exists);
-  // The server's default integrity must not apply. An older server has none, and refuses the option.
-  if (!(await isAccepted(create({ integrity: "none", ...fixed })))) await create(fixed);
-}
-
 export function applySettings(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
   return alter(link, name, settingsWhere(profile, isSet));
 }
@@ -84,7 +65,7 @@ export async function addSchemas(link: ClusterLink, bucket: SavedBucket, catalog
   if (newest && profile.schema?.text === null) await change("DISABLE");
 }
 
-async function resetNumbered(link: ClusterLink, name: string): Promise<void> {
+export async function resetNumbered(link: ClusterLink, name: string): Promise<void> {
   if (await hasKeys(link, name)) await link.change(name, ["FLUSHDB"], async () => !(await hasKeys(link, name)));
   // An older server, which has no schemas, refuses the question.
   if (await isAccepted(link.command("BUCKET", "SCHEMA", "GET", name)))
@@ -107,6 +88,6 @@ async function alter(link: ClusterLink, name: string, settings: Partial<BucketSe
   }
 }
 
-function optionWords(settings: Partial<BucketSettings>): string[] {
+export function optionWords(settings: Partial<BucketSettings>): string[] {
   return Object.entries(showSettings(settings, "word")).flatMap(([word, shown]) => [word.toUpperCase(), String(shown)]);
 }

@@ -3,6 +3,7 @@
  * nodes (cluster-directories.ts).
  */
 import type { Command } from "commander";
+import { recoverySteps } from "../../overview/recovery-steps.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { wholeNumber } from "../options.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "../target-options.ts";
@@ -71,6 +72,7 @@ function addDirectoryChanges(cluster: Command, finish: (exitCode: number) => voi
     .argument("<directory>", "its data directory")
     .option("--config <file>", "the node's TOML file with settings")
     .option("--dry-run", "only describe the directory", false)
+    .addHelpText("after", `\nSteps; without quorum buckets only 3 to 5:\n${recoverySteps(true).join("\n")}`)
     .action(async (name: string, directory: string, flags: KeySettings & { config?: string; dryRun: boolean }) => {
       const { recoverCluster } = await import("./cluster-directories.ts");
       const configFile = flags.config ?? process.env["ENVELOPEDB_CONFIG"] ?? null;

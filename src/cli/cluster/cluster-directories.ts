@@ -5,6 +5,7 @@ import { holdProcess } from "../../env/disk/hold-process.ts";
 import { pinoLog } from "../../env/pino-log.ts";
 import { realEnvironment } from "../../env/real-environment.ts";
 import { forkDirectory, type HeldShard, lookAtDirectory, recoverDirectory } from "../../node/node-recovery.ts";
+import { recoverySteps } from "../../overview/recovery-steps.ts";
 import { RING_FILE } from "../../record/system/ring-format.ts";
 import { settingsOf } from "../node-settings.ts";
 import { textTable } from "../text-table.ts";
@@ -13,6 +14,9 @@ import type { KeySettings } from "../../node/directory-keys.ts";
 const PARTIAL_TRANSACTIONS =
   "If this node was behind the others, it may have only a part of the last transactions over several shards.\n";
 const PARTIAL_QUORUM_BUCKETS = "Quorum buckets keep only the keys that this node has stored.\n";
+const KEEP_DIRECTORIES = `Do not delete the directories of the other survivors before their keys are saved.
+If you have not done steps 1 and 2, start the other survivors as before and do them now, before you start this node.
+`;
 
 export interface RecoverOptions {
   /** Name of the directory's node. */
@@ -36,7 +40,13 @@ export async function recoverCluster({ name, directory, configFile, isDryRun, ke
   const shards = await work(settings, name, environment).finally(letGo);
   process.stdout.write(`${textTable([["shard", "last entry", "newest write", ""], ...shards.map(cellsOf)])}\n\n`);
   if (shards.length > 1) process.stdout.write(PARTIAL_TRANSACTIONS);
-  if (environment.disk.exists(`${directory}/${RING_FILE.name}`)) process.stdout.write(PARTIAL_QUORUM_BUCKETS);
+  const hasRing = environment.disk.exists(`${directory}/${RING_FILE.name}`);
+  if (hasRing) {
+    process.stdout.write(
+      `${PARTIAL_QUORUM_BUCKETS}These steps keep the keys of all survivors:\n${recoverySteps(true).join("\n")}\n`,
+    );
+    if (!isDryRun) process.stdout.write(KEEP_DIRECTORIES);
+  }
   if (isDryRun) {
     process.stdout.write("nothing was changed\n");
     return shards.some(({ objection }) => objection !== null) ? 1 : 0;

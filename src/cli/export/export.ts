@@ -9,7 +9,7 @@ import type { CallResult, Entry } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
 import { bytesOfString, byteString, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Level } from "../../core/levels.ts";
+import { type Level, PARTITION_COUNT } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
 import { encodeRequest } from "../resp/request.ts";
 import { CommandWriter } from "./collection-commands.ts";
@@ -17,6 +17,7 @@ import { piecesOf } from "./collection-parts.ts";
 import { type Answer, COLLECTIONS_AHEAD, readCollection, started } from "./collection-reader.ts";
 import { CSV_HEADER, csvPieceRow, csvRow, jsonPieceRow, jsonRow } from "./export-format.ts";
 import { type KeyEntry, type Piece, setRequest, shownKey } from "./key-entry.ts";
+import { reachablePartitions } from "./reachable-partitions.ts";
 import { connectOptions } from "../login.ts";
 
 const WRITE_BYTES = 256 * 1024;
@@ -39,6 +40,8 @@ export interface ExportOptions {
   readonly bucket: string;
   readonly snapshot: boolean;
   readonly level?: Level;
+  /** Scans at the level ONE, and leaves out the partitions without a reachable owner. */
+  readonly partial?: boolean;
   readonly prefix?: string;
   readonly format?: ExportFormat;
 }
@@ -53,7 +56,14 @@ export async function runExport(options: ExportOptions, signal: AbortSignal): Pr
 }
 
 async function exportBucket(options: ExportOptions, signal: AbortSignal): Promise<void> {
-  const { file, bucket, level, prefix = "", format = formatOf(file) } = options;
+  const {
+    file,
+    bucket,
+    partial = false,
+    level = partial ? "one" : undefined,
+    prefix = "",
+    format = formatOf(file),
+  } = options;
   if (format === "resp" && file === "-" && process.stdout.isTTY) {
     throw new EnvelopeError("INVALID_ARGUMENT", "RESP holds raw bytes: write it to a file or a pipe");
   }
@@ -64,13 +74,20 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   await using snapshot = options.snapshot && !isQuorum ? await database.snapshot({ signal }) : null;
   const source = (snapshot ?? database).bucket(bucket, { codec: bytes });
   const nowMs = (): number => snapshot?.time.getTime() ?? Date.now();
-  const groups = groupsOf(source.scan({ prefix, level, signal }), (key, type) => {
+  const partitions = partial ? await reachablePartitions(options.targets, bucket) : null;
+  const lostCount = PARTITION_COUNT - (partitions?.length ?? PARTITION_COUNT);
+  const scan = (partition?: number) => source.scan({ prefix, level, partition, signal });
+  const groups = groupsOf(lostCount === 0 ? scan() : scanEach(partitions!, scan), (key, type) => {
     const ask = async (name: string, ...args: string[]): Promise<Answer> =>
       answerOfCall(await source.call(name, key, args.map(bytesOfString), { signal }));
     return started(piecesOf(readCollection({ ask, nowMs }, type)));
   });
   const progress = new ProgressLine("export", "keys", process.stderr);
   if (isQuorum) progress.note(`${bucket} is a quorum bucket, so the export is a scan and shows no single moment`);
+  if (lostCount > 0)
+    progress.note(
+      `${lostCount} of ${PARTITION_COUNT} partitions have no reachable owner, so their keys are NOT exported`,
+    );
   let keyCount = 0;
   const chunks = chunksOf(groups, format, (count) => {
     keyCount = count;
@@ -79,6 +96,13 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   if (file === "-") return await writeOut(chunks);
   await writeFile(chunks, file).finally(() => progress.endLine());
   progress.note(`${keyCount} keys exported to ${file} as ${NAME_OF[format]}`);
+}
+
+async function* scanEach<One>(
+  partitions: readonly number[],
+  scan: (partition: number) => AsyncIterable<One>,
+): AsyncGenerator<One> {
+  for (const partition of partitions) yield* scan(partition);
 }
 
 type Pieces = AsyncIterable<Piece>;

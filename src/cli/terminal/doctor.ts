@@ -55,7 +55,7 @@ function linesOf(
   return [
     (process.stdout.isTTY ? styleText(COLORS[status], word) : word) + check,
     ...findings.flatMap(({ message, advice }) =>
-      [message, `→ ${advice}`].map((line) => `${INDENT}  ${visibleText(line)}`),
+      [message, ...`→ ${advice}`.split("\n")].map((line) => `${INDENT}  ${visibleText(line)}`),
     ),
   ];
 }

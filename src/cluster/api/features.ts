@@ -79,6 +79,8 @@ export const Feature = {
   strays: 38,
   /** The profile of a bucket tells the limits that its tenant has set from those of an operator. */
   ownLimits: 39,
+  /** The command that creates a bucket can drop its predecessor in the same step. */
+  bucketReplacement: 45,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -77,6 +77,11 @@ export class AccessCatalog {
     return this.#current;
   }
 
+  /** The view of this node's own replica, which may be older. */
+  get applied(): AccessContent {
+    return this.#applied;
+  }
+
   /** The number of changes; 0 if this node has never known any users. */
   get version(): number {
     return this.#current.version;

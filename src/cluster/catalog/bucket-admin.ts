@@ -70,7 +70,15 @@ export class BucketAdmin {
     );
   }
 
-  create(name: string, settings: Partial<BucketSettings>, done: Done): void {
+  create(name: string, settings: Partial<BucketSettings>, done: Done, replacedId?: number): void {
+    if (replacedId === undefined) return this.#create(name, settings, done);
+    this.#create(name, { ...settings, replacedId }, (result) => {
+      if (isError(result)) done(result);
+      else this.#fenceWithOlder(replacedId, (fenced) => done(isError(fenced) ? UNFINISHED : OK));
+    });
+  }
+
+  #create(name: string, settings: Profile, done: Done): void {
     const place =
       settings.placement === "single" || (settings.integrity ?? "none") !== "none"
         ? { shard: this.#emptiestShard() }

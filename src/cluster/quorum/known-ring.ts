@@ -7,34 +7,50 @@
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
-import type { Logger } from "../../env/environment.ts";
-import { decodeRing, type Host, RING_FILE, RING_KEY, type RingRecord } from "../../record/system/ring-format.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Environment } from "../../env/environment.ts";
+import {
+  decodeRing,
+  type Drop,
+  type Host,
+  QUORUM_BUCKETS_MAX,
+  RING_FILE,
+  RING_KEY,
+  type RingRecord,
+} from "../../record/system/ring-format.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Identity } from "../members/identity.ts";
 import { Ring } from "./ring.ts";
+
+/** One FLUSHALL may retire this many ids. */
+const DROPS_MAX = QUORUM_BUCKETS_MAX;
 
 export class KnownRing {
   /** Null until the first quorum bucket of the cluster is created. */
   current: Ring | null = null;
   /** The ids of dropped or emptied buckets that the local shard has not fenced yet. */
   readonly retiredIds = new Set<number>();
+  /** The latest drops that this node has heard of as a holder (retired-buckets.ts). */
+  drops: readonly Drop[] = [];
   onChange: () => void = () => undefined;
   readonly #identity: Identity;
   readonly #self: Host;
   readonly #catalog: Catalog;
-  readonly #log: Logger;
+  readonly #environment: Pick<Environment, "clock" | "log">;
+  #hasNewConfirmations = false;
   /** A newer ring that could not be saved. */
   #unsaved: RingRecord | null = null;
 
   /** Throws CORRUPTION if the saved ring is damaged. */
-  constructor(identity: Identity, rack: string, catalog: Catalog, log: Logger) {
+  constructor(identity: Identity, rack: string, catalog: Catalog, environment: Pick<Environment, "clock" | "log">) {
     this.#identity = identity;
     this.#self = { id: identity.nodeId, rack };
     this.#catalog = catalog;
-    this.#log = log;
+    this.#environment = environment;
     const saved = identity.readFile(RING_FILE);
     if (saved === null) return;
     this.current = new Ring(saved.ring, this.#self, null);
+    this.drops = saved.drops ?? [];
     for (const id of saved.retiredIds) this.retiredIds.add(id);
     this.#teachCatalog();
   }
@@ -59,24 +75,55 @@ export class KnownRing {
     const previous = this.current;
     const ring = new Ring(record, this.#self, previous);
     for (const id of previous?.buckets.keys() ?? []) if (!ring.buckets.has(id)) this.retiredIds.add(id);
-    const retiredIds = [...this.retiredIds];
-    const failure = caught(() => this.#identity.saveFile(RING_FILE, { ring: record, retiredIds }));
+    const drops = [...this.drops, ...this.#dropsIn(ring)].slice(-DROPS_MAX);
+    const failure = this.#save(record, drops);
     if (failure instanceof EnvelopeError) {
-      if (this.#unsaved === null) this.#log.error("the ring could not be saved", { why: failure.message });
+      if (this.#unsaved === null) this.#environment.log.error("the ring could not be saved", { why: failure.message });
       if (record.epoch > (this.#unsaved?.epoch ?? 0)) this.#unsaved = record;
       return;
     }
     this.current = ring;
+    this.drops = drops;
     this.#teachCatalog();
     for (const { id, name } of previous?.buckets.values() ?? [])
       if (!ring.buckets.has(id)) this.#catalog.forget(name, id);
     this.onChange();
   }
 
-  /** Tries again to save a ring, for example after the disk was full. */
+  /** Takes the ring of a peer, which thereby confirms all drops up to that epoch. */
+  heard(from: NodeId, record: RingRecord | null): void {
+    this.adopt(record);
+    this.confirmDrops(({ epoch }, node) => node === from && epoch <= (record?.epoch ?? 0));
+  }
+
+  confirmDrops(isConfirmed: (drop: Drop, node: NodeId) => boolean): void {
+    this.drops = this.drops.map((drop) => {
+      const awaited = drop.awaited.filter((node) => !isConfirmed(drop, node));
+      if (awaited.length < drop.awaited.length) this.#hasNewConfirmations = true;
+      return { ...drop, awaited };
+    });
+  }
+
+  /** Saves confirmations, and tries again to save a ring, for example after the disk was full. */
   retry(): void {
+    // A failure does no harm, because every peer confirms again when it connects.
+    if (this.#hasNewConfirmations) this.#save(this.current!.record, this.drops);
     this.adopt(this.#unsaved);
     if (this.#unsaved !== null && this.#unsaved.epoch <= this.epoch) this.#unsaved = null;
+  }
+
+  #save(ring: RingRecord, drops: readonly Drop[]): unknown {
+    this.#hasNewConfirmations = false;
+    return caught(() => this.#identity.saveFile(RING_FILE, { ring, retiredIds: [...this.retiredIds], drops }));
+  }
+
+  /** A node that joins replays earlier rings, whose drops do not concern it. */
+  #dropsIn({ buckets, epoch, layout }: Ring): Drop[] {
+    if (this.current === null || !this.current.layout.holders.includes(this.#self.id)) return [];
+    const heardMs = Math.floor(this.#environment.clock.wallMs());
+    const awaited = layout.holders.filter((id) => id !== this.#self.id);
+    const dropped = [...this.current.buckets.values()].filter(({ id }) => !buckets.has(id));
+    return dropped.map(({ id, name }) => ({ id, name, epoch, heardMs, awaited }));
   }
 
   #teachCatalog(): void {

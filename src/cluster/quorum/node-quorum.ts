@@ -2,21 +2,15 @@
  * Creates and connects the parts of a node that serve quorum buckets (docs/internals/quorum-buckets.md). They do
  * nothing until the node has seen a ring. Main thread only.
  */
-import { utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
-import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_LIMITS, type QuorumLimits } from "../../core/levels.ts";
 import { QUORUM_TOPIC, type QuorumCounts, type QuorumFigures, SWEEP_TOPIC } from "../../core/reports/quorum-report.ts";
-import { CommandType } from "../../record/command-format.ts";
-import { isError } from "../../record/result.ts";
-import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import { decodeRing } from "../../record/system/ring-format.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
-import { waiterOf } from "../api/request.ts";
 import type { SystemAccess } from "../catalog/bucket-admin.ts";
-import { encodeFence } from "../catalog/fence-set.ts";
 import type { KeyUse } from "../key-use/key-use.ts";
-import { CatalogCopy } from "./catalog-copy.ts";
+import { CatalogCopy } from "../catalog/catalog-copy.ts";
 import { type HintParts, Hints } from "./hints.ts";
 import { LocalDamage } from "./local-damage.ts";
 import { LocalShard } from "./local-shard.ts";
@@ -25,6 +19,7 @@ import type { QuorumHost } from "./quorum-host.ts";
 import { QuorumKeys } from "./quorum-keys.ts";
 import { Replica } from "./replica.ts";
 import { ReplicaLinks } from "./replica-links.ts";
+import { RetiredBuckets } from "./retired-buckets.ts";
 import { RingKeeper } from "./ring-keeper.ts";
 import { Sweeps } from "./sweeps.ts";
 
@@ -41,6 +36,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
   readonly links: ReplicaLinks;
   readonly hints: Hints;
   readonly keeper: RingKeeper;
+  readonly retired: RetiredBuckets;
   readonly sweeps: Sweeps;
   readonly operations: OperationRunner;
   readonly keys: QuorumKeys;
@@ -51,7 +47,6 @@ export class NodeQuorum implements QuorumParts, HintParts {
   };
   readonly #copy: CatalogCopy;
   readonly #damage: LocalDamage;
-  #isFencing = false;
 
   constructor(node: QuorumHost, system: SystemAccess, keyUse: KeyUse) {
     this.node = node;
@@ -60,6 +55,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.links = new ReplicaLinks(node, this.replica);
     this.hints = new Hints(this);
     this.keeper = new RingKeeper(node, system);
+    this.retired = new RetiredBuckets(node, this.local);
     this.sweeps = new Sweeps(this);
     this.operations = new OperationRunner(this);
     this.keys = new QuorumKeys(this.operations, keyUse);
@@ -93,7 +89,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.valueBytesMax = this.node.commonValueBytesMax;
     this.#copy.save();
     this.#damage.tick();
-    this.#fenceRetired();
+    this.retired.tick();
     this.hints.tick();
     this.sweeps.tick(ring.current.layout);
   }
@@ -102,7 +98,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
   received(from: NodeId, session: number, type: FrameType, body: Uint8Array): void {
     if (type === FrameType.replicaAsks) this.links.asked(from, session, body);
     else if (type === FrameType.replicaAnswers) this.links.answered(from, body);
-    else this.node.ring.adopt(decodeRing(body));
+    else this.node.ring.heard(from, decodeRing(body));
   }
 
   connected(): void {
@@ -151,24 +147,5 @@ export class NodeQuorum implements QuorumParts, HintParts {
       if (failure instanceof EnvelopeError) this.node.localGroupFailed(failure);
       this.operations.resume();
     });
-  }
-
-  /** Compactions then remove the keys of a dropped or emptied bucket. */
-  #fenceRetired(): void {
-    const { retiredIds } = this.node.ring;
-    const [id] = retiredIds;
-    if (id === undefined || this.#isFencing || this.local.isStarting) return;
-    this.#isFencing = true;
-    const fenced = waiterOf((result) => {
-      this.#isFencing = false;
-      if (!isError(result)) retiredIds.delete(id);
-    });
-    const fence = {
-      type: CommandType.fence,
-      bucket: SYSTEM_BUCKET,
-      key: utf8(`${FENCE_PREFIX}${id}`),
-      value: encodeFence(id),
-    };
-    this.local.write(fence, fenced, 0);
   }
 }

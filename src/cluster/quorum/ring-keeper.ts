@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
-import { QUORUM_TOPIC, type QuorumFigures } from "../../core/reports/quorum-report.ts";
+import { QUORUM_TOPIC, type QuorumFigures, UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
 import type { ClusterReport } from "../../core/reports/node-figures.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -17,6 +17,7 @@ import { firstLayout, layoutAfterSweeps, layoutForMembers } from "./layouts.ts";
 import { pause, type QuorumHost } from "./quorum-host.ts";
 
 const ASK_AGAIN_MS = 10;
+const SETTINGS_RISK = "A node that is cut off goes by the earlier settings until it is connected again.";
 
 export class RingKeeper {
   readonly #node: QuorumHost;
@@ -49,10 +50,20 @@ export class RingKeeper {
 
   /**
    * Called after a change of a quorum bucket. Waits until all connected members serve the catalog's ring. `done` gets
-   * ok, or UNKNOWN_OUTCOME with the names of the members that have not confirmed it.
+   * ok, or UNKNOWN_OUTCOME with the names of the members that have not confirmed it. These are logged too.
    */
-  spread(done: Done): void {
-    run(this.#spreading(done));
+  spread(bucket: string, discardsKeys: boolean, done: Done): void {
+    run(this.#spreading(), (missing) => {
+      if (missing.length === 0) return done(OK);
+      const nodes = missing.join(", ");
+      const risk = discardsKeys ? UNCONFIRMED_RISK : SETTINGS_RISK;
+      this.#node.environment.log.warn("some nodes have not confirmed a change of a quorum bucket", {
+        bucket,
+        nodes,
+        risk,
+      });
+      done(unconfirmed(nodes));
+    });
   }
 
   /** Whether a leaving member must stay, because it may have keys that their new owners lack. */
@@ -82,10 +93,11 @@ export class RingKeeper {
     });
   }
 
-  *#spreading(done: Done): Waiting {
+  /** Returns the names of those that have not confirmed the ring. */
+  *#spreading(): Waiting<readonly string[]> {
     const { ring, questions, settings, environment } = this.#node;
     const deadlineMs = environment.clock.monotonicMs() + settings.requestTimeoutMs;
-    if (isError(yield* awaited<Result>((resume) => this.#read(resume)))) return done(unconfirmed("the catalog"));
+    if (isError(yield* awaited<Result>((resume) => this.#read(resume)))) return ["the catalog"];
     const { epoch } = ring;
     for (;;) {
       const { nodes } = yield* awaited<ClusterReport<QuorumFigures>>((resume) =>
@@ -94,8 +106,7 @@ export class RingKeeper {
       const late = nodes.filter(({ report }) => report === null || report.epoch < epoch || report.isStarting);
       if (late.every(({ report }) => report === null) || environment.clock.monotonicMs() >= deadlineMs) {
         const holders = ring.current?.layout.holders.map((id) => this.#node.members.nameOf(id)) ?? [];
-        const missing = late.map(({ name }) => name).filter((name) => holders.includes(name));
-        return done(missing.length === 0 ? OK : unconfirmed(missing.join(", ")));
+        return late.map(({ name }) => name).filter((name) => holders.includes(name));
       }
       yield* pause(this.#node, ASK_AGAIN_MS);
     }

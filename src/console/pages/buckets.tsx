@@ -9,6 +9,7 @@ import {
   isLimit,
   kindOf,
 } from "../../core/bucket-settings.ts";
+import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { link, type PageProps } from "../address.ts";
@@ -104,6 +105,7 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
   const name = visibleText(bucket.name);
   const path = bucketPath(bucket.name);
   const isLedger = bucket.integrity === "ledger";
+  const isQuorum = bucket.consistency === "quorum";
   const removal = (action: string, run: () => Promise<unknown>): VNode => {
     const submit = async (form: FormData): Promise<void> => {
       if (textOf(form, "name") !== name) throw new Error("This is not the name of the bucket.");
@@ -114,7 +116,7 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
         <Field
           label="Name of the bucket"
           name="name"
-          hint={`${isLedger ? "This is a ledger: its records and proofs" : "All its keys"} are removed. This cannot be undone.`}
+          hint={`${isLedger ? "This is a ledger: its records and proofs" : "All its keys"} are removed. This cannot be undone.${isQuorum ? ` ${UNCONFIRMED_RISK}` : ""}`}
           required
         />
       </DialogButton>
@@ -133,7 +135,9 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
       {!isLedger && removal("Empty", () => send("POST", `${path}/empty`))}
       {name !== "0" &&
         !isSpareBucket(name) &&
-        removal("Drop", () => send("DELETE", isLedger ? `${path}?force=true` : path))}
+        removal("Drop", () =>
+          send("DELETE", isLedger ? `${path}?force=true` : isQuorum ? `${path}?confirmed=true` : path),
+        )}
     </>
   );
 }

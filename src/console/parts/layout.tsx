@@ -138,7 +138,9 @@ export function Findings({ findings }: { readonly findings: readonly ShownFindin
       {findings.map(({ severity = "notice", message, advice }, i) => (
         <p key={i} class={`finding ${severity}`}>
           <b>{visibleText(message)}</b>
-          {visibleText(advice)}
+          {advice
+            .split("\n")
+            .map((line, at) => (at === 0 ? visibleText(line) : <div key={line}>{visibleText(line)}</div>))}
         </p>
       ))}
     </>

@@ -3,7 +3,7 @@
  * to other nodes, to the console and to the command line, so a field is never renamed or removed. Counts begin at the
  * start of the node.
  */
-import type { QuorumStatus } from "./quorum-report.ts";
+import type { QuorumStatus, UnconfirmedDrop } from "./quorum-report.ts";
 
 /** Upper bounds of the buckets of every histogram. */
 export const LATENCY_BOUNDS_MS: readonly number[] = [
@@ -94,6 +94,8 @@ export interface NodeFigures {
   readonly keys?: readonly { readonly bucket: string; readonly keys: number; readonly expiring: number }[];
   /** Absent without a quorum bucket. */
   readonly quorum?: NodeQuorumFigures;
+  /** Absent if there are none. They may outlast the last quorum bucket. */
+  readonly unconfirmedDrops?: readonly UnconfirmedDrop[];
 }
 
 export interface NodeQuorumFigures extends QuorumStatus {

@@ -81,6 +81,15 @@ export interface QuorumStatus extends QuorumFigures {
   readonly placements: readonly { readonly replicas: number; readonly owners: readonly (readonly number[])[] }[];
 }
 
+/** A dropped or emptied bucket, and the members that may not have heard of that. */
+export interface UnconfirmedDrop {
+  readonly bucket: string;
+  readonly nodes: readonly string[];
+}
+
+export const UNCONFIRMED_RISK =
+  "A node that is cut off still serves the old keys and acknowledges writes. It discards those writes when it is connected again, so they are lost.";
+
 /** The answer to MEMBER REPAIR. It has no members if there is no quorum bucket. */
 export interface RepairStart {
   readonly members: readonly {

@@ -38,6 +38,8 @@ export interface Profile extends Partial<BucketSettings> {
   readonly ifRevision?: number;
   /** For each limit that a tenant has set, the operator's limit that it has replaced; 0 if there was none. */
   readonly operatorLimits?: Partial<BucketSettings>;
+  /** Only in a creation, and not stored: the bucket of the name must have this id, and is dropped in the same step. */
+  readonly replacedId?: number;
   /** In the order of their numbers. */
   readonly indexes?: readonly IndexDefinition[];
   /** Only the command changeSchema sets it. */

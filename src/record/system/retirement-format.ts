@@ -16,6 +16,8 @@ export interface Retirement {
   readonly ifId?: number | undefined;
   /** Without it, a ledger is not dropped. */
   readonly isForced?: boolean;
+  /** Not logged: the result is UNKNOWN_OUTCOME unless every holder of a quorum bucket confirms its drop. */
+  readonly isConfirmed?: boolean;
 }
 
 const lastFlag: Field<boolean> = {
@@ -29,7 +31,7 @@ export function encodeRetirement({ keepsQuota = false, ifId = 0, isForced = fals
 }
 
 /** Other bytes count as no terms, as in builds that do not read the value. */
-export function decodeRetirement(bytes: Uint8Array): Required<Retirement> {
+export function decodeRetirement(bytes: Uint8Array): Required<Omit<Retirement, "isConfirmed">> {
   const {
     keepsQuota = false,
     ifId = 0,

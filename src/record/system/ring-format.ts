@@ -51,11 +51,22 @@ const RING = mapOf({
   buckets: arrayOf(mapOf({ name: anyText, entry: bytesOf(1, RING_BYTES_MAX) }), QUORUM_BUCKETS_MAX),
 });
 
+/** A bucket that was dropped or emptied, as one node remembers it. */
+const DROP = mapOf({
+  id: whole(1),
+  name: anyText,
+  /** The epoch of the first ring without it that the node has seen, and the time of that by the node's clock. */
+  epoch: whole(1),
+  heardMs: whole(),
+  /** The holders that are not known to have such a ring. */
+  awaited: arrayOf(NODE),
+});
+
 /** The content of a node's file. `retiredIds` are former buckets whose keys the local shard may still have. */
-const SAVED_RING = mapOf({ ring: RING, retiredIds: arrayOf(whole(1)) });
+const SAVED_RING = mapOf({ ring: RING, retiredIds: arrayOf(whole(1)) }, { drops: arrayOf(DROP) });
 
 /**
- * Entries of the catalog that a node needs without a majority (cluster/quorum/catalog-copy.ts). `expectedVersion` is a
+ * Entries of the catalog that a node needs without a majority (cluster/catalog/catalog-copy.ts). `expectedVersion` is a
  * version of the users that is known to exist. The node is not open before it has read that version.
  */
 export const CATALOG_COPY = mapOf({
@@ -73,6 +84,7 @@ export interface MetaFile<Content> {
 }
 
 export type CopiedCatalog = Shaped<typeof CATALOG_COPY>;
+export type Drop = Shaped<typeof DROP>;
 export type Layout = Shaped<typeof LAYOUT>;
 export type Host = Layout["hosts"][number];
 export type RingRecord = Shaped<typeof RING>;

@@ -35,6 +35,17 @@ export interface CountedBucket {
  * the limits that an earlier bucket of the name has left.
  */
 export function createBucket(actor: Actor, name: string, given: GivenSettings, done: Done): void {
+  createInPlaceOf(undefined, actor, name, given, done);
+}
+
+/** As `createBucket`. With an id, a restore drops that bucket in the same step (`Buckets.create`). */
+export function createInPlaceOf(
+  replacedId: number | undefined,
+  actor: Actor,
+  name: string,
+  given: GivenSettings,
+  done: Done,
+): void {
   const { buckets } = actor.coordinator;
   onBucket(actor, name, act("bucket|create", "createBucket", name, given), done, (done) => {
     const settings = parseSettings(given);
@@ -54,7 +65,7 @@ export function createBucket(actor: Actor, name: string, given: GivenSettings, d
       buckets.alter(name, isOwn ? { ...limits, operatorLimits } : limits, waiterFor(done), 0);
     };
     const others = settingsWhere(settings, (row) => !isLimit(row));
-    buckets.create(name, others, waiterFor(created), 0);
+    buckets.create(name, others, waiterFor(created), 0, replacedId);
   });
 }
 

@@ -82,6 +82,9 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
       return dropBucket(actor, request.bucket, done, { ifId: request.ifId });
     case "forceDropBucket":
       return dropBucket(actor, request.bucket, done, { ifId: request.ifId, isForced: true });
+    case "confirmedDropBucket":
+      return dropBucket(actor, request.bucket, done,
+        { ifId: request.ifId, isForced: request.isForced, isConfirmed: true });
     case "emptyBucket":
       return emptyBucket(actor, request.bucket, done, request.ifId);
     case "listBuckets":

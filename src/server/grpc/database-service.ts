@@ -6,6 +6,7 @@ import {
   proto,
   type ServiceImpl,
 } from "../../../lib/vendor/connect.js";
+import { dropRequest } from "../../wire/binary-request-format.ts";
 import { BUCKET_SETTINGS, type GivenSettings } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../core/errors.ts";
@@ -109,9 +110,9 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   changeBucket: (request, context) => changeBucket(callerOf(context), request.bucket, settingsOf(request)).then(done),
   emptyBucket: ({ bucket }, context) =>
     callerOf(context).ask({ type: "emptyBucket", deadlineMs: 0, bucket }).then(done),
-  dropBucket: ({ bucket, force }, context) =>
+  dropBucket: ({ bucket, force, confirmed }, context) =>
     callerOf(context)
-      .ask({ type: force ? "forceDropBucket" : "dropBucket", deadlineMs: 0, bucket })
+      .ask({ ...dropRequest(bucket, { force, confirmed }), deadlineMs: 0 })
       .then(done),
 };
 

@@ -203,7 +203,8 @@ export function visibleFigures(figures: NodeFigures, principal: Principal): Node
     merged.set(name, { ...series, bucket, latencies });
   }
   const keys = figures.keys?.filter(({ bucket }) => principal.may(Right.read, bucket, null)) ?? [];
-  const visible = { ...figures, operations: [...merged.values()], keys };
+  const unconfirmedDrops = figures.unconfirmedDrops?.filter(({ bucket }) => principal.sees(bucket));
+  const visible = { ...figures, operations: [...merged.values()], keys, ...(unconfirmedDrops && { unconfirmedDrops }) };
   const { quorum } = figures;
   if (quorum === undefined) return visible;
   const buckets = quorum.buckets.filter(({ name }) => principal.sees(name));

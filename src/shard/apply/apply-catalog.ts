@@ -80,8 +80,9 @@ export function applyFenceDone(context: CommandContext): Result | null {
 export function applyCreateBucket(context: CommandContext): Result | null {
   if (!context.hasCatalog) return noCatalog();
   const name = text(context.command.key());
-  if (knownBucket(context, name) !== null) return errorResult("BUCKET_EXISTS", `bucket ${name} exists already`);
   const profile = decodeProfile(context.command.value());
+  if (isRecord(profile?.value) && "replacedId" in profile.value) return replaceBucket(context, name, profile.value);
+  if (knownBucket(context, name) !== null) return errorResult("BUCKET_EXISTS", `bucket ${name} exists already`);
   if (profile === null) return errorResult("INVALID_ARGUMENT", "the profile is not MessagePack");
   if (!hasRoomFor(context)) return null;
   const quotaKey = utf8(`${QUOTA_PREFIX}${name}`);
@@ -99,11 +100,36 @@ export function applyCreateBucket(context: CommandContext): Result | null {
   return integerResult(id);
 }
 
+/** Drops a bucket of any kind and creates its successor, which inherits nothing (Feature.bucketReplacement). */
+function replaceBucket(context: CommandContext, name: string, given: Readonly<Record<string, unknown>>): Result | null {
+  const { replacedId, ...profile } = given;
+  if (NUMBERED_BUCKETS.includes(name)) return notDroppable(name);
+  const known = knownBucket(context, name);
+  if (known === null) return noBucket(name);
+  if (known.id !== replacedId) return OTHER_ID;
+  const conflict = quorumConflictIn(profile);
+  if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
+  const id = nextId(context);
+  const entry = bucketEntry(id, null, profile, 0);
+  const versions = keptVersions(known.profile?.schema);
+  const byteCount = FIXED_BYTES + 6 * name.length + entry.length + versions.length * SCHEMA_KEY_BYTES;
+  const versionCount = WRITES_MAX + versions.length;
+  if (!context.hasRoom(byteCount, versionCount)) return null;
+  if (isQuorum(profile) || isQuorum(known.profile)) {
+    const outcome = putIntoRing(context, name, isQuorum(profile) ? entry : null, { byteCount, versionCount });
+    if (outcome !== OK) return outcome;
+  }
+  context.setSystem(bucketKey(name), entry);
+  for (const version of versions) context.setSystem(schemaKey(known.seed, version), null);
+  context.setSystem(NEXT_BUCKET_KEY, encodeWhole(u32, id + 1));
+  context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
+  return integerResult(id);
+}
+
 export function applyDropBucket(context: CommandContext): Result | null {
   if (!context.hasCatalog) return noCatalog();
   const name = text(context.command.key());
-  if (NUMBERED_BUCKETS.includes(name))
-    return errorResult("INVALID_ARGUMENT", `the numbered bucket ${name} cannot be dropped`);
+  if (NUMBERED_BUCKETS.includes(name)) return notDroppable(name);
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
   const { keepsQuota, isForced, ifId = known.id } = decodeRetirement(context.command.value());
@@ -164,6 +190,14 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   return stored === OK ? integerResult(id) : stored;
 }
 
+function notDroppable(name: string): Result {
+  return errorResult("INVALID_ARGUMENT", `the numbered bucket ${name} cannot be dropped`);
+}
+
+function isQuorum(profile: unknown): boolean {
+  return isRecord(profile) && profile["consistency"] === "quorum";
+}
+
 function isLedger({ profile }: BucketEntry): boolean {
   return isRecord(profile) && profile["integrity"] === "ledger";
 }
@@ -182,8 +216,7 @@ function setBucket(context: CommandContext, name: string, profile: unknown, entr
   const conflict = entry !== null && isRecord(profile) ? quorumConflictIn(profile) : null;
   if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
   const own = { byteCount: FIXED_BYTES + 6 * name.length + (entry?.length ?? 0), versionCount: WRITES_MAX };
-  const outcome =
-    isRecord(profile) && profile["consistency"] === "quorum" ? putIntoRing(context, name, entry, own) : OK;
+  const outcome = isQuorum(profile) ? putIntoRing(context, name, entry, own) : OK;
   if (outcome === OK) context.setSystem(bucketKey(name), entry);
   return outcome;
 }

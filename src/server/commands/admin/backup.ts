@@ -27,7 +27,11 @@ import {
 } from "../../command/command-table.ts";
 import { errorOf, SYNTAX } from "../../command/texts.ts";
 import { replyLater, status } from "../../command/replies.ts";
-import { administer } from "../../admin/login-actor.ts";
+import { BUCKET_SETTINGS } from "../../../core/bucket-settings.ts";
+import { bucketName } from "../../access/bucket-name.ts";
+import { createInPlaceOf } from "../../admin/buckets.ts";
+import { givenIn } from "./buckets.ts";
+import { actorOf, administer, replyOutcome } from "../../admin/login-actor.ts";
 import { isPageSpace } from "../../../core/companions.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
@@ -56,6 +60,8 @@ export const BACKUP_COMMANDS: readonly CommandEntry[] = [
       { rights: { kind: "everywhere", rights: Right.cluster | Right.read } }),
     subcommand("users KEEP|REPLACE <rows>", 4, "Enter the users and roles of a backup.", agreed(users),
       { audit: AUDITED }),
+    subcommand("replace <bucket> <bucket-id> [<setting> <value> ...]", -4, "Drop and create a bucket in one step.",
+      replace, { audit: { namesBucket: true } }),
     subcommand("clusters", 2, "The names of this cluster in the origins of ledgers, the latest first.", clusters),
     subcommand("origins <ledger> <origin> ...", -4, "Store the earlier origins of a restored ledger.", origins,
       { audit: AUDITED }),
@@ -152,6 +158,17 @@ function users(client: ConnectedClient, request: RequestArguments): void {
   const mode = request.word(2);
   if (mode !== "keep" && mode !== "replace") return client.replyError(SYNTAX);
   administer(client, restoreUsers, [request.copy(3), mode === "replace"], (written) => written);
+}
+
+function replace(client: ConnectedClient, request: RequestArguments): void {
+  const name = bucketName(request.view(2));
+  const id = numberAt(request, 3, 1, BUCKET_ID_MAX);
+  const given = givenIn(request, BUCKET_SETTINGS, 4);
+  if (name === null || id === null) client.replyError(SYNTAX);
+  else if (typeof given === "string") client.replyError(given);
+  else if (!client.isAgreed(Feature.bucketReplacement))
+    client.replyError("ERR replacing a bucket needs a newer build on every member");
+  else createInPlaceOf(id, actorOf(client), name, given, replyOutcome(client));
 }
 
 function clusters(client: ConnectedClient): void {

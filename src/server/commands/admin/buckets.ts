@@ -9,10 +9,11 @@ import {
   showSettings,
   whyFixed,
 } from "../../../core/bucket-settings.ts";
-import type { EnvelopeError } from "../../../core/errors.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { awaitedAll, run, type Waiting } from "../../../core/waiting.ts";
 import type { KeyUseReport } from "../../../core/reports/key-use-report.ts";
 import { visibleJson } from "../../../core/text/visible-text.ts";
-import { type Actor, type Done, waiterFor, failureOf, inSequence } from "../../admin/actor.ts";
+import { type Actor, type Done, waiterFor, failureOf } from "../../admin/actor.ts";
 import {
   alterBucket,
   type CountedBucket,
@@ -52,6 +53,9 @@ const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
 const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
 /** Released builds answer an invalid value of these options with a syntax error, so the reply begins with it. */
 const SYNTAX_ERRORS: ReadonlySet<string> = new Set(["durability", "quota", "keys", "rate"]);
+/** FLUSHALL works on this many buckets at once, so that their timeouts overlap while a node is absent. */
+const EMPTIED_AT_ONCE = 32;
+const FAILED_NAMES_MAX = 20;
 const ON_BUCKET: Audit = { namesBucket: true };
 
 // biome-ignore format: a table
@@ -77,7 +81,7 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
       { rights: onNamedBucket("createBucket"), audit: auditWith(BUCKET_SETTINGS) }),
     subcommand(`alter <name> ${usageOf(ALTERABLE)}`, -5, "Change settings of the bucket.",
       withOptions(ALTERABLE, alterBucket), { rights: onNamedBucket("configureBucket"), audit: auditWith(ALTERABLE) }),
-    subcommand("drop <name> [FORCE]", -3, "Remove a bucket with all its keys. A ledger needs FORCE.", drop,
+    subcommand("drop <name> [FORCE] [CONFIRMED]", -3, "Remove a bucket with all its keys. A ledger needs FORCE.", drop,
       { audit: ON_BUCKET }),
     SCHEMA_SUBCOMMAND,
     // Limits are set by other users than those whom they affect.
@@ -207,8 +211,8 @@ function auditWith(rows: readonly BucketSetting[]): Audit {
 }
 
 /** Parses pairs of an option and a value, or returns the error reply. QUOTA may leave out its first option. */
-function givenIn(request: RequestArguments, rows: readonly BucketSetting[]): GivenSettings | string {
-  const words = request.texts(3);
+export function givenIn(request: RequestArguments, rows: readonly BucketSetting[], first = 3): GivenSettings | string {
+  const words = request.texts(first);
   if (rows === LIMITS && words.length % 2 === 1) words.unshift("quota");
   const given: Record<string, string> = {};
   for (let i = 0; i < words.length; i += 2) {
@@ -254,9 +258,10 @@ function reportText(report: KeyUseReport): string {
 }
 
 function drop(client: ConnectedClient, request: RequestArguments): void {
-  const isForced = request.count > 3;
-  if (isForced && (request.count > 4 || request.word(3) !== "force")) client.replyError(SYNTAX);
-  else onNamed((actor, name, done: Done) => dropBucket(actor, name, done, { isForced }))(client, request);
+  const words = request.texts(3).map((word) => word.toLowerCase());
+  const terms = { isForced: words.includes("force"), isConfirmed: words.includes("confirmed") };
+  if (words.length > Number(terms.isForced) + Number(terms.isConfirmed)) client.replyError(SYNTAX);
+  else onNamed((actor, name, done: Done) => dropBucket(actor, name, done, terms))(client, request);
 }
 
 function flushdb(client: ConnectedClient, request: RequestArguments): void {
@@ -271,10 +276,32 @@ function flushall(client: ConnectedClient, request: RequestArguments): void {
   const empty: Done = (error) => {
     const emptied = coordinator.buckets.list().filter(({ settings }) => settings.integrity !== "ledger");
     const names = new Set([...emptied.map(({ name }) => name), ...NUMBERED_BUCKETS]);
-    if (error === null) inSequence([...names], (name, next) => emptyIfFilled(coordinator, name, next), done);
+    if (error === null) run(emptyEach(coordinator, [...names]), done);
     else done(error);
   };
   coordinator.buckets.refresh(waiterFor(empty), 0);
+}
+
+/** A failure in one bucket does not spare the others. The error names the buckets that have failed. */
+function* emptyEach(coordinator: Coordinator, names: readonly string[]): Waiting<EnvelopeError | null> {
+  const failures = new Map<string, EnvelopeError>();
+  for (let first = 0; first < names.length; first += EMPTIED_AT_ONCE) {
+    const group = names.slice(first, first + EMPTIED_AT_ONCE);
+    const errors = yield* awaitedAll(group, (name, done: Done) => emptyIfFilled(coordinator, name, done));
+    // A bucket that was dropped meanwhile has no keys either.
+    for (const [at, error] of errors.entries())
+      if (error !== null && error.code !== "NO_BUCKET") failures.set(group[at]!, error);
+  }
+  // A bucket that is still full matters more than a missing confirmation.
+  const errors = [...failures.values()];
+  const worst = errors.find(({ code }) => code !== "UNKNOWN_OUTCOME") ?? errors[0];
+  if (worst === undefined) return null;
+  const shown = [...failures.keys()].slice(0, FAILED_NAMES_MAX).join(", ");
+  const more = failures.size > FAILED_NAMES_MAX ? ` and ${failures.size - FAILED_NAMES_MAX} more` : "";
+  return new EnvelopeError(
+    worst.code,
+    `${worst.message} (this concerns ${shown}${more}; the other buckets are emptied)`,
+  );
 }
 
 /** A bucket without keys is skipped, because a fence in every shard is expensive. */

@@ -1,5 +1,6 @@
 /** Routes for buckets as a whole. */
 import type { GivenSettings } from "../../../core/bucket-settings.ts";
+import { dropRequest } from "../../../wire/binary-request-format.ts";
 import { z } from "zod";
 import {
   BUCKET,
@@ -71,14 +72,20 @@ export const BUCKET_ROUTES: readonly Route[] = [
     summary: "Removes a bucket with all its keys",
     access: "login",
     requestHeaders: CONDITIONS,
-    query: { force: z.boolean().default(false).describe("A ledger is dropped only with this.") },
-    handle: (request) => retire(request.query.force ? "forceDropBucket" : "dropBucket", request),
+    query: {
+      force: z.boolean().default(false).describe("A ledger is dropped only with this."),
+      confirmed: z
+        .boolean()
+        .default(false)
+        .describe("Fails with UNKNOWN_OUTCOME unless all nodes of a quorum bucket confirm the drop."),
+    },
+    handle: (request) => retire(dropRequest(request.params.bucket, request.query), request),
   }),
   route("emptyBucket", "POST /v1/buckets/{bucket}/empty", {
     summary: "Removes all keys of a bucket",
     access: "login",
     requestHeaders: CONDITIONS,
-    handle: (request) => retire("emptyBucket", request),
+    handle: (request) => retire({ type: "emptyBucket" }, request),
   }),
 ];
 
@@ -96,8 +103,11 @@ async function wantedId({ params, headers, caller }: BucketRequest): Promise<num
   return id;
 }
 
-async function retire(type: "dropBucket" | "forceDropBucket" | "emptyBucket", request: BucketRequest): Promise<void> {
+async function retire(
+  kind: ReturnType<typeof dropRequest> | { readonly type: "emptyBucket" },
+  request: BucketRequest,
+): Promise<void> {
   const ifId = await wantedId(request);
-  const change = { type, deadlineMs: 0, bucket: request.params.bucket, ...(ifId === undefined ? {} : { ifId }) };
+  const change = { ...kind, deadlineMs: 0, bucket: request.params.bucket, ...(ifId === undefined ? {} : { ifId }) };
   await request.caller.ask(change).catch(rethrowAsPrecondition);
 }

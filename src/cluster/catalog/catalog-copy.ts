@@ -7,14 +7,27 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { encodeSettings, SETTINGS_KEY } from "../../record/system/cluster-settings-format.ts";
 import { CATALOG_COPY_FILE, type CopiedCatalog } from "../../record/system/ring-format.ts";
-import { AccessContent } from "../catalog/access-catalog.ts";
-import type { QuorumHost } from "./quorum-host.ts";
+import type { Environment } from "../../env/environment.ts";
+import { type AccessCatalog, AccessContent } from "./access-catalog.ts";
+import type { SettingsCatalog } from "./settings-catalog.ts";
 
 /** The file is written as a whole, so a run of changes to many users may spend only a tenth of its time on it. */
 const PAUSE_FACTOR = 9;
 const PAUSE_MS_MAX = 1_000;
 
-type Catalogs = Pick<QuorumHost, "accessCatalog" | "settingsCatalog">;
+interface Catalogs {
+  readonly accessCatalog: AccessCatalog;
+  readonly settingsCatalog: SettingsCatalog;
+}
+
+interface CopyHost extends Catalogs {
+  readonly environment: Environment;
+  readonly ring: { readonly current: object | null };
+  readonly identity: {
+    readFile(file: typeof CATALOG_COPY_FILE): CopiedCatalog | null;
+    saveFile(file: typeof CATALOG_COPY_FILE, copy: CopiedCatalog): void;
+  };
+}
 
 export function copyOfCatalog({ accessCatalog, settingsCatalog }: Catalogs): CopiedCatalog {
   const settings = { key: SETTINGS_KEY, value: encodeSettings(settingsCatalog.record) };
@@ -31,14 +44,14 @@ export function adoptCopy({ accessCatalog, settingsCatalog }: Catalogs, copy: Co
 }
 
 export class CatalogCopy {
-  readonly #node: QuorumHost;
+  readonly #node: CopyHost;
   /** The `#version` that is in the file. */
   #savedVersion = 0;
   #nextMs = 0;
   #hasFailed = false;
 
   /** Throws CORRUPTION if the file is damaged. */
-  constructor(node: QuorumHost) {
+  constructor(node: CopyHost) {
     const { identity, accessCatalog } = node;
     this.#node = node;
     const saved = identity.readFile(CATALOG_COPY_FILE);

@@ -1,0 +1,74 @@
+/**
+ * Gives a restore its empty named bucket. A running application creates a missing bucket again at once, by USE or
+ * `ifAbsent`, and perhaps of another kind. So an existing bucket is replaced in one step, and is never missing.
+ */
+import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import { plainCall, type RetryingCaller } from "../../client/transport/retrying-caller.ts";
+import { type BucketSettings, isSet, kindName, settingsWhere } from "../../core/bucket-settings.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { outcomeOf } from "../../env/retries.ts";
+import type { ClusterLink } from "../resp/cluster-link.ts";
+import { isLedger, kindOfPresent, optionWords } from "./saved-catalog.ts";
+
+/** An attempt is repeated only if a client has created, emptied or dropped the bucket during it. */
+const ATTEMPTS_MAX = 20;
+/** The refusals of an older server, and of a cluster with an older member. */
+const TOO_OLD = /unknown subcommand|needs a newer build/;
+
+export interface Links {
+  readonly link: ClusterLink;
+  readonly caller: RetryingCaller;
+}
+
+/** The id changes when a bucket is emptied, and the seed only when it is created again. Both are 0 if there is none. */
+interface Identity {
+  readonly id: number;
+  readonly seed: number;
+}
+
+export async function identityOf({ caller }: Links, bucket: string): Promise<Identity> {
+  const call = plainCall("read", { type: "describeBucket", bucket, countKeys: false });
+  const reply = await outcomeOf(caller.perform(call, {}, ["buckets"]));
+  if (!(reply instanceof EnvelopeError)) return reply.buckets[0]!;
+  if (reply.code !== "NO_BUCKET") throw reply;
+  return { id: 0, seed: 0 };
+}
+
+/**
+ * Creates the bucket with its fixed settings. Changeable settings, such as a quota, could hinder the load, so they are
+ * applied after it. `checkPresent` throws if an existing bucket must stay.
+ */
+export async function createAnew(links: Links, bucket: SavedBucket, checkPresent: () => Promise<void>): Promise<void> {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const before = await identityOf(links, bucket.name);
+    if (before.id !== 0) await checkPresent();
+    const outcome = await outcomeOf(replace(links, bucket, before));
+    if (!(outcome instanceof EnvelopeError)) return;
+    if (outcome.code !== "IO" || (await identityOf(links, bucket.name)).id === before.id) throw outcome;
+  }
+  throw new EnvelopeError("CONFLICT", `clients keep creating or emptying the bucket ${bucket.name}; stop them`);
+}
+
+async function replace(links: Links, { name, profile }: SavedBucket, before: Identity): Promise<void> {
+  const { link } = links;
+  const fixed = settingsWhere(profile, (row, value) => !row.isChangeable && isSet(row, value));
+  // The server's default integrity must not apply.
+  const exact = { integrity: "none", ...fixed } as const;
+  const isGone = async (): Promise<boolean> => (await identityOf(links, name)).seed !== before.seed;
+  const isCreated = async (): Promise<boolean> =>
+    (await identityOf(links, name)).seed > before.seed && (await kindOfPresent(link, name)) === kindName(profile);
+  const send = async (words: readonly string[], settings: Partial<BucketSettings>): Promise<void> =>
+    void (await link.change(null, [...words, ...optionWords(settings)], isCreated));
+  if (before.id !== 0) {
+    const replaced = await outcomeOf(send(["BACKUP", "REPLACE", name, String(before.id)], exact));
+    if (!(replaced instanceof EnvelopeError)) return;
+    if (replaced.code !== "IO" || !TOO_OLD.test(replaced.message)) throw replaced;
+    const force = (await isLedger(link, name)) ? ["FORCE"] : [];
+    await link.change(null, ["BUCKET", "DROP", name, ...force], isGone);
+  }
+  const created = await outcomeOf(send(["BUCKET", "CREATE", name], exact));
+  if (!(created instanceof EnvelopeError)) return;
+  if (created.code !== "IO") throw created;
+  // An older server has no integrity, and refuses the option.
+  await send(["BUCKET", "CREATE", name], fixed);
+}
