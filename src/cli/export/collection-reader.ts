@@ -182,7 +182,9 @@ async function* groupParts({ ask, nowMs }: CollectionServer, fields: Fields): As
   };
   for await (const page of idPages(ID_MAX, (...range) => ask("xpending", name, ...range))) {
     const pending = page.map(listIn).map(([id, consumer, idle, count]) => {
-      return { id: idIn(id), consumer: wordIn(consumer), timeMs: timeOf(idle), count: integerIn(count) };
+      // Redis reports the idle time -1 for an entry that XNACK has released, which may be claimed at once.
+      const timeMs = wordIn(consumer) === "" && integerIn(idle) === -1n ? 0 : timeOf(idle);
+      return { id: idIn(id), consumer: wordIn(consumer), timeMs, count: integerIn(count) };
     });
     yield groupWith(pending);
   }

@@ -5,7 +5,7 @@
 import { bytesOfString, text } from "../../core/bytes/bytes.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Reply } from "../../record/collections/reply-format.ts";
-import { errorResult } from "../../record/result.ts";
+import { type ErrorResult, errorResult } from "../../record/result.ts";
 import { Refusal } from "../key-context.ts";
 import type { Keyspace } from "./keyspace.ts";
 
@@ -48,6 +48,8 @@ export interface CollectionCommand {
   readonly consumer?: (args: Args) => Args;
   /** Whether the reply shows contents of the key, for a write whose `keySpecs` do not say `access`. */
   readonly showsContents?: (args: Args) => boolean;
+  /** Rewrites arguments that replicas of an earlier release would refuse. The node that gets the request calls it. */
+  readonly beforeLog?: (args: Args) => Args | ErrorResult;
   /**
    * Parses the arguments and executes the command. It may throw a `refusal` at any point, and then nothing is changed.
    * Every replica runs it, perhaps more than once, so it depends on nothing but `keys` and `args`.

@@ -9,10 +9,13 @@ import {
   encodePayload,
   hasExpiringFields,
   isIntact,
+  loggedPayload,
   type Part,
   readPayload,
 } from "../../record/rdb/value-format.ts";
+import type { ErrorResult } from "../../record/result.ts";
 import { typeName, VersionKind } from "../../record/version.ts";
+import type { Refusal } from "../key-context.ts";
 import { integerOf, SYNTAX, wordAt } from "./arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -28,7 +31,7 @@ export const DUMP_COMMANDS: readonly CollectionCommand[] = [
     flags: "readonly @keyspace", docs: "generic 2.6.0 O(N)", tips: "nondeterministic_output", run: dump },
   { number: 181, syntax: "restore <key> <ttl> <payload> [REPLACE] [ABSTTL] [APPEND]", arity: -4,
     summary: "Creates a key from the result of DUMP", flags: "write denyoom @keyspace @dangerous",
-    docs: "generic 2.6.0 O(N)", keySpecs: "OW update", growth: "unknown", run: restore },
+    docs: "generic 2.6.0 O(N)", keySpecs: "OW update", growth: "unknown", beforeLog: withLoggedPayload, run: restore },
 ];
 
 function dump(keys: Keyspace, [, key = ""]: Args): Reply {
@@ -70,9 +73,7 @@ function restore(keys: Keyspace, args: Args): Reply {
   } catch (cause) {
     // Damage of the key's own pages has a place, and must reach the shard.
     if (!(cause instanceof EnvelopeError) || cause.place !== null) throw cause;
-    throw cause.code === "TOO_LARGE"
-      ? refusal(cause.message, cause.code)
-      : refusal(`Bad data format: ${cause.message}`);
+    throw badPayload(cause);
   }
   const expiryMs = ttlMs === 0 || options.has("absttl") ? ttlMs : keys.nowMs + ttlMs;
   if (expiryMs !== 0 && expiryMs <= keys.nowMs) keys.remove(key);
@@ -81,6 +82,21 @@ function restore(keys: Keyspace, args: Args): Reply {
     keys.notify(key, "restore");
   }
   return OK_REPLY;
+}
+
+function withLoggedPayload(args: Args): Args | ErrorResult {
+  const given = bytesOfString(args[3]!);
+  try {
+    const logged = loggedPayload(given);
+    return logged === given ? args : args.with(3, byteString(logged));
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return badPayload(cause).result;
+    throw cause;
+  }
+}
+
+function badPayload({ code, message }: EnvelopeError): Refusal {
+  return code === "TOO_LARGE" ? refusal(message, code) : refusal(`Bad data format: ${message}`);
 }
 
 /** Times and counts of access are not kept, so IDLETIME and FREQ are only checked. */

@@ -17,12 +17,21 @@ const LZF_GROWTH_MAX = 88;
 
 export class RdbInput {
   offset = 0;
+  /** How many more bytes the compressed strings may have together, when they are unpacked. */
+  unpackedBytesLeft = Number.POSITIVE_INFINITY;
+  readonly #size: number;
   readonly #read: (offset: number, byteCount: number) => Uint8Array;
   readonly #name: string;
   readonly #stringBytesMax: number;
 
-  /** `read` is called for consecutive ranges, and returns fewer bytes at the end. `name` is for errors. */
-  constructor(read: (offset: number, byteCount: number) => Uint8Array, name: string, stringBytesMax: number) {
+  /** `read` returns fewer bytes at the end of the `size` bytes. `name` is for errors. */
+  constructor(
+    read: (offset: number, byteCount: number) => Uint8Array,
+    size: number,
+    name: string,
+    stringBytesMax: number,
+  ) {
+    this.#size = size;
     this.#read = read;
     this.#name = name;
     this.#stringBytesMax = stringBytesMax;
@@ -69,9 +78,24 @@ export class RdbInput {
     if (first < 0xc0 || first > LZF) return this.bytes(this.length(first));
     if (first < LZF) return Buffer.from(String(this.bytes(1 << (first - 0xc0)).readIntLE(0, 1 << (first - 0xc0))));
     const [packedBytes, plainBytes] = [this.length(), this.#bounded(this.length())];
+    this.unpackedBytesLeft -= plainBytes;
+    if (this.unpackedBytesLeft < 0)
+      throw new EnvelopeError("TOO_LARGE", `${this.#name} unpacks to too many bytes at offset ${this.offset}`);
     const plain = plainBytes > LZF_GROWTH_MAX * packedBytes ? null : unpackLzf(this.bytes(packedBytes), plainBytes);
     if (plain === null) throw this.damaged("a compressed string is invalid");
     return plain;
+  }
+
+  /** Reads only the head of the next string, and returns its unpacked length. */
+  skipString(): number {
+    const first = this.u8();
+    const storedBytes =
+      first === LZF ? this.length() : first >= 0xc0 && first < LZF ? 1 << (first - 0xc0) : this.length(first);
+    const plainBytes = first === LZF ? this.length() : storedBytes;
+    const end = this.offset + storedBytes;
+    if (end > this.#size) throw this.damaged(`it ends ${end - this.#size} bytes too early`);
+    this.offset = end;
+    return plainBytes;
   }
 
   #bounded(byteCount: number): number {

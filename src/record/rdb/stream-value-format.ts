@@ -8,7 +8,9 @@
  *   meta       length, last id; from version 2 on: first id, greatest deleted id, entries ever added
  *   groups     count; for each: name, last delivered id, from version 2 on the entries read,
  *                pending entries: count; raw id, i64 time of delivery, deliveries
- *                consumers: count; name, i64 time seen, in version 3 i64 time active, count, raw ids
+ *                consumers: count; name, i64 time seen, from version 3 on i64 time active, count, raw ids
+ *                in version 5 the pending entries that XNACK has released: count, raw ids
+ *   producers  from version 4 on: two limits; count; for each: name, count, pairs of a string and an id; two counters
  *
  * Any thread.
  */
@@ -69,7 +71,7 @@ export function unpacked<Item>(input: RdbInput, decode: (bytes: Buffer) => Item[
   }
 }
 
-export function* readStream(input: RdbInput, version: 1 | 2 | 3, partBytes: number): Generator<StreamPart, void> {
+export function* readStream(input: RdbInput, version: number, partBytes: number): Generator<StreamPart, void> {
   let [entries, byteCount, firstId, previous] = [[] as StreamEntry[], 0, ID_MIN, ID_MIN];
   for (let left = input.length(); left > 0; left--) {
     const master = input.string();
@@ -85,8 +87,22 @@ export function* readStream(input: RdbInput, version: 1 | 2 | 3, partBytes: numb
       [entries, byteCount] = [[], 0];
     }
   }
+  yield { ...readEnd(input, version, firstId, previous), entries };
+}
+
+/** Converts a stream of version 2 or later to version 2 for `readStream`, without unpacking its nodes. */
+export function asVersion2(input: RdbInput, version: number): string {
+  const start = input.offset;
+  for (let left = 2 * input.length(); left > 0; left--) input.skipString();
+  const byteCount = input.offset - start;
+  input.offset = start;
+  return byteString(input.bytes(byteCount)) + encodeEnd(readEnd(input, version, ID_MIN, ID_MIN));
+}
+
+/** Reads everything after the nodes, given the ids of their first and last entry. */
+function readEnd(input: RdbInput, version: number, firstId: StreamId, lastEntryId: StreamId): StreamPart {
   const [length, lastId] = [input.longLength(), readId(input)];
-  if (lastId < previous) throw input.damaged("a stream has an entry after its last id");
+  if (lastId < lastEntryId) throw input.damaged("a stream has an entry after its last id");
   if (version > 1) readId(input);
   const [deletedIdMax, entriesAdded] = version > 1 ? [readId(input), input.longLength()] : [ID_MIN, length];
   // Version 1 does not count the reads of a group. As in Redis, the count is derived at the two ends of the stream.
@@ -95,7 +111,21 @@ export function* readStream(input: RdbInput, version: 1 | 2 | 3, partBytes: numb
     return id < firstId ? 0n : id === firstId ? 1n : UNKNOWN_READ;
   };
   const groups = repeated(input, () => readGroup(input, version, readUpTo));
-  yield { type: "stream", entries, lastId, deletedIdMax, entriesAdded, groups };
+  if (version > 3) skipProducers(input);
+  return { type: "stream", entries: [], lastId, deletedIdMax, entriesAdded, groups };
+}
+
+/** Redis remembers recent messages for the option IDMP of XADD, which this database lacks. */
+function skipProducers(input: RdbInput): void {
+  for (const _ of ["duration", "size"]) input.length();
+  for (let producers = input.length(); producers > 0; producers--) {
+    input.skipString();
+    for (let messages = input.length(); messages > 0; messages--) {
+      input.skipString();
+      readId(input);
+    }
+  }
+  for (const _ of ["added", "duplicates"]) input.length();
 }
 
 function entriesOfNode(master: StreamId, items: readonly string[]): StreamEntry[] {
@@ -128,16 +158,24 @@ function readGroup(input: RdbInput, version: number, readUpTo: (id: StreamId) =>
     repeated(input, () => [rawId(), { timeMs: input.time(), count: input.longLength() }] as const),
   );
   const pending: StreamGroup["pending"][number][] = [];
+  const readPendingOf = (consumer: string): number => {
+    const ids = repeated(input, rawId);
+    for (const id of ids) {
+      const delivery = deliveries.get(id);
+      if (delivery === undefined) throw input.damaged("a consumer has an entry that is not pending");
+      pending.push({ id, consumer, ...delivery });
+    }
+    return ids.length;
+  };
   const consumers = repeated(input, () => {
     const consumer = { name: input.string(), seenMs: input.time() };
     if (version > 2) input.time();
-    for (const id of repeated(input, rawId)) {
-      const delivery = deliveries.get(id);
-      if (delivery === undefined) throw input.damaged("a consumer has an entry that is not pending");
-      pending.push({ id, consumer: consumer.name, ...delivery });
-    }
+    readPendingOf(consumer.name);
     return consumer;
   });
+  // A released entry has no owner. It gets the empty name, under which XPENDING of Redis shows it too.
+  if (version > 4 && readPendingOf("") > 0 && !consumers.some((one) => one.name === ""))
+    consumers.push({ name: "", seenMs: 0 });
   return { name, position: { lastId, entriesRead }, consumers, pending };
 }
 
@@ -163,12 +201,17 @@ export function encodeString(text: string): string {
 }
 
 /** In version 2. */
-export function encodeStream({ entries, lastId, deletedIdMax, entriesAdded, groups }: StreamPart): string {
+export function encodeStream(part: StreamPart): string {
+  const { entries } = part;
   const nodes: string[] = [];
   for (let first = 0; first < entries.length; first += NODE_ENTRIES)
     nodes.push(encodeNode(entries.slice(first, first + NODE_ENTRIES)));
+  return list(nodes) + encodeEnd(part);
+}
+
+function encodeEnd({ entries, lastId, deletedIdMax, entriesAdded, groups }: StreamPart): string {
   const ids = [lastId, entries[0]?.id ?? ID_MIN, deletedIdMax].map(encodeId).join("");
-  return list(nodes) + encodeLength(entries.length) + ids + encodeLength(entriesAdded) + list(groups.map(encodeGroup));
+  return encodeLength(entries.length) + ids + encodeLength(entriesAdded) + list(groups.map(encodeGroup));
 }
 
 /** The master has one empty field, which no entry uses. */
@@ -184,7 +227,8 @@ function encodeNode(entries: readonly StreamEntry[]): string {
 function encodeGroup({ name, position, consumers, pending }: StreamGroup): string {
   const owned = Map.groupBy(pending, ({ consumer }) => consumer);
   const deliveries = pending.map(({ id, timeMs, count }) => id + littleEndian(timeMs, 8) + encodeLength(count));
-  const members = consumers.map(
+  // Two consumers of one name, as in a damaged payload, must not multiply their entries.
+  const members = [...new Map(consumers.map((one) => [one.name, one])).values()].map(
     ({ name, seenMs }) =>
       encodeString(name) + littleEndian(seenMs, 8) + list((owned.get(name) ?? []).map(({ id }) => id)),
   );

@@ -1,19 +1,21 @@
 /**
- * The values of Redis 5 to 7.4 and of Valkey, as RDB files and DUMP have them. A value is read in *parts* of bounded
+ * The values of Redis 5 to 8.8 and of Valkey, as RDB files and DUMP have them. A value is read in *parts* of bounded
  * size, and each part can be written as a payload of its own.
  *
  *   payload   u8 type, the value, u16 version of the format, u64 CRC-64 of all before. Little-endian
  *
  * rdb-input.ts and packed-format.ts have the smaller pieces, and stream-value-format.ts has streams. Any thread.
  */
-import { bytesOfString } from "../../core/bytes/bytes.ts";
+import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { pairsIn } from "../../core/pairs.ts";
 import { scoreOfText } from "../../core/text/scores.ts";
 import type { Scored } from "../collections/sorted-set-format.ts";
+import { KEY_META, skipForeignValue, skipKeyMeta } from "./foreign-format.ts";
 import { decodeIntset, decodeListpack, decodeZiplist, littleEndian } from "./packed-format.ts";
 import { Crc64, RdbInput } from "./rdb-input.ts";
 import {
+  asVersion2,
   encodeLength,
   encodeStream,
   encodeString,
@@ -24,7 +26,11 @@ import {
 
 /** The format of Redis 7.0, which payloads get. */
 const OWN_VERSION = 10;
-const REDIS_VERSION_MAX = 12;
+const REDIS_VERSION_MAX = 14;
+/** The newest format of Redis that replicas accept in the log. All releases must agree on it. */
+const LOGGED_VERSION_MAX = 12;
+/** The limit for the compressed names of groups and consumers in a payload that is converted. */
+const NAME_BYTES_MAX = 16 * 1024 * 1024;
 /** Valkey 9 numbers its formats from here. */
 const VALKEY_VERSION = 80;
 const FOOTER_BYTES = 10;
@@ -37,7 +43,9 @@ const Type = {
   string: 0, list: 1, set: 2, zsetOfTexts: 3, hash: 4, zset: 5, listZiplist: 10, intset: 11, zsetZiplist: 12,
   hashZiplist: 13, quicklist: 14, stream: 15, hashListpack: 16, zsetListpack: 17, quicklist2: 18, stream2: 19,
   setListpack: 20, stream3: 21, expiringHashOld: 22, expiringListpackOld: 23, expiringHash: 24, expiringListpack: 25,
+  stream4: 26, stream5: 27,
 } as const;
+const STREAM_TYPES: readonly number[] = [Type.stream, Type.stream2, Type.stream3, Type.stream4, Type.stream5];
 
 export type Part =
   /** A hash has fields and values in turn. `expiries` has the time of each of its fields, 0 for none, or is empty. */
@@ -55,10 +63,15 @@ export function isKnownVersion(version: number): boolean {
   return version <= REDIS_VERSION_MAX || version === VALKEY_VERSION;
 }
 
+/** Redis 8.6 and later have codes that earlier formats lack, and that mean other things in Valkey. */
+export function isOfRedis8(version: number): boolean {
+  return version > LOGGED_VERSION_MAX && version <= REDIS_VERSION_MAX;
+}
+
 /** The parts of the value whose type byte has been read. Throws CORRUPTION, TOO_LARGE and NEWER_FORMAT. */
 export function* readValue(input: RdbInput, type: number, version: number, partBytes: number): Generator<Part, void> {
-  if (type === Type.stream || type === Type.stream2 || type === Type.stream3)
-    return yield* readStream(input, type === Type.stream ? 1 : type === Type.stream2 ? 2 : 3, partBytes);
+  if (STREAM_TYPES.includes(type) && (type < Type.stream4 || isOfRedis8(version)))
+    return yield* readStream(input, STREAM_TYPES.indexOf(type) + 1, partBytes);
   const [name, width, words] = wordsOf(input, type, version);
   let [taken, byteCount] = [[] as string[], 0];
   for (const word of words) {
@@ -127,25 +140,64 @@ function partOf(input: RdbInput, type: Words[0], width: number, words: string[])
   return { type, members };
 }
 
-/** Whether a payload has a known version and the right checksum. */
+/** Whether a payload has the right checksum, and a version that may be in the log. */
 export function isIntact(payload: Uint8Array): boolean {
-  const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
-  if (bytes.length < FOOTER_BYTES || !isKnownVersion(bytes.readUInt16LE(bytes.length - FOOTER_BYTES))) return false;
-  return new Crc64().add(bytes.subarray(0, -8)).value === bytes.readBigUInt64LE(bytes.length - 8);
+  const version = versionOf(payload);
+  return isKnownVersion(version) && !isOfRedis8(version) && hasChecksum(payload);
+}
+
+/** Infinity if the payload is too short to have one. */
+function versionOf(payload: Uint8Array): number {
+  const at = payload.length - FOOTER_BYTES;
+  return at < 0 ? Number.POSITIVE_INFINITY : payload[at]! | (payload[at + 1]! << 8);
+}
+
+function hasChecksum(payload: Uint8Array): boolean {
+  return new Crc64().add(payload.subarray(0, -8)).value === Buffer.from(payload.subarray(-8)).readBigUInt64LE();
+}
+
+function inputOf(body: Uint8Array, stringBytesMax: number): RdbInput {
+  return new RdbInput((at, byteCount) => body.subarray(at, at + byteCount), body.length, "the payload", stringBytesMax);
 }
 
 /** The parts of an intact payload. Throws as `readValue`. */
 export function* readPayload(payload: Uint8Array, stringBytesMax: number, partBytes: number): Generator<Part, void> {
   const body = payload.subarray(0, -FOOTER_BYTES);
-  const version = payload[body.length]! | (payload[body.length + 1]! << 8);
-  const input = new RdbInput((at, byteCount) => body.subarray(at, at + byteCount), "the payload", stringBytesMax);
-  yield* readValue(input, input.u8(), version, partBytes);
+  const input = inputOf(body, stringBytesMax);
+  yield* readValue(input, input.u8(), versionOf(payload), partBytes);
   if (input.offset !== body.length) throw input.damaged("bytes follow the value");
+}
+
+/**
+ * Converts a payload of Redis 8 to a format that the replicas of every release restore alike. Any other payload is
+ * returned as it is. Throws as `readValue`.
+ */
+export function loggedPayload(payload: Uint8Array): Uint8Array {
+  if (!isOfRedis8(versionOf(payload)) || !hasChecksum(payload)) return payload;
+  const body = payload.subarray(0, -FOOTER_BYTES);
+  const input = inputOf(body, Math.max(body.length, NAME_BYTES_MAX));
+  input.unpackedBytesLeft = NAME_BYTES_MAX;
+  let type = input.u8();
+  if (type === KEY_META) {
+    skipKeyMeta(input);
+    type = input.u8();
+  }
+  const foreign = skipForeignValue(input, type);
+  if (foreign !== null) throw new EnvelopeError("NEWER_FORMAT", `it is ${foreign}, which this database lacks`);
+  const start =
+    type === Type.stream4 || type === Type.stream5
+      ? String.fromCharCode(Type.stream2) + asVersion2(input, STREAM_TYPES.indexOf(type) + 1)
+      : String.fromCharCode(type);
+  return withFooter(start + byteString(body.subarray(input.offset)), LOGGED_VERSION_MAX);
 }
 
 /** The payload that Redis 7.0 and later restore. The fields of a hash lose their expiry. */
 export function encodePayload(part: Part): Uint8Array {
-  const payload = bytesOfString(`${encodeValue(part)}${littleEndian(OWN_VERSION, 2)}${littleEndian(0, 8)}`);
+  return withFooter(encodeValue(part), OWN_VERSION);
+}
+
+function withFooter(body: string, version: number): Uint8Array {
+  const payload = bytesOfString(`${body}${littleEndian(version, 2)}${littleEndian(0, 8)}`);
   new DataView(payload.buffer).setBigUint64(payload.length - 8, new Crc64().add(payload.subarray(0, -8)).value, true);
   return payload;
 }

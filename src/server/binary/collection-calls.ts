@@ -30,8 +30,7 @@ export function parseCollectionCall(
   given: readonly Uint8Array[],
   valueBytesMax: number,
 ): Uint8Array | Query | ErrorResult {
-  if (given.reduce((sum, { length }) => sum + 4 + length, key.length) > valueBytesMax)
-    return errorResult("TOO_LARGE", `the arguments together are longer than ${valueBytesMax} bytes`);
+  if (given.reduce((sum, { length }) => sum + 4 + length, key.length) > valueBytesMax) return tooLong(valueBytesMax);
   const name = nameOf(row);
   const words = [name, ...name.split("|").slice(1), ...given.map((one) => byteString(one))];
   if (!hasArity({ count: words.length + 1 }, row.arity))
@@ -40,10 +39,17 @@ export function parseCollectionCall(
     const args = words.toSpliced(at, 0, byteString(key));
     const positions = keyPositions(row, args);
     if (positions.length !== 1 || positions[0] !== at) continue;
-    const encoded = encodeArgs(row.number, args);
+    const logged = row.beforeLog?.(args) ?? args;
+    if ("code" in logged) return logged;
+    const encoded = encodeArgs(row.number, logged);
+    if (logged !== args && encoded.length > valueBytesMax) return tooLong(valueBytesMax);
     return isWrite(row)
       ? encoded
       : { encoded, run: (value) => readWithoutCollection(value, { row, args }, valueBytesMax) };
   }
   return NOT_ONE_KEY;
+}
+
+function tooLong(valueBytesMax: number): ErrorResult {
+  return errorResult("TOO_LARGE", `the arguments together are longer than ${valueBytesMax} bytes`);
 }

@@ -5,7 +5,7 @@ import { type CollectionCommand, keyPositions } from "../../keys/collections/com
 import { decodeCall, isWrite, nameOf, rightsOf } from "../../keys/collections/commands.ts";
 import { readWithoutCollection } from "../../keys/collections/reading.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
-import { COLLECTIONS_FEATURE, encodeCall } from "../../record/collections/call-format.ts";
+import { COLLECTIONS_FEATURE, encodeArgs, encodeCall } from "../../record/collections/call-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -80,7 +80,9 @@ function submit(
   positions: readonly number[],
 ): void {
   const { valueBytesMax } = client.limits;
-  const call = encodeCall(row.number, request);
+  const rewritten = row.beforeLog?.(argsOf(nameOf(row), request));
+  if (rewritten !== undefined && "code" in rewritten) return replyFailure(client, rewritten);
+  const call = rewritten === undefined ? encodeCall(row.number, request) : encodeArgs(row.number, rewritten);
   const run = (value: Uint8Array | null) => readWithoutCollection(value, decodeCall(rangeOf(call)), valueBytesMax);
   const first = positions[0];
   if (call.length > valueBytesMax) return replyFailure(client, TOO_LONG);

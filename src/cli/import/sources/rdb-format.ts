@@ -1,17 +1,18 @@
 /**
- * An RDB file of Redis 5 to 7.4 or Valkey. record/rdb/ has its lengths, strings and values.
+ * An RDB file of Redis 5 to 8.8 or Valkey. record/rdb/ has its lengths, strings and values.
  *
  *   file     "REDIS" and 4 digits, or "VALKEY" and 3; items; 0xff; u64 CRC-64 of all before, or 0
  *   item     an opcode and its operands; or a type, a key and a value
- *   module   a length that holds the module's name; then pairs of a code and an operand, up to the code 0
  */
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
+import { KEY_META, skipForeignValue, skipKeyMeta, skipModule } from "../../../record/rdb/foreign-format.ts";
 import { Crc64, RdbInput } from "../../../record/rdb/rdb-input.ts";
 import {
   EXPIRING_FIELDS,
   hasExpiringFields,
   isKnownVersion,
+  isOfRedis8,
   type Part,
   readValue,
 } from "../../../record/rdb/value-format.ts";
@@ -25,15 +26,13 @@ const WINDOW_BYTES = 256 * 1024;
 /** A member of the greatest size in its container. */
 const STRING_BYTES_MAX = 49 * 1024 * 1024;
 const STRING_HEAD_BYTES = 19;
-const LZF = 0xc3;
 const CHECKSUM_SINCE_VERSION = 5;
 /** `redis-cli --rdb -` leaves the mark of the transfer's end. */
 const END_MARK = /^[0-9a-f]{40}$/;
-const MODULE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 // biome-ignore format: a list
 const Code = {
-  string: 0, module: 7, slotImport: 243, slotInfo: 244, function: 245, moduleAux: 247, idle: 248, frequency: 249,
+  string: 0, slotImport: 243, slotInfo: 244, function: 245, moduleAux: 247, idle: 248, frequency: 249,
   aux: 250, sizes: 251, expiryMs: 252, expirySeconds: 253, select: 254, end: 255,
 } as const;
 
@@ -54,20 +53,23 @@ export class RdbReader {
   readonly omitted = new Set<string>();
   readonly #file: SourceFile;
   readonly #version: number;
-  readonly #size: number;
   #window: Uint8Array = EMPTY_BYTES;
   #windowStart = 0;
 
   /** `name` is for errors. Throws NEWER_FORMAT, and while reading also CORRUPTION and TOO_LARGE. */
   constructor(file: SourceFile, name: string) {
     this.#file = file;
-    this.#size = file.size();
-    this.input = new RdbInput((offset, byteCount) => this.#read(offset, byteCount), name, STRING_BYTES_MAX);
+    this.input = new RdbInput(
+      (offset, byteCount) => this.#read(offset, byteCount),
+      file.size(),
+      name,
+      STRING_BYTES_MAX,
+    );
     const [header, redis, valkey] = RDB_HEADER.exec(this.input.bytes(RDB_HEADER_BYTES).toString("latin1")) ?? [];
     if (header === undefined) throw this.input.damaged("it does not begin as an RDB file");
     this.#version = Number(redis ?? valkey);
     if (isKnownVersion(this.#version)) return;
-    const what = `${name} has the header ${header} at offset 0, which is newer than those of Redis 7.4 and Valkey 9`;
+    const what = `${name} has the header ${header} at offset 0, which is newer than those of Redis 8.8 and Valkey 9`;
     throw new EnvelopeError("NEWER_FORMAT", `${what}; load it into its server, and import from redis://host:port`);
   }
 
@@ -114,11 +116,14 @@ export class RdbReader {
     else if (code === Code.frequency) input.u8();
     else if (code === Code.sizes) skipLengths(2);
     else if (code === Code.slotInfo) skipLengths(3);
-    else if (code === Code.slotImport) {
-      this.#skipString();
+    else if (code === KEY_META && isOfRedis8(this.#version)) {
+      skipKeyMeta(input);
+      this.#omit("the data that modules have attached to keys");
+    } else if (code === Code.slotImport) {
+      input.skipString();
       skipLengths(2 * input.length());
-    } else if (code === Code.aux) for (const _ of ["name", "value"]) this.#skipString();
-    else if (code === Code.moduleAux) this.#omit(`the data of the module ${this.#skipModule()}`);
+    } else if (code === Code.aux) for (const _ of ["name", "value"]) input.skipString();
+    else if (code === Code.moduleAux) this.#omit(`the data of the module ${skipModule(input)}`);
     else if (code === Code.function)
       this.#omit(`the library of functions ${/^#!.*?name=(\w{1,100})/.exec(input.string())?.[1] ?? "without a name"}`);
     else return false;
@@ -130,12 +135,15 @@ export class RdbReader {
   }
 
   #value(type: number): RdbKey["value"] {
-    if (type === Code.module) return `a value of the module type ${this.#skipModule()}, which is not imported`;
+    const { input } = this;
+    const foreign = skipForeignValue(input, type);
+    if (foreign !== null) return `${foreign}, which is not imported`;
     if (type !== Code.string) return this.#parts(type);
-    const tooLong = whyTooLong(this.#nextString().plainBytes);
-    if (tooLong === null) return new Uint8Array(this.input.stringBytes());
-    this.#skipString();
-    return tooLong;
+    const start = input.offset;
+    const tooLong = whyTooLong(input.skipString());
+    if (tooLong !== null) return tooLong;
+    input.offset = start;
+    return new Uint8Array(input.stringBytes());
   }
 
   *#parts(type: number): Generator<Part | string, void> {
@@ -143,38 +151,7 @@ export class RdbReader {
       yield hasExpiringFields(part) ? EXPIRING_FIELDS : part;
   }
 
-  /** Returns its name: nine letters of six bits, before ten bits of version. */
-  #skipModule(): string {
-    const { input } = this;
-    const id = input.longLength();
-    for (let code = input.length(); code !== 0; code = input.length()) {
-      if (code <= 2) input.longLength();
-      else if (code <= 4) input.bytes(code === 3 ? 4 : 8);
-      else if (code === 5) this.#skipString();
-      else throw input.damaged("a module's value has an unknown code");
-    }
-    return Array.from({ length: 9 }, (_, i) => MODULE_LETTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]).join("");
-  }
-
-  /** Reads only the head of the next string, and leaves the offset where it is. */
-  #nextString(): { readonly plainBytes: number; readonly end: number } {
-    const { input } = this;
-    const start = input.offset;
-    const first = input.u8();
-    const storedBytes =
-      first === LZF ? input.length() : first >= 0xc0 && first < LZF ? 1 << (first - 0xc0) : input.length(first);
-    const plainBytes = first === LZF ? input.length() : storedBytes;
-    const end = input.offset + storedBytes;
-    if (end > this.#size) throw input.damaged(`it ends ${end - this.#size} bytes too early`);
-    input.offset = start;
-    return { plainBytes, end };
-  }
-
-  #skipString(): void {
-    this.input.offset = this.#nextString().end;
-  }
-
-  /** A new window begins a little early, because `#nextString` goes back. */
+  /** A new window begins a little early, because `#value` goes back. */
   #read(offset: number, byteCount: number): Uint8Array {
     if (offset < this.#windowStart || offset + byteCount > this.#windowStart + this.#window.length) {
       this.#windowStart = Math.max(0, offset - STRING_HEAD_BYTES);

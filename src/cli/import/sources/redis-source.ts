@@ -9,6 +9,7 @@ import { RespClient } from "../../resp/resp-client.ts";
 import { parseTarget } from "../../../client/target.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { COLLECTION_TYPES } from "../../../core/key-types.ts";
+import { ARRAY_VALUE } from "../../../record/rdb/foreign-format.ts";
 import { EXPIRING_FIELDS, type Part } from "../../../record/rdb/value-format.ts";
 import { entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
 import {
@@ -189,6 +190,7 @@ export class RedisSource implements KeySource {
   }
 
   async *#parts(key: Uint8Array, type: string): AsyncGenerator<Part | string> {
+    if (type === "array") return yield `${ARRAY_VALUE}, which is not imported`;
     if (!COLLECTION_TYPES.some((name) => name === type))
       return yield type === "string" ? REPLACED : `a value of the module type ${type}, which is not imported`;
     const ask: CollectionServer["ask"] = async (name, ...args) =>
