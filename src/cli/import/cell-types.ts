@@ -13,6 +13,9 @@ const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 const COMMA_NUMBER = /^-?(?:\d{1,3}(?:\.\d{3})+|\d+)(?:,\d+)?$/;
 /** Groups of three digits, or of two before the last, as in India. */
 const GROUPED_NUMBER = /^-?[1-9]\d{0,2}(?:(?:,\d{3})*|(?:,\d{2})+),\d{3}(?:\.\d+)?$/;
+/** Spaces of any width between thousands, or apostrophes, as in Switzerland. */
+const SPACED_NUMBER = /^-?[1-9]\d{0,2}(?:[\p{Zs}'’]\d{3})+(?:[.,]\d+)?$/u;
+const NULL_MARKER = /^(?:\\N|[(<[]?null[)>\]]?|nil|none|nan|#?n\/?a|<NA>|-+|\?|\.)$/i;
 const ONE_COMMA = /^-?\d+,\d+$/;
 /** Colours, hashes and codes such as 314e59. Programs write a number of that length with a point or a sign. */
 const HEXADECIMAL = /^(?=.{6})\d+[eE]\d+$/;
@@ -22,7 +25,7 @@ const FALSE = /^(?:false|f|0|no|n)$/i;
 
 /** JSON text, or the problem of the cell. */
 type CellValue = { readonly json: string } | { readonly problem: string };
-type CellOptions = Pick<ImportInput, "types" | "decimalComma" | "thousands">;
+type CellOptions = Pick<ImportInput, "types" | "decimalComma" | "thousands" | "null">;
 
 export class CellReader {
   /** The columns that `--types` names. */
@@ -31,10 +34,12 @@ export class CellReader {
   readonly #types: ReturnType<typeof parseTypes>;
   readonly #note: (text: string) => void;
   /** The first value in each column of the type auto; null after the column's warning. */
-  readonly #firsts = new Map<string, { readonly kind: string; readonly line: number } | null>();
+  readonly #firsts = new Map<string, { readonly kind: string; readonly line: number; readonly text: string } | null>();
+  /** A marker is noted once, and not in an export, which has none. */
+  #notesMarker: boolean;
 
   /** `types`: null, a type for all columns, or `price:number,active:boolean`. Throws INVALID_ARGUMENT. */
-  constructor(options: CellOptions, note: (text: string) => void) {
+  constructor(options: CellOptions, note: (text: string) => void, isExport: boolean) {
     if (options.thousands && options.decimalComma) {
       const meanings = "--thousands reads 1,234.56 and --decimal-comma reads 1.234,56";
       throw new EnvelopeError("INVALID_ARGUMENT", `${meanings}: give only one of them`);
@@ -45,6 +50,7 @@ export class CellReader {
     this.#options = options;
     this.#types = parseTypes(options.types);
     this.#note = note;
+    this.#notesMarker = !isExport;
     this.columns = [...this.#types.byColumn.keys()];
   }
 
@@ -54,19 +60,23 @@ export class CellReader {
 
   read(column: string, cell: string, line: number): CellValue {
     const type = this.typeOf(column);
-    if (type === "text") return { json: JSON.stringify(cell) };
     const text = cell.trim();
+    if (this.#options.null?.includes(text)) return { json: "null" };
+    if (type === "text" || type === "auto") this.#noteMarker(column, text, line);
+    if (type === "text") return { json: JSON.stringify(cell) };
     if (text === "") return { json: "null" };
     if (type === "auto") return this.#guessed(column, cell, line);
     const json = type === "number" ? this.numberOf(text) : type === "boolean" ? booleanOf(text) : jsonOf(text);
     if (json !== null) return { json };
-    const advice = type === "number" ? this.#commaAdvice(text) : null;
-    return { problem: advice ?? `column ${column}: ${JSON.stringify(cell)} is no ${type}` };
+    const advice = type === "number" ? (spacedAdvice(column, text) ?? this.#commaAdvice(text)) : null;
+    return { problem: advice ?? `column ${column}: ${JSON.stringify(cell)} is no ${type}${nullAdvice(text)}` };
   }
 
   /** The number as JSON writes it; null if the text is none. */
   numberOf(text: string): string | null {
     const { decimalComma, thousands } = this.#options;
+    if ((decimalComma || thousands) && SPACED_NUMBER.test(text) && !text.includes(decimalComma ? "." : ","))
+      return text.replace(/[^\d.,-]/g, "").replace(",", ".");
     if (decimalComma && !COMMA_NUMBER.test(text)) return null;
     let number = text;
     if (decimalComma) number = text.replaceAll(".", "").replace(",", ".");
@@ -76,21 +86,33 @@ export class CellReader {
 
   #guessed(column: string, cell: string, line: number): CellValue {
     const text = cell.trim();
-    const number = this.numberOf(text);
+    // Telephone numbers have spaces too, so these numbers need a declared type.
+    const spaced = spacedAdvice(column, text);
+    const number = spaced === null ? this.numberOf(text) : null;
     const isCode = HEXADECIMAL.test(text) || IP_ADDRESS.test(text) || (/e/i.test(text) && !Number.isFinite(+text));
     const boolean = /^(?:true|false)$/i.test(text) ? text.toLowerCase() : null;
     const json = isCode ? boolean : (number ?? boolean);
-    const advice = number === null ? this.#commaAdvice(text) : null;
+    const advice = number === null ? (spaced ?? this.#commaAdvice(text)) : null;
     if (advice !== null && ONE_COMMA.test(text)) return { problem: advice };
     const kind = json === null ? "text" : boolean === null ? "a number" : "a boolean";
     const first = this.#firsts.get(column);
     if (first !== null && advice !== null) this.#warn(column, `stays text in line ${line}: ${advice}`);
-    else if (first === undefined) this.#firsts.set(column, { kind, line });
+    else if (first === undefined) this.#firsts.set(column, { kind, line, text });
     else if (first !== null && first.kind !== kind) {
       const mixture = `has ${first.kind} in line ${first.line} and ${kind} in line ${line}`;
-      this.#warn(column, `${mixture}; --types ${this.#options.types},${column}:text makes all of it text`);
+      this.#warn(
+        column,
+        `${mixture}; --types ${this.#options.types},${column}:text makes all of it text${nullAdvice(text) || nullAdvice(first.text)}`,
+      );
     }
     return { json: json ?? JSON.stringify(cell) };
+  }
+
+  /** Other markers than those of SQL, such as NA, are often real text. */
+  #noteMarker(column: string, text: string, line: number): void {
+    if (!this.#notesMarker || (text !== "\\N" && text !== "NULL")) return;
+    this.#notesMarker = false;
+    this.#note(`column ${column} has the text ${text} in line ${line}${nullAdvice(text)}`);
   }
 
   #warn(column: string, what: string): void {
@@ -112,6 +134,16 @@ export class CellReader {
     if (readings.length === 0) return null;
     return `${text} may have ${readings.join("; or ")}; or give its column the type text`;
   }
+}
+
+function nullAdvice(text: string): string {
+  return NULL_MARKER.test(text) ? `; say --null '${text}' if that marks a missing value` : "";
+}
+
+function spacedAdvice(column: string, text: string): string | null {
+  if (!SPACED_NUMBER.test(text)) return null;
+  const option = text.includes(",") ? "--decimal-comma" : "--thousands";
+  return `${text} may be a number with groups of digits: say ${option} --types ${column}:number`;
 }
 
 function booleanOf(text: string): string | null {

@@ -1,5 +1,5 @@
 /** The subcommand `import`: its options, and their conversion for the import of records or of keys. */
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { duration, separator, wholeNumber } from "../options.ts";
@@ -18,6 +18,8 @@ const NOT_GIVEN = {
   quotes: null,
 };
 
+const NOT_KEYED = ["key", "columns", "null", "types", "separator"];
+
 interface ImportFlags extends TargetFlags, Omit<ImportOptions, keyof typeof NOT_GIVEN | "file" | "targets"> {
   readonly key?: string;
   readonly prefix?: string;
@@ -35,6 +37,9 @@ export function addImport(parent: Command, finish: (code: number) => void): void
       "--key <path>",
       "for records: field that is the key (id, address.city), or text with fields in braces (city:{id})",
     )
+    .addOption(
+      new Option("--keyed", "the file is one JSON object: store each member under its name").conflicts(NOT_KEYED),
+    )
     .option("--bucket <name>", "bucket to load into")
     .addOption(
       new Option("--format <format>", "jsonl, json (an array or indented objects) or csv (default: detected)").choices(
@@ -43,6 +48,8 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     )
     .option("--encoding <name>", "of text that is neither UTF-8 nor marked UTF-16: latin1, windows-1252, shift_jis, …")
     .option("--separator <character>", "between the cells of a table, or tab (default: detected)", separator)
+    .option("--columns <names>", "of a table without a header: id,name,town", columnNames)
+    .option("--null <text>", "a cell with this text is null; can be repeated", appended)
     .option("--types <types>", "of cells: auto, or price:number,active:boolean (default: all are text)")
     .option("--decimal-comma", "numbers in a table are written 1.234,56", false)
     .option("--thousands", "numbers in a table are written 1,234.56", false)
@@ -67,19 +74,34 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     .option("--source-key <file>", "PEM file with its key")
     .action(async (file: string, flags: ImportFlags) => {
       const interrupted = stopSignals();
-      const { key } = flags;
+      const key = flags.keyed ? null : flags.key;
       finish(
         await (key === undefined ? loadKeys(file, flags, interrupted) : loadRecords(file, key, flags, interrupted)),
       );
     });
 }
 
-async function loadRecords(file: string, key: string, flags: ImportFlags, interrupted: AbortSignal): Promise<number> {
+function columnNames(text: string): string[] {
+  const names = text.split(",").map((name) => name.trim());
+  if (!names.includes("") && new Set(names).size === names.length) return names;
+  throw new InvalidArgumentError("It must be different names with commas between them: id,name,town.");
+}
+
+function appended(text: string, earlier: readonly string[] = []): string[] {
+  return [...earlier, text];
+}
+
+async function loadRecords(
+  file: string,
+  key: string | null,
+  flags: ImportFlags,
+  interrupted: AbortSignal,
+): Promise<number> {
   const { isDatabase } = await import("./sources/open-source.ts");
   if (isDatabase(file) || flags.prefix !== undefined) {
     throw new EnvelopeError(
       "INVALID_ARGUMENT",
-      "--key is for files of records, and does not go with a database or --prefix",
+      `${key === null ? "--keyed" : "--key"} is for files of records, and does not go with a database or --prefix`,
     );
   }
   const { runImport } = await import("./import.ts");
@@ -99,5 +121,8 @@ async function loadKeys(file: string, flags: ImportFlags, interrupted: AbortSign
 }
 
 function optionsOf(file: string, flags: ImportFlags): ImportOptions {
+  const { format, columns, keyed }: Partial<ImportOptions> = flags;
+  if (format === "csv" ? keyed : format && columns)
+    throw new EnvelopeError("INVALID_ARGUMENT", `--format ${format} does not go with --${keyed ? "keyed" : "columns"}`);
   return { ...NOT_GIVEN, ...flags, file, targets: targetsOf(flags) };
 }

@@ -11,6 +11,10 @@ const TOTAL = new RegExp(`^(?:${TOTAL_WORD}) ?:?$`, "i");
 /** "Total 2026", but also "Total Recall". */
 const MAYBE_TOTAL = new RegExp(`^(?:${TOTAL_WORD})(?:$|[ :(])`, "i");
 const FOOTNOTE = /^(?:(?:foot)?notes?|sources?|quelle|hinweis)\s*:|^(?:[*†©]|```)|^[([]\d+[)\]]|^\(\d+ rows?\)/i;
+/** The last lines of SQL shells and reports, such as "3 rows selected." */
+const CLOSING = /^(?:[([]?\d+ (?:rows?|records?)\b|(?:rows|records|(?:row )?count|time|elapsed)\s*:|\\\.$)/i;
+const RULE = /^[-=+]{2,}$/;
+const FENCE = /^(?:`{3,}|~{3,}) ?\w*$/;
 const SENTENCE = /\S+ +\S+ +\S+ +\S/;
 const LINES_SHOWN = 10;
 
@@ -20,6 +24,11 @@ class Lines {
 
   add(line: number): void {
     if (++this.#count <= LINES_SHOWN) this.#shown.push(line);
+  }
+
+  clear(): void {
+    this.#count = 0;
+    this.#shown.length = 0;
   }
 
   /** One note that begins with the lines, or none. */
@@ -37,13 +46,18 @@ export class ExtraRows {
   readonly #repeated = new Lines();
   readonly #skipped = new Lines();
   readonly #suspect = new Lines();
+  readonly #fences = new Lines();
+  /** The rows without a separator that no wider row has followed yet. */
+  readonly #trailing = new Lines();
+  #isFenced: boolean;
   #recordCount = 0;
   #isBelowTotal = false;
 
   constructor({ heads, columns }: TableLayout, cells: CellReader) {
     this.#cells = cells;
     // In a list of words, the name of the column may be one of them.
-    this.#heads = new Set(columns.length > 1 ? heads.map(joined) : []);
+    this.#heads = new Set(columns.length > 1 ? (heads.length > 0 ? heads : [columns]).map(joined) : []);
+    this.#isFenced = heads.some((row) => FENCE.test(joined(row)));
   }
 
   /** Whether a row repeats the header, as in files that were joined. */
@@ -51,6 +65,14 @@ export class ExtraRows {
     const isRepeated = this.#heads.has(joined(row));
     if (isRepeated) this.#repeated.add(line);
     return isRepeated;
+  }
+
+  /** Whether a row is a fence of Markdown around the table. The proof is a fence before the first record. */
+  isFence(row: readonly string[], line: number): boolean {
+    if (!(this.#isFenced || line === 1) || !FENCE.test(joined(row))) return false;
+    this.#isFenced = true;
+    this.#fences.add(line);
+    return true;
   }
 
   /** Whether a row that is not empty is a proven total, or a footnote below one. Call it for each row in order. */
@@ -62,12 +84,15 @@ export class ExtraRows {
     const others = [...texts.keys()].filter((i) => i > labelAt && texts[i] !== "");
     const isTotal = TOTAL.test(label);
     const isFootnote = others.length === 0 && (FOOTNOTE.test(label) || (this.#heads.size > 0 && SENTENCE.test(label)));
+    const isClosing = others.length === 0 ? CLOSING.test(label) : texts.every((text) => RULE.test(text));
     const addsUp =
       isTotal && this.#recordCount > 1 && others.length > 0 && others.every((i) => this.#isSum(numbers, i));
     this.#isBelowTotal = addsUp || (isFootnote && this.#isBelowTotal);
     if (this.#isBelowTotal) this.#skipped.add(line);
-    else if (isFootnote || MAYBE_TOTAL.test(label)) this.#suspect.add(line);
+    else if (isFootnote || isClosing || MAYBE_TOTAL.test(label)) this.#suspect.add(line);
     else {
+      if (row.length === 1 && this.#heads.size > 0) this.#trailing.add(line);
+      else this.#trailing.clear();
       this.#recordCount += 1;
       for (const [i, number] of numbers.entries()) this.#sums[i] = (this.#sums[i] ?? 0) + (number || 0);
     }
@@ -81,6 +106,10 @@ export class ExtraRows {
         "skipped as the total of the rows above, or a footnote below it (--all-rows imports them)",
       ),
       ...this.#suspect.notes("read as a record, but may be a total or a footnote; if so, delete its key"),
+      ...this.#trailing.notes(
+        "read as a record, but has only one cell and may be a closing line; if so, delete its key",
+      ),
+      ...this.#fences.notes("skipped as a code fence (--all-rows imports it)"),
     ];
   }
 

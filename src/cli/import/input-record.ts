@@ -4,6 +4,8 @@ export interface InputRecord {
   readonly line: number;
   /** The value to store: JSON text. Empty without a problem for a blank line. */
   readonly bytes: Uint8Array;
+  /** With `--keyed`: the name of the member. */
+  readonly key?: string;
   /** Why there is no value; null if there is one. */
   readonly problem: string | null;
 }
@@ -13,6 +15,8 @@ export type InputRecords = AsyncGenerator<readonly InputRecord[]>;
 /** A longer record is refused with its line number. */
 export const RECORD_BYTES_MAX = 64 * 1024 * 1024;
 export const TOO_LONG = `longer than ${RECORD_BYTES_MAX / 1024 / 1024} MiB`;
+
+export const KEYED_ADVICE = "if the file is one object whose members are the records, say --keyed";
 
 /** Finds the records in consecutive chunks. */
 export interface Splitter {

@@ -7,7 +7,7 @@ import { CSV_HEADER } from "../export/export-format.ts";
 import { CellReader } from "./cell-types.ts";
 import { type InputFile, openInput } from "./input-file.ts";
 import type { InputRecords } from "./input-record.ts";
-import { jsonValues } from "./json-values.ts";
+import { jsonMembers, jsonValues } from "./json-values.ts";
 import type { ImportInput, InputFormat } from "./options.ts";
 import { peek } from "./peek.ts";
 import { type KeyTemplate, keyTemplate } from "./record-key.ts";
@@ -18,6 +18,7 @@ import { textLines } from "./text-lines.ts";
 const SNIFFED_BYTES = 4096;
 const TABLE_NAME = /\.(csv|tsv|tab)(\.(gz|zst))?$/i;
 const JSON_OBJECT = /^\{\s*"[^"\r\n]*"\s*:/;
+const QUOTED_CELL = /(?<=^|[,;\n])"(?:[^"]|"")*(?:"(?=[,;\r\n]|$)|$)/g;
 const JSON_NAME = /\.(jsonl?|ndjson)(\.(gz|zst))?$/i;
 
 export interface InputReader extends Pick<InputFile, "fraction"> {
@@ -27,7 +28,7 @@ export interface InputReader extends Pick<InputFile, "fraction"> {
 /** Throws as `openInput` does. */
 export async function openRecords(
   input: ImportInput,
-  key: KeyTemplate,
+  key: KeyTemplate | null,
   note: (text: string) => void,
 ): Promise<InputReader> {
   const file = await openInput(input.file);
@@ -36,8 +37,8 @@ export async function openRecords(
 }
 
 /**
- * The records of an input that is open already; `key` is null for an export. Throws INVALID_ARGUMENT for invalid types
- * at once.
+ * The records of an input that is open already; `key` is null for an export and with `--keyed`. Throws
+ * INVALID_ARGUMENT for invalid types at once.
  */
 export function recordsOf(
   source: AsyncGenerator<Uint8Array>,
@@ -45,11 +46,13 @@ export function recordsOf(
   key: KeyTemplate | null,
   note: (text: string) => void,
 ): InputRecords {
-  const cells = new CellReader(input, note);
+  const cells = new CellReader(input, note, key === null);
   const table = { ...input, key: key ?? keyTemplate("key"), isExport: key === null, cells, note };
   async function* records(): InputRecords {
+    if (input.keyed) return yield* jsonMembers(utf8Chunks(source, input.encoding));
     const { head, chunks } = await peek(utf8Chunks(source, input.encoding), SNIFFED_BYTES);
-    const format = input.format ?? formatOf(new TextDecoder().decode(head), input.file);
+    const format = input.format ?? (input.columns ? "csv" : formatOf(new TextDecoder().decode(head), input.file));
+    if (format !== "csv" && input.null) note("warning: --null is for tables, and does not change JSON");
     if (format === "csv") yield* tableRecords(chunks, table);
     else yield* format === "json" ? jsonValues(chunks) : textLines(chunks);
   }
@@ -62,5 +65,6 @@ function formatOf(head: string, path: string): InputFormat {
   if (text.startsWith(CSV_HEADER) || (TABLE_NAME.test(path) && !JSON_OBJECT.test(text))) return "csv";
   // An object that continues after its first line is indented.
   if (text.startsWith("[") || /^\{\s*[\r\n]/.test(text)) return "json";
-  return /^\s*\{/m.test(text) || text === "" || JSON_NAME.test(path) ? "jsonl" : "csv";
+  // A line inside a quoted cell may begin with a brace too.
+  return /^\s*\{/m.test(text.replace(QUOTED_CELL, "")) || text === "" || JSON_NAME.test(path) ? "jsonl" : "csv";
 }

@@ -1,9 +1,13 @@
 /**
- * JSON values that are not on one line each: the elements of an array, or consecutive indented objects. A value is
- * found by its brackets and quotes; whether it is valid JSON is checked later, record by record. Line breaks within a
- * value are removed.
+ * JSON values that are not on one line each: the elements of an array, the members of an object, or consecutive
+ * indented objects. A value is found by its brackets and quotes; whether it is valid JSON is checked later, record by
+ * record. Line breaks within a value are removed.
  */
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { isJson } from "../../core/text/exact-json.ts";
+import { textIn } from "../../core/text/shown-bytes.ts";
+import { NOT_UTF8 } from "../text-encoding.ts";
 import {
   type InputRecord,
   type InputRecords,
@@ -23,13 +27,34 @@ const OPEN_BRACKET = 0x5b;
 const CLOSE_BRACKET = 0x5d;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
+const MEMBER_NAME = /^"[^"\\]*(?:\\.[^"\\]*)*"(?=:)/;
 const STRUCTURE = utf8('{}[]:,"');
 
 export function jsonValues(chunks: AsyncGenerator<Uint8Array>): InputRecords {
-  return splitRecords(chunks, new ValueSplitter());
+  return splitRecords(chunks, new ValueSplitter(OPEN_BRACKET, CLOSE_BRACKET));
+}
+
+/** Each record has its key or a problem. Throws INVALID_ARGUMENT if the input is not an object, or several of them. */
+export async function* jsonMembers(chunks: AsyncGenerator<Uint8Array>): InputRecords {
+  for await (const members of splitRecords(chunks, new ValueSplitter(OPEN_BRACE, CLOSE_BRACE)))
+    yield members.map(recordOfMember);
+}
+
+function recordOfMember(member: InputRecord): InputRecord {
+  const refused = (problem: string): InputRecord => ({ ...member, problem });
+  const text = textIn(member.bytes);
+  if (member.problem !== null || text === null) return refused(member.problem ?? NOT_UTF8);
+  const name = MEMBER_NAME.exec(text)?.[0] ?? "";
+  const value = text.slice(name.length + 1);
+  if (!isJson(name) || !isJson(value)) return refused("not JSON: a member is a name in quotes, a colon and a value");
+  const key: string = JSON.parse(name);
+  if (key === "") return refused("the key is empty");
+  return key.isWellFormed() ? { ...member, key, bytes: utf8(value) } : refused("the name holds half of a character");
 }
 
 class ValueSplitter implements Splitter {
+  readonly #opening: number;
+  readonly #closing: number;
   readonly #output = Buffer.allocUnsafe(64 * 1024);
   #pieces: Uint8Array[] = [];
   #outputBytes = 0;
@@ -38,13 +63,19 @@ class ValueSplitter implements Splitter {
   #beganAt = 0;
   /** Number of open brackets in the value. */
   #depth = 0;
-  #isInArray = false;
+  #isInList = false;
   #isQuoted = false;
   #isEscaped = false;
   #isAfterCr = false;
   /** A blank came after the last byte. It is kept between two words: `1 2` must not become 12. */
   #isAfterBlank = false;
   #lastByte = 0;
+
+  /** The two bytes enclose the list of values. */
+  constructor(opening: number, closing: number) {
+    this.#opening = opening;
+    this.#closing = closing;
+  }
 
   push(chunk: Uint8Array): InputRecord[] {
     const records: InputRecord[] = [];
@@ -58,6 +89,11 @@ class ValueSplitter implements Splitter {
   }
 
   end(): InputRecord | null {
+    // A cut element of an array is reported as invalid JSON. A cut member may be a shorter, valid number.
+    if (this.#isInList && (this.#beganAt === 0 || this.#opening === OPEN_BRACE)) {
+      const problem = `the input ends before its closing ${String.fromCharCode(this.#closing)}`;
+      return { line: this.#beganAt || this.#line, bytes: EMPTY_BYTES, problem };
+    }
     return this.#beganAt === 0 ? null : this.#take();
   }
 
@@ -75,13 +111,18 @@ class ValueSplitter implements Splitter {
 
   #structural(byte: number, records: InputRecord[]): void {
     if (this.#depth === 0) {
-      if (byte === OPEN_BRACKET && !this.#isInArray && this.#beganAt === 0) {
-        this.#isInArray = true;
+      if (byte === this.#opening && !this.#isInList && this.#beganAt === 0) {
+        this.#isInList = true;
         return;
       }
-      if (byte === COMMA || (byte === CLOSE_BRACKET && this.#isInArray)) {
+      if (!this.#isInList && this.#opening === OPEN_BRACE)
+        throw new EnvelopeError(
+          "INVALID_ARGUMENT",
+          `--keyed needs a JSON object, but line ${this.#line} is outside one`,
+        );
+      if (byte === COMMA || (byte === this.#closing && this.#isInList)) {
         if (this.#beganAt > 0) records.push(this.#take());
-        if (byte === CLOSE_BRACKET) this.#isInArray = false;
+        if (byte === this.#closing) this.#isInList = false;
         return;
       }
     }

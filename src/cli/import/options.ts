@@ -14,6 +14,12 @@ export interface ImportInput {
   readonly encoding: string | null;
   /** The character between the cells of a table. */
   readonly separator: string | null;
+  /** The names of the columns of a table that has no header. */
+  readonly columns?: readonly string[];
+  /** The texts of cells that stand for null. */
+  readonly null?: readonly string[];
+  /** The input is one JSON object, and each member is a record under its name. */
+  readonly keyed?: boolean;
   /** See cell-types.ts; null: text. */
   readonly types: string | null;
   readonly decimalComma: boolean;

@@ -6,7 +6,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import { isRawNumber, parseExact } from "../../core/text/exact-json.ts";
 import { type PathStep, parsePath } from "../../core/text/json-path.ts";
-import type { InputRecord } from "./input-record.ts";
+import { type InputRecord, KEYED_ADVICE } from "./input-record.ts";
 import { NOT_UTF8 } from "../text-encoding.ts";
 import { textIn } from "../../core/text/shown-bytes.ts";
 
@@ -23,9 +23,10 @@ export interface KeyTemplate {
   keyOf(record: string): string | KeyProblem;
 }
 
-/** Null for a blank line. */
-export function keyOf({ bytes, problem }: InputRecord, template: KeyTemplate): string | KeyProblem | null {
+/** Null for a blank line. Without a template, the record has its own key. */
+export function keyOf({ key, bytes, problem }: InputRecord, template: KeyTemplate | null): string | KeyProblem | null {
   if (problem !== null) return { problem };
+  if (template === null) return key!;
   const text = textIn(bytes);
   if (text === null) return { problem: NOT_UTF8 };
   return text.trim() === "" ? null : template.keyOf(text);
@@ -134,7 +135,8 @@ function wrapping(document: unknown, field: FieldPath): string {
     const filter = `.${stepOf(name).replace(/^\./, "")}[]`.replaceAll("'", "'\\''");
     return `; the records seem to be in the array ${name}: load them with jq -c '${filter}' FILE | … import -`;
   }
-  return "";
+  const members = Object.values(Array.isArray(document) ? {} : (document ?? {}));
+  return members.length > 1 && members.every((one) => one?.constructor === Object) ? `; ${KEYED_ADVICE}` : "";
 }
 
 /** A field's name as a further step of a path. */

@@ -29,7 +29,7 @@ const COUNT = z.int().min(0);
 const CHECKPOINT = z.object({
   format: z.literal(FORMAT),
   bucket: z.string().nullable(),
-  key: z.string(),
+  key: z.string().nullable(),
   /** Absent in old checkpoints. */
   database: z.string().nullable().optional(),
   bucketId: z.int().nullable().optional(),
@@ -47,9 +47,9 @@ const CHECKPOINT = z.object({
  */
 type Position = Pick<z.infer<typeof CHECKPOINT>, "lines" | "crc" | "skipped">;
 
-/** Throws INVALID_ARGUMENT if `key` is no template (record-key.ts). */
-export function recordsTask(options: ImportOptions, key: string): ImportTask<Position> {
-  keyTemplate(key);
+/** `key` is null with `--keyed`. Throws INVALID_ARGUMENT if it is no template (record-key.ts). */
+export function recordsTask(options: ImportOptions, key: string | null): ImportTask<Position> {
+  if (key !== null) keyTemplate(key);
   let passCount = 0;
   return {
     unit: "records",
@@ -57,7 +57,7 @@ export function recordsTask(options: ImportOptions, key: string): ImportTask<Pos
     async open(shown) {
       // Only the import tells how it has understood the input.
       const note = passCount++ === 0 && !options.verifyOnly ? shown : () => undefined;
-      const template = keyTemplate(key, note);
+      const template = key === null ? null : keyTemplate(key, note);
       return new Records({ options, key, template, note, reader: await openRecords(options, template, note) });
     },
   };
@@ -65,8 +65,8 @@ export function recordsTask(options: ImportOptions, key: string): ImportTask<Pos
 
 interface Parts {
   readonly options: ImportOptions;
-  readonly key: string;
-  readonly template: KeyTemplate;
+  readonly key: string | null;
+  readonly template: KeyTemplate | null;
   readonly reader: InputReader;
   note(text: string): void;
 }
@@ -91,7 +91,7 @@ class Records implements OpenInput<Position> {
     const { bucket, key, database, bucketId, lines, crc, skipped, acknowledged: doneCount, failedCount } = found;
     const { options } = this.#parts;
     if (bucket !== options.bucket || key !== this.#parts.key) {
-      const was = `bucket ${bucket ?? "(default)"}, key ${key}`;
+      const was = `bucket ${bucket ?? "(default)"}, key ${key ?? "(--keyed)"}`;
       throw new EnvelopeError("INVALID_ARGUMENT", `${path} is of another import of ${options.file} (${was})`);
     }
     this.#checkpointPath = path;
@@ -124,6 +124,7 @@ class Records implements OpenInput<Position> {
       yield records.map((record) => {
         const { line, bytes: value } = record;
         const lines = ++this.#readCount;
+        if (record.key !== undefined) crc = crc32(utf8(record.key), crc);
         crc = crc32(NEWLINE, crc32(value, crc));
         if (lines === doneLines && crc !== from?.crc) throw this.#otherInput();
         const key = keyOf(record, template);

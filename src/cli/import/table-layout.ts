@@ -1,7 +1,7 @@
 /**
  * Finds the separator and the header of a table. The header is the first row that contains the columns named in the
  * options, so titles above it and the `sep=;` of spreadsheets are skipped. The separator is the one with which there is
- * such a row.
+ * such a row. With `--columns` there is no header, and the separator is the one that gives rows of that width.
  */
 
 import { parseAtOnce } from "../../../lib/vendor/csv.js";
@@ -10,6 +10,7 @@ import type { ImportInput } from "./options.ts";
 
 const SEPARATORS = [",", ";", "\t", "|"] as const;
 const ROWS_TRIED = 20;
+const COLUMNS_ADVICE = "name the columns with --columns, such as --columns id,name";
 
 /** The options of the parser. */
 export function csvForm(separator: string, { quotes }: Pick<ImportInput, "quotes">) {
@@ -19,7 +20,7 @@ export function csvForm(separator: string, { quotes }: Pick<ImportInput, "quotes
 
 export interface TableLayout {
   readonly separator: string;
-  /** The rows above the header, and the header, as they are written. */
+  /** The rows above the header, and the header, as they are written. Empty with `--columns`. */
   readonly heads: readonly (readonly string[])[];
   /** A space follows every separator and belongs to no cell. */
   readonly isSpaced: boolean;
@@ -35,17 +36,21 @@ export interface TableLayout {
 export function tableLayout(
   sample: string,
   required: readonly string[],
-  input: Pick<ImportInput, "separator" | "quotes">,
+  input: Pick<ImportInput, "separator" | "quotes" | "columns">,
 ): TableLayout {
   const tried = (input.separator === null ? SEPARATORS : [input.separator]).map((separator) => {
     const rows: string[][] = parseAtOnce(sample, { ...csvForm(separator, input), to: ROWS_TRIED });
     return { separator, rows, hasRowNames: hasRowNames(rows, sample, separator) };
   });
+  if (input.columns !== undefined) return givenLayout(tried, input.columns, required);
   const found = best(tried, required, (name) => name) ?? best(tried, required, (name) => name.toLowerCase());
   if (found === null) throw noHeader(tried, required);
   const twice = found.columns.find((name, i) => name !== "" && found.columns.indexOf(name) !== i);
   if (twice !== undefined) {
-    throw new EnvelopeError("INVALID_ARGUMENT", `the header (row ${found.heads.length}) names ${twice} twice`);
+    throw new EnvelopeError(
+      "INVALID_ARGUMENT",
+      `the header (row ${found.heads.length}) names ${twice} twice; if it is a record, ${COLUMNS_ADVICE}`,
+    );
   }
   return found;
 }
@@ -54,6 +59,31 @@ interface Tried {
   readonly separator: string;
   readonly rows: readonly (readonly string[])[];
   readonly hasRowNames: boolean;
+}
+
+function givenLayout(tried: readonly Tried[], columns: readonly string[], required: readonly string[]): TableLayout {
+  const missing = required.find((name) => !columns.includes(name));
+  if (missing !== undefined) throw new EnvelopeError("INVALID_ARGUMENT", `--columns has no column ${missing}`);
+  const whole = ({ rows }: Tried): Tried["rows"] => rows.filter((row) => row.length === columns.length);
+  const count = (one: Tried): number => (columns.length > 1 ? whole(one).length : 0);
+  // A comma is the likeliest of the separators to be text, so it loses a tie.
+  const chosen = tried.toReversed().sort((a, b) => count(b) - count(a) || width(b) - width(a))[0]!;
+  const isNarrow = width(chosen) > 0 && width(chosen) < columns.length;
+  const notes = isNarrow ? [`warning: --columns has ${columns.length} names, but the first rows have fewer cells`] : [];
+  if (count(chosen) > 0 && tried.some((one) => one !== chosen && count(one) === count(chosen)))
+    notes.push(`warning: several separators fit, and ${JSON.stringify(chosen.separator)} is used; see --separator`);
+  const isSpaced = count(chosen) > 0 && whole(chosen).every(isSpacedRow);
+  return { separator: chosen.separator, heads: [], isSpaced, columns, unnamedCount: 0, notes };
+}
+
+function isSpacedRow(row: readonly string[]): boolean {
+  return row.length > 1 && row.slice(1).every((cell) => cell.startsWith(" "));
+}
+
+/** Whether a name has the form of the value below it, as a1 above a2. */
+function isLikeValue(name: string, below = ""): boolean {
+  const formOf = (cell: string): string => cell.trim().replace(/^\S+@\S+$|[\da-f-]{24,}|\d+/gi, "0");
+  return formOf(name).includes("0") && formOf(name) === formOf(below);
 }
 
 /**
@@ -84,14 +114,19 @@ function best(
   required: readonly string[],
   form: (name: string) => string,
 ): TableLayout | null {
-  let found: TableLayout | null = null;
-  for (const { separator, rows, hasRowNames } of tried) {
+  const candidates = tried.map(({ separator, rows, hasRowNames }) => {
     const headers = rows.map((row, i) => (i === 0 && hasRowNames ? ["", ...row] : row));
     const titleRows = headers.findIndex((row) =>
       required.every((key) => named(row).some((name) => form(name.trim()) === form(key))),
     );
-    const header = headers[titleRows];
-    if (header === undefined || header.length <= (found?.columns.length ?? 0)) continue;
+    return { separator, rows, titleRows, header: headers[titleRows] };
+  });
+  // Below the header of a regular table, a cell such as a;id;b is no header.
+  const regular = candidates.filter(({ rows, titleRows }) => titleRows >= 0 && isRegular(rows.slice(titleRows)));
+  const titleRowsMax = Math.min(...regular.map(({ titleRows }) => titleRows));
+  let found: TableLayout | null = null;
+  for (const { separator, rows, titleRows, header } of candidates) {
+    if (header === undefined || titleRows > titleRowsMax || header.length <= (found?.columns.length ?? 0)) continue;
     const notes: string[] = [];
     const columns = named(header).map((written) => {
       const name = written.trim();
@@ -100,11 +135,21 @@ function best(
       return key;
     });
     if (titleRows > 0) notes.push(`the header is row ${titleRows + 1}; the rows above it are skipped`);
-    const isSpaced = header.length > 1 && header.slice(1).every((name) => name.startsWith(" "));
+    // Columns other than the first and the key are often named after years or dates.
+    if ([0, columns.indexOf(required[0]!)].some((i) => isLikeValue(header[i] ?? "", rows[titleRows + 1]?.[i]))) {
+      const doubt = `the file seems to have no header, but row ${titleRows + 1} is taken for one and is not imported`;
+      notes.push(`warning: ${doubt}; ${COLUMNS_ADVICE}`);
+    }
+    const isSpaced = isSpacedRow(header);
     const unnamedCount = header.findIndex((name) => name.trim() !== "");
     found = { separator, isSpaced, heads: rows.slice(0, titleRows + 1), columns, unnamedCount, notes };
   }
   return found;
+}
+
+/** Whether the rows from a header on have several cells, and most of them as many as it has. */
+function isRegular([header = [], ...rows]: Tried["rows"]): boolean {
+  return header.length > 1 && 2 * rows.filter((row) => row.length === header.length).length > rows.length;
 }
 
 function noHeader(tried: readonly Tried[], required: readonly string[]): EnvelopeError {
@@ -112,7 +157,8 @@ function noHeader(tried: readonly Tried[], required: readonly string[]): Envelop
   const header = widest?.rows.find((row) => row.length === width(widest))?.map((name) => name.trim()) ?? [];
   const asked = required.filter((name) => !header.includes(name)).join(" and ");
   const seen = header.length === 0 ? "the input is empty" : `the header seems to be ${header.slice(0, 8).join(", ")}`;
-  return new EnvelopeError("INVALID_ARGUMENT", `no column ${asked} in the first ${ROWS_TRIED} rows: ${seen}`);
+  const advice = header.length === 0 ? "" : `; if there is none, ${COLUMNS_ADVICE}`;
+  return new EnvelopeError("INVALID_ARGUMENT", `no column ${asked} in the first ${ROWS_TRIED} rows: ${seen}${advice}`);
 }
 
 function width({ rows }: Tried): number {

@@ -20,7 +20,7 @@ const SAMPLE_BYTES = 64 * 1024;
 const BATCH_ROWS = 256;
 const LF = utf8("\n");
 
-export interface TableOptions extends Pick<ImportInput, "separator" | "quotes" | "allRows"> {
+export interface TableOptions extends Pick<ImportInput, "separator" | "quotes" | "allRows" | "columns"> {
   readonly key: KeyTemplate;
   /** An export has no totals or footnotes, whatever its keys are called. */
   readonly isExport: boolean;
@@ -104,6 +104,7 @@ class RowReader {
     const without = (problem: string | null): InputRecord => ({ line, bytes: EMPTY_BYTES, problem });
     if (cells.every((cell) => cell.trim() === "")) return without(null);
     if (!allRows && this.extras.isHeader(cells, line)) return without(null);
+    if (!allRows && this.extras.isFence(cells, line)) return without(null);
     if (!allRows && !isExport && this.extras.isSummary(cells, line)) return without(null);
     const fields = this.#fieldsOf(cells, line);
     return typeof fields === "string" ? without(fields) : { line, bytes: utf8(`{${fields.join(",")}}`), problem: null };
@@ -199,7 +200,9 @@ function quoteFinding(cells: readonly string[], raw: string, line: number, layou
   // Text seldom has tabs.
   const isTabbed = separator === "\t" && hidden > 0;
   if (!isTabbed && ((hidden === 0 && columns.length > 1) || 2 * rowCount <= filled.length)) return null;
-  const isRefused = lines.length > 1 && rowCount === filled.length && (isTabbed || hidden > 1);
+  // Programs that write commas or semicolons do quote, so a valid row of such a table is never refused.
+  const isRefused =
+    !",;".includes(separator) && lines.length > 1 && rowCount === filled.length && (isTabbed || hidden > 1);
   const text = `quotation marks join ${joined}, and may be stray: say --quotes none if no cell is quoted`;
   return { text: `${text}, or --quotes csv if the marks are right`, isRefused };
 }

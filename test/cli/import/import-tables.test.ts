@@ -46,10 +46,8 @@ describe("quotation marks", () => {
 
   test.each([
     ["between tabs", stray, "lines 2 to 4"],
-    ["between commas", stray.replaceAll("\t", ","), "lines 2 to 4"],
-    ["between commas and spaces", stray.replaceAll("\t", ", "), "lines 2 to 4"],
     ["in the last column", 'id\ttitle\na\t"Odd\nb\t12"\nd\tLast\n', "lines 2 to 3"],
-    ["in the header", 'id,"title\na,Odd\nb,12"\nd,Last\n', "lines 1 to 3"],
+    ["in the header", 'id\t"title\na\tOdd\nb\t12"\nd\tLast\n', "lines 1 to 3"],
     ["that is not doubled", 'id,name,size\na,"Pipe 2"",3\nb,"Tube",4\nd,"Cap",1\n', "lines 2 to 3"],
     ["that joins only cells", 'id,name,size\na,"Pipe 2"","3"\nd,"Cap",1\n', "line 2: a stray"],
     ["after a backslash", 'id,note\na,"a \\"b\\" c"\nd,x\n', "line 2: CSV writes"],
@@ -65,7 +63,8 @@ describe("quotation marks", () => {
       "Last",
     ]);
     expect(await load(stray, "--key id --quotes csv")).toMatchObject({ code: 0, keys: ["a", "d"] });
-    for (const table of ['id,n\na,"x\nb,y"\n', 'id\n"a\nb"\n', 'id\tn\tm\na\t"x\nb\ty"\n']) {
+    const valid = [",", ", ", ";"].map((separator) => stray.replaceAll("\t", separator));
+    for (const table of [...valid, 'id,n\na,"x\nb,y"\n', 'id\n"a\nb"\n', 'id\tn\tm\na\t"x\nb\ty"\n']) {
       expect(await load(table)).toMatchObject({ code: 0, err: containing("warning: line 2: quotation marks") });
     }
   });
@@ -110,7 +109,119 @@ describe("quotation marks", () => {
   });
 });
 
+async function recordsIn(text: string, options: object, chunkBytes = 4096) {
+  const bytes = Buffer.from(text);
+  const source = (async function* () {
+    for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
+  })();
+  const input = { file: "-", format: null, encoding: null, separator: null, types: null, quotes: null, ...options };
+  return (await Array.fromAsync(recordsOf(source, input, keyTemplate("id"), () => {}))).flat();
+}
+
+test("valid CSV with commas or semicolons needs no option (seed 4180)", async () => {
+  const random = new Random(4180);
+  const pieces = ["x", ",", ";", "\n", '"', "\\", " ", "\t", "|id|a|b", ";id;a;b", '\n{"a":1}'];
+  const text = () => Array.from({ length: random.below(6) }, () => random.pick(pieces)).join("");
+  for (let round = 0; round < 400; round++) {
+    const separator = random.pick([",", ";"]);
+    const quoted = (cell) =>
+      /["\n]/.test(cell) || cell.includes(separator) ? `"${cell.replaceAll('"', '""')}"` : cell;
+    const rows = ["p", "q", "r"].map((id) => ({ id, a: text(), b: text() }));
+    const table = [["id", "a", "b"], ...rows.map(Object.values)]
+      .map((row) => row.map(quoted).join(separator))
+      .join("\n");
+    const read = (await recordsIn(table, {})).map(({ problem, bytes }) => problem ?? JSON.parse(Buffer.from(bytes)));
+    expect(read, table).toEqual(rows);
+  }
+});
+
+describe("a table without a header", () => {
+  test.each([
+    ["1,Zoe\n2,Ann\n", "1"],
+    ["a1,Zoe\na2,Ann\n", "Zoe"],
+    ["1,Zoe\n2,Ann\n", "id"],
+  ])("%j with the key %s gets advice", async (table, key) => {
+    expect((await load(table, `--key ${key}`)).err).toContain("--columns");
+  });
+
+  test("years are names of columns", async () => {
+    expect((await load("id,2030,2031\na,1500,1600\n")).err).toBe("");
+  });
+
+  test.each(["1,Zoe\n2,Ann", "1\tZoe\n2\tAnn", "1, Zoe\n2, Ann", "id;name\n1;Zoe\n2;Ann", "```\n1,Zoe\n2,Ann\n```"])(
+    "--columns reads %j",
+    async (table) => {
+      expect((await load(table, "--key id --columns id,name")).column("name")).toEqual(["Zoe", "Ann"]);
+    },
+  );
+
+  test.each(["id,id", "a,b", "id,,b", "id,a --format json", "id,a --keyed"])(
+    "--columns %s is refused",
+    async (flags) => {
+      expect(await load("1,2\n", `--key id --columns ${flags}`)).toMatchObject({ keys: [], err: containing("--") });
+    },
+  );
+});
+
+describe("an object of records", () => {
+  const object = '{\n "a": {"id": 1},\n "b": {"id": 2}\n}';
+
+  test("is imported with --keyed, which the refusals name", async () => {
+    expect((await load(object, "", "in.json")).err).toContain("--keyed");
+    expect((await load(object, "--key id", "in.json")).out).toContain("--keyed");
+    const { code, keys, column } = await load(object, "--keyed --verify", "in.json");
+    expect([code, keys, column("id")]).toEqual([0, ["a", "b"], [1, 2]]);
+  });
+
+  test.each(['"":1', '"b":', '"b":tru', "b:1", '"b" 1', '"\\ud800":1', '"\\x":1'])(
+    "the member %s fails alone",
+    async (bad) => {
+      expect(await load(`{"a":1,${bad},"c":2}`, "--keyed")).toMatchObject({ code: 1, keys: ["a", "c"] });
+    },
+  );
+
+  test("an array is refused, and one that is cut between its records fails", async () => {
+    expect(await load('[{"id":1}]', "--keyed")).toMatchObject({ keys: [], err: containing("--keyed") });
+    expect(await load('[{"id":1},', "--key id", "in.json")).toMatchObject({ code: 1, keys: ["1"] });
+  });
+
+  test("any object is read in any chunks, and any cut is reported (seed 7)", async () => {
+    const random = new Random(7);
+    const values = [12345, null, '}",\\', [1, { a: "]" }], {}, "é"];
+    for (let round = 0; round < 200; round++) {
+      const members = ['a":', "é}\\", "c ,"].map((name) => [name, random.pick(values)]);
+      const json = JSON.stringify(Object.fromEntries(members), null, random.below(2));
+      const read = async (text) =>
+        (await recordsIn(text, { keyed: true }, 1 + random.below(9))).map(
+          ({ key, bytes, problem }) => problem ?? [key, JSON.parse(Buffer.from(bytes))],
+        );
+      expect(await read(json)).toEqual(members);
+      const cut = await read(json.slice(0, 1 + random.below(json.length - 1)));
+      expect(cut).toEqual([...members.slice(0, cut.length - 1), containing("ends before")]);
+    }
+  });
+});
+
 describe("types", () => {
+  test("markers of missing values get advice, and become null with --null", async () => {
+    const table = oneColumn(["31", "\\N", "NULL"]);
+    expect((await load(table, "--key id --types n:number")).out).toMatch(/--null '\\N'.*\n.*--null 'NULL'/);
+    for (const flags of ["", "--types auto"]) expect((await load(table, `--key id ${flags}`)).err).toContain("--null");
+    expect((await load(table, "--key id --types n:number --null \\N --null NULL")).column("n")).toEqual([
+      31,
+      null,
+      null,
+    ]);
+  });
+
+  test.each([" ", "\u00a0", "\u202f", "'"])("%j between thousands is noted, and read on request", async (mark) => {
+    const table = oneColumn([`1${mark}200`, `-1${mark}000${mark}000.5`]);
+    expect((await load(table, "--key id --types auto")).err).toMatch(/column n .*--thousands.*n:number/);
+    expect((await load(table, "--key id --types n:number --thousands")).column("n")).toEqual([1200, -1000000.5]);
+    const french = await load(table.replace(".", ","), "--key id --types n:number --decimal-comma");
+    expect(french.column("n")).toEqual([1200, -1000000.5]);
+  });
+
   test("the advice for a comma names each option that fits, with its result", async () => {
     const table = oneColumn(["6,718", "2,480,000.5", "12,34,567", "915"]);
     const { out, err } = await load(table, "--key id --types auto");
@@ -158,6 +269,21 @@ describe("rows and columns that are no data", () => {
     expect(await load(report, "--key id --all-rows")).toMatchObject({ keys, err: "" });
     expect(await load(report.replace("15", "16"))).toMatchObject({ keys, err: containing("line 4, line 5: read as") });
     expect((await load("key,value\na,1\nb,2\ntotal,3\n", "")).keys).toEqual(["a", "b", "total"]);
+  });
+
+  test.each(["```csv\nid,n\na,1\n```\n", "~~~\nid\na\n~~~"])("the code fence of %j is skipped", async (table) => {
+    expect(await load(table)).toMatchObject({ code: 0, keys: ["a"] });
+  });
+
+  test.each(["(1 row affected)", "1 row selected.", "Time: 3ms", "\\.", "EOF", "Rows: 1,", "---,---"])(
+    "the last line %j gets a note",
+    async (line) => {
+      expect((await load(`id,n\na,1\n${line}\n`)).err).toContain("line 3: read as a record");
+    },
+  );
+
+  test("a title that names the key is no header", async () => {
+    expect((await load("id, name and age\nid;name;age\na;Ann;3\n")).keys).toEqual(["a"]);
   });
 
   test("a repeated header is skipped, but not the same word in a list", async () => {

@@ -9,7 +9,7 @@ import { equalBytes, text, utf8 } from "../../../core/bytes/bytes.ts";
 import { crc32 } from "../../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { InputFile } from "../input-file.ts";
-import type { InputRecord, InputRecords } from "../input-record.ts";
+import { type InputRecord, type InputRecords, KEYED_ADVICE, TOO_LONG } from "../input-record.ts";
 import { recordsOf } from "../input-records.ts";
 import type { ImportInput } from "../options.ts";
 import { peek } from "../peek.ts";
@@ -110,9 +110,11 @@ async function* rowsOf(batches: InputRecords): Found {
       yield records.flatMap((record) => {
         const row = rowOf(record);
         if (row === null) return [];
-        if (isFirst && row === NO_ROW) throw new EnvelopeError("INVALID_ARGUMENT", `line ${record.line} is ${NO_ROW}`);
+        if (isFirst && row === NO_ROW)
+          throw new EnvelopeError("INVALID_ARGUMENT", `line ${record.line} is ${NO_ROW}; ${KEYED_ADVICE}`);
+        const advice = isFirst && row === TOO_LONG ? `; ${KEYED_ADVICE}` : "";
         isFirst = false;
-        return [typeof row === "string" ? `line ${record.line}: ${row}` : row];
+        return [typeof row === "string" ? `line ${record.line}: ${row}${advice}` : row];
       });
     }
   } catch (cause) {
