@@ -118,7 +118,9 @@ export class ScriptClient implements CommandClient {
     const { row, args } = call;
     if (row.keys === undefined) view.hasNamed(bucketName, args[1]!);
     else for (const at of keyPositions(row, args)) view.hasNamed(bucketName, args[at]!);
-    this.#reply(ReplyShape.plain, view.attempt(bucketName, call));
+    const rewritten = row.beforeLog?.(args);
+    if (rewritten !== undefined && "code" in rewritten) return this.#reply(ReplyShape.plain, rewritten);
+    this.#reply(ReplyShape.plain, view.attempt(bucketName, rewritten === undefined ? call : { row, args: rewritten }));
   }
 
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {
