@@ -56,7 +56,7 @@ export class ExtraRows {
   constructor({ heads, columns }: TableLayout, cells: CellReader) {
     this.#cells = cells;
     // In a list of words, the name of the column may be one of them.
-    this.#heads = new Set(columns.length > 1 ? (heads.length > 0 ? heads : [columns]).map(joined) : []);
+    this.#heads = new Set(columns.length > 1 ? [...heads, columns].map(joined) : []);
     this.#isFenced = heads.some((row) => FENCE.test(joined(row)));
   }
 

@@ -20,7 +20,7 @@ export function csvForm(separator: string, { quotes }: Pick<ImportInput, "quotes
 
 export interface TableLayout {
   readonly separator: string;
-  /** The rows above the header, and the header, as they are written. Empty with `--columns`. */
+  /** The rows above the header, and the header, as they are written. With `--columns`, only a line `sep=;`. */
   readonly heads: readonly (readonly string[])[];
   /** A space follows every separator and belongs to no cell. */
   readonly isSpaced: boolean;
@@ -72,8 +72,12 @@ function givenLayout(tried: readonly Tried[], columns: readonly string[], requir
   const notes = isNarrow ? [`warning: --columns has ${columns.length} names, but the first rows have fewer cells`] : [];
   if (count(chosen) > 0 && tried.some((one) => one !== chosen && count(one) === count(chosen)))
     notes.push(`warning: several separators fit, and ${JSON.stringify(chosen.separator)} is used; see --separator`);
+  const heads = chosen.rows.slice(0, 1).filter((row) => /^sep=.$/.test(row.join(chosen.separator)));
+  const [first = "", ...others] = chosen.rows[heads.length] ?? [];
+  if (count(chosen) > 0 && /^[^`~]/.test(first) && others.join("") === "")
+    notes.push(`warning: row ${heads.length + 1} is read as a record, but has only one cell and may be a title`);
   const isSpaced = count(chosen) > 0 && whole(chosen).every(isSpacedRow);
-  return { separator: chosen.separator, heads: [], isSpaced, columns, unnamedCount: 0, notes };
+  return { separator: chosen.separator, heads, isSpaced, columns, unnamedCount: 0, notes };
 }
 
 function isSpacedRow(row: readonly string[]): boolean {

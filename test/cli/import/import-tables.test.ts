@@ -144,6 +144,11 @@ describe("a table without a header", () => {
     expect((await load(table, `--key ${key}`)).err).toContain("--columns");
   });
 
+  test("the line sep= is skipped, and a title gets a warning", async () => {
+    const found = await load("sep=;\nReport\n1;Zoe\n", "--key id --columns id,name");
+    expect(found).toMatchObject({ keys: ["1", "Report"], err: containing("row 2 is read as a record") });
+  });
+
   test("years are names of columns", async () => {
     expect((await load("id,2030,2031\na,1500,1600\n")).err).toBe("");
   });
