@@ -7,7 +7,7 @@
  *        1  number of the newest arena; 0 before the first
  *        2  1: there have been tables
  *        3  1: the log has room for writes
- *        4  unused
+ *        4  commands that failed by a defect, modulo 2^32
  *        5  turns of main's loop, counted modulo 2^32: the only word that main writes
  *        6  microseconds by which each MiB of writes is delayed, because compaction is behind
  *        7  MiB that compaction still has to rewrite
@@ -39,6 +39,7 @@ const APPLIED = 0;
 const NEWEST_ARENA = 1;
 const HAD_TABLES = 2;
 const WRITABLE = 3;
+const DEFECTS = 4;
 const READER_TURN = 5;
 const WRITE_DELAY = 6;
 const DEBT_MIB = 7;
@@ -159,6 +160,10 @@ export class SharedState {
     return Atomics.load(this.#words, QUARANTINED);
   }
 
+  get defectCount(): number {
+    return Atomics.load(this.#words, DEFECTS) >>> 0;
+  }
+
   get damageChanges(): number {
     return Atomics.load(this.#words, DAMAGE_CHANGES);
   }
@@ -234,6 +239,10 @@ export class SharedState {
   #hide(reason: number, isHidden: boolean): void {
     if (isHidden) Atomics.or(this.#words, HIDDEN, reason);
     else Atomics.and(this.#words, HIDDEN, ~reason);
+  }
+
+  setDefectCount(count: number): void {
+    Atomics.store(this.#words, DEFECTS, count | 0);
   }
 
   setQuarantined(count: number): void {

@@ -30,6 +30,7 @@ import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ShardReader } from "./reads/shard-reader.ts";
 import { statsOf } from "./published-figures.ts";
 import { ShardVectors } from "./vectors/shard-vectors.ts";
+import { DefectLog } from "../core/defects.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;
 
@@ -37,6 +38,7 @@ export class Shard {
   /** Reads of applied state for callers on the shard's thread. */
   readonly reader: ShardReader;
   readonly #host: GenerationHost;
+  readonly #defects: DefectLog;
   readonly #memory: ShardMemory;
   readonly #reply: (reply: ShardReply) => void;
   readonly #exchange: MemberExchange;
@@ -84,6 +86,7 @@ export class Shard {
     reply: (reply: ShardReply) => void,
   ) {
     this.reader = new ShardReader(parts.store, env.clock);
+    this.#defects = new DefectLog(env);
     this.#memory = memory;
     this.#reply = reply;
     const clearing = new FileClearing(env.disk);
@@ -375,6 +378,7 @@ export class Shard {
       this.#fail(cause);
     } finally {
       this.#isWorking = false;
+      if (this.#defects.collect()) this.#data.parts.state.setDefectCount(this.#defects.count);
     }
   }
 

@@ -75,12 +75,12 @@ export function startCast(cast: Cast, scenario: Scenario, world: CastWorld): Pla
   const { scheduler, nodes, tasks, witness, divergence } = world;
   const books = openBank(tasks, scheduler, cast.tellerCount, SCENARIOS[scenario].thinkMsMax);
   if (cast.hasDoubter) openDoubter(tasks, books, world.acknowledged);
-  if (scenario === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
+  if (scenario === "expiries") tasks.start("expiries", new ExpiringKeys(tasks).tasks());
   // The watches expect no other writer in bucket 12.
-  if (cast.hasChronicle) tasks.start(new Chronicle(tasks, cast.hasWatches ? "10" : "12").tasks());
-  if (cast.hasLoader) tasks.start([load(tasks)]);
+  if (cast.hasChronicle) tasks.start("chronicle", new Chronicle(tasks, cast.hasWatches ? "10" : "12").tasks());
+  if (cast.hasLoader) tasks.start("loader", [load(tasks)]);
   const quorum = cast.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, cast.quorumClientCount);
-  if (cast.hasIndexes) tasks.start([new IndexClients(new Auditor(tasks, witness)).setUp()]);
+  if (cast.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
   openBranch(tasks, scheduler, cast.branchTellerCount);
   const collections = cast.hasCollections ? new CollectionClients(tasks, scheduler, nodes) : null;
   if (cast.hasIndexes) collections?.indexHashes();
@@ -88,7 +88,8 @@ export function startCast(cast: Cast, scenario: Scenario, world: CastWorld): Pla
     const auditor = new Auditor(tasks, witness);
     const provers = [...new LedgerClients(auditor).tasks(), ...new StateClients(auditor).tasks()];
     if (scenario === "divergence") provers.push(divergence.inStateBucket(auditor, tasks.random.pick(nodes)));
-    tasks.start(provers, auditor.pace);
-  } else if (scenario === "divergence") tasks.start([divergence.inPlainBucket(tasks, tasks.random.pick(nodes))]);
+    tasks.start("proofs", provers, auditor.pace);
+  } else if (scenario === "divergence")
+    tasks.start("plain", [divergence.inPlainBucket(tasks, tasks.random.pick(nodes))]);
   return { books, quorum, collections };
 }

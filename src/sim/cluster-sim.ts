@@ -17,6 +17,7 @@
  *   - replicas that have applied the same entries have the same state (state-watch.ts)
  *   - the comparison of replicas raises no false alarm (divergence.ts)
  *   - neither term, commit index nor applied index of a node falls, and applied never passes commit (node-checker.ts)
+ *   - an injected fault or the request explains every error (client-errors.ts), and no command has a defect
  *   - no operation is answered twice, only planned disk faults throw, and no event loop runs for ever
  *
  * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
@@ -243,6 +244,7 @@ class ClusterSim {
 
   /** Collects the violations of all observers, which end the run. */
   #gatherViolations(): void {
+    this.#violations.push(...this.#trace.takeDefects());
     for (const { violations } of this.#observers) {
       if (violations.length > 0) this.#violations.push(...violations.splice(0));
     }
@@ -260,6 +262,7 @@ class ClusterSim {
         this.#thrown(thrown);
       }
       this.#watch.look(this.#scheduler.running);
+      this.#divergence.look(this.#nodes, this.#scheduler.nowMs);
       this.#gatherViolations();
       eventCount = this.#scheduler.nowMs === instantMs ? eventCount + 1 : 0;
       instantMs = this.#scheduler.nowMs;

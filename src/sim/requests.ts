@@ -14,14 +14,24 @@ import { type CommandType, rangeOf } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../record/transaction-format.ts";
 
+export interface ClientWaiter extends Waiter {
+  /** Judges the errors of a result that does not reach `resolve`, such as one step of a transaction. */
+  readonly judge?: (result: Result) => void;
+}
+
 /** `ordering` stands for the client's connection. The node answers `waiter` once, with `tag`. */
-export type Request = (node: Coordinator, waiter: Waiter, tag: number, ordering: Ordering) => void;
+export type Request = (node: Coordinator, waiter: ClientWaiter, tag: number, ordering: Ordering) => void;
 
 export type WriteOperation = Extract<TransactionOperation, { kind: "write" }>;
 
 /** Sends a request over a connection of its own. */
-export function submit(request: Request, node: Coordinator, answered: (result: Result) => void): void {
-  request(node, waiterOf(answered), 0, node.clients.newOrdering());
+export function submit(
+  request: Request,
+  node: Coordinator,
+  answered: (result: Result) => void,
+  judge?: ClientWaiter["judge"],
+): void {
+  request(node, { ...waiterOf(answered), ...(judge && { judge }) }, 0, node.clients.newOrdering());
 }
 
 /** A request that is made only when it reaches its node, for example from the node's clock. */

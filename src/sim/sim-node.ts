@@ -4,6 +4,7 @@
  */
 
 import type { ShardReply } from "../bridge/shard-protocol.ts";
+import { Feature } from "../cluster/api/features.ts";
 import { ClusterNode } from "../cluster/cluster-node.ts";
 import type { Coordinator } from "../cluster/coordinator.ts";
 import { Identity } from "../cluster/members/identity.ts";
@@ -11,7 +12,7 @@ import { Joiner } from "../cluster/members/joiner.ts";
 import type { MemberAdmin } from "../cluster/members/member-admin.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
 import type { NodeQuorum } from "../cluster/quorum/node-quorum.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { LOCAL_DIRECTORY, NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { Random } from "../core/random.ts";
@@ -78,7 +79,7 @@ export class SimNode {
   isWiped = false;
   /** It applies from the next start. */
   rack: string;
-  /** One of its values was changed with valid checksums. */
+  /** One of its values was changed with valid checksums, and is not repaired yet. */
   hasDiverged = false;
   /** Removed for good. */
   isRetired = false;
@@ -115,6 +116,11 @@ export class SimNode {
 
   get hasLostData(): boolean {
     return this.isWiped || this.#isDamaged || (this.isRetired && !this.#hasLeft);
+  }
+
+  /** Whether it has not heard yet that all members have the features of this build. */
+  get isFounding(): boolean {
+    return this.coordinator?.status.features.isAgreed(Feature.collections) === false;
   }
 
   get wallOffsetMs(): number {
@@ -181,6 +187,12 @@ export class SimNode {
     if (!(thrown instanceof EnvelopeError)) return false;
     if (this.#isDamaged && DAMAGE_CODES.includes(thrown.code)) return true;
     return this.disk.hasFailed || (thrown.code === "DISKFULL" && this.disk.isSqueezed);
+  }
+
+  /** Whether a fault of this node's disk or data can give a client this error. */
+  explains(code: ErrorCode): boolean {
+    if (this.#isDamaged && DAMAGE_CODES.includes(code)) return true;
+    return this.disk.injectedCodes.has(code) || (this.hasDiverged && code === "CORRUPTION");
   }
 
   /** The log of a shard, whether the node is running or not. */

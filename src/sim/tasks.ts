@@ -2,6 +2,7 @@
 import type { Moment, Moments } from "../cluster/moments/moments.ts";
 import type { Random } from "../core/random.ts";
 import { errorResult, NIL, OK, type Result } from "../record/result.ts";
+import { type ClientKind, unexplainedErrors } from "./checks/client-errors.ts";
 import { noWork } from "./cluster-run.ts";
 import type { Scheduler } from "./world/scheduler.ts";
 import type { SimNode } from "./sim-node.ts";
@@ -45,6 +46,10 @@ export class Tasks {
     return this.#workingCount === 0;
   }
 
+  get isFounding(): boolean {
+    return this.#nodes.some((node) => node.isFounding);
+  }
+
   get nowMs(): number {
     return this.#scheduler.nowMs;
   }
@@ -54,12 +59,12 @@ export class Tasks {
     return this.#nodes.some((node) => node.isRetired && (name === undefined || node.name === name));
   }
 
-  start(tasks: readonly Task[], pace = briskPace(this.random)): void {
+  start(kind: ClientKind, tasks: readonly Task[], pace = briskPace(this.random)): void {
     this.#workingCount += tasks.length;
-    for (const task of tasks) this.#continue(task, pace, NIL);
+    for (const task of tasks) this.#continue(kind, task, pace, NIL);
   }
 
-  #continue(task: Task, pace: Pace, previous: Result): void {
+  #continue(kind: ClientKind, task: Task, pace: Pace, previous: Result): void {
     const step = task.next(previous);
     if (step.done === true) {
       this.#workingCount -= 1;
@@ -70,9 +75,11 @@ export class Tasks {
     const end = (result: Result): void => {
       if (!isOpen) return;
       isOpen = false;
-      pace.deliver(result, (delivered) => this.#continue(task, pace, delivered));
+      pace.deliver(result, (delivered) => this.#continue(kind, task, pace, delivered));
     };
+    const judge = (result: Result): void => void this.violations.push(...unexplainedErrors(kind, result, this.#nodes));
     const answered = (result: Result): void => {
+      judge(result);
       if (isAnswered) this.violations.push("a request was answered twice");
       isAnswered = true;
       end(result);
@@ -81,7 +88,7 @@ export class Tasks {
     const extraMs = this.isCrowded && !this.isClosing ? this.random.fraction() * CROWDED_THINK_MS_MAX : 0;
     const delayMs = pace.delayMs(node, previous) + extraMs;
     if (node !== undefined)
-      this.#scheduler.schedule(delayMs, node.process, () => submit(step.value, node.coordinator!, answered));
+      this.#scheduler.schedule(delayMs, node.process, () => submit(step.value, node.coordinator!, answered, judge));
     this.#scheduler.schedule(this.isClosing ? 10 * pace.giveUpMs : pace.giveUpMs, null, () => end(NO_ANSWER));
   }
 }
@@ -100,7 +107,8 @@ export function* takeMoment(terms: Parameters<Moments["take"]>[0]): Task<Moment 
   const taken: Moment[] = [];
   yield ({ moments }, waiter) =>
     moments.take(terms, (moment) => {
-      if (!("kind" in moment)) taken.push(moment);
+      if ("kind" in moment) waiter.judge?.(moment);
+      else taken.push(moment);
       waiter.resolve(0, OK);
     });
   return taken[0] ?? null;

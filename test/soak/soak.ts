@@ -7,7 +7,7 @@ import { MIB, SmallDisk, whyNoSmallDisk } from "../process/faults/small-disk.ts"
 import { TestCluster } from "../process/test-cluster.ts";
 import { backUpAtRest, backUpUnderLoad } from "./backups.ts";
 import { injectFaults, STEADY } from "./faults.ts";
-import { patientTool, tool } from "./ports.ts";
+import { patientTool, Resp, tool } from "./ports.ts";
 import { describeUsage, growthOf, JUDGED_SECONDS_MIN, RULE, type Usage, usageOf } from "./resources.ts";
 import { Run } from "./run.ts";
 import { BUCKET_NAMES, upgradeUnderLoad } from "./upgrade.ts";
@@ -145,9 +145,18 @@ async function play(
   // The exit code 4 says that a member was behind.
   for (const action of ["repair", "check"]) await patientTool(run, /exited with 4/, "cluster", action);
   await backUpAtRest(run, BUCKET_NAMES);
+  await Promise.all(NODES.map((node) => checkDefects(run, node)));
   await Promise.all(NODES.map((node) => cluster.end(node, "SIGTERM")));
   await Promise.all(NODES.map((node) => tool("verify", cluster.dataOf(node), ...key)));
   report(run, faultCounts, samples);
+}
+
+/** The defects of a node's earlier processes are errors in their logs. */
+async function checkDefects(run: Run, node: number): Promise<void> {
+  const resp = new Resp(run, "0", node);
+  const info = String(await run.insist("INFO", () => resp.ask("INFO", "all")));
+  const count = /^command_defects:(\d+)/m.exec(info)?.[1];
+  run.check(count === "0", `n${node + 1} reports ${count} defects in commands`);
 }
 
 function report(run: Run, faultCounts: ReadonlyMap<string, number>, samples: readonly Usage[]): void {

@@ -20,6 +20,7 @@ import { PeerContact } from "../peers/peer-contact.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { ShardView } from "../members/removal.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
+import { DefectLog } from "../../core/defects.ts";
 
 /** A shard's members and leader, and whether clients of this node can read and write it. */
 export type GroupView = Pick<ShardStatus, "leader" | "readable" | "writable" | "voters" | "learners" | "differing">;
@@ -39,6 +40,7 @@ export class NodeHealth {
   readonly #gossip: Gossip;
   readonly #nodesAhead = new Set<NodeId>();
   readonly #time: ClusterTime;
+  readonly #defects: DefectLog;
   readonly #contact: PeerContact;
   /** Whether this node's last report said that its disk had room. */
   #hadRoom = true;
@@ -66,6 +68,7 @@ export class NodeHealth {
     session: number,
   ) {
     this.#contact = new PeerContact(time.own, log);
+    this.#defects = new DefectLog({ log, clock: time.own });
     this.#self = self;
     this.#time = time;
     this.#members = members;
@@ -77,8 +80,9 @@ export class NodeHealth {
     members.onChange(() => this.#gossip.forgetStrangers());
   }
 
-  /** Called once a second: sends reports, and logs which members cannot be reached. */
+  /** Called once a second: sends reports, and logs defects and unreachable members. */
   round(): void {
+    this.#defects.collect();
     const others = this.#members.list().filter(({ id }) => id !== this.#self);
     this.#contact.look(others, (id) => this.#transport.connected(id));
     this.#keepTime();
@@ -360,6 +364,7 @@ export class NodeHealth {
       compaction_debt_bytes: this.#debtBytes,
       write_delay_micros_per_mib: Math.max(0, ...lanes.map(({ group }) => group.pressure.writeDelayMicros)),
       write_stalls: this.#sum(({ group }) => group.pressure.stallCount),
+      command_defects: this.#defects.count + this.#sum(({ group }) => group.port.state.defectCount),
       clock_behind_ms: this.#time.aheadMs,
       clock_steps: this.#time.stepCount,
       clock_last_step_ms: this.#time.lastStepMs,

@@ -1,6 +1,7 @@
 /** The table of all commands on collections, and the running of one. Any thread. */
 import { assert } from "../../core/assert.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
+import { noteDefect } from "../../core/defects.ts";
 import { callNumber, decodeArgs } from "../../record/collections/call-format.ts";
 import { replyBytes } from "../../record/collections/reply-format.ts";
 import type { ByteRange } from "../../record/command-format.ts";
@@ -105,6 +106,7 @@ export function runCall(versions: KeyVersions, call: Call | null): Result {
     if (cause instanceof Refusal) return cause.result;
     // Pages from a backup or a peer may be malformed. Throwing would stop every replica, and again at each start.
     if (!(cause instanceof TypeError || cause instanceof RangeError)) throw cause;
+    noteDefect(shownName(call.row), cause);
     const why = "either the stored value is malformed, or this is a bug in EnvelopeDB";
     return errorResult("CORRUPTION", `${shownName(call.row)} failed (${cause}): ${why}; nothing was done`);
   }

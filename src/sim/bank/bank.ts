@@ -29,7 +29,7 @@ export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number
       { books, random, nowMs: () => scheduler.nowMs, once: null },
       tasks.isCrowded && place === 0 ? [backUp] : TASKS,
     );
-  tasks.start(Array.from({ length: tellerCount }, newTeller), {
+  tasks.start("bank", Array.from({ length: tellerCount }, newTeller), {
     giveUpMs: GIVE_UP_MS,
     delayMs: (node) => {
       if (node === undefined) return 0;
@@ -56,7 +56,7 @@ export function openDoubter(tasks: Tasks, books: Books, acknowledged: () => void
       for (const endMs = tasks.nowMs + DOUBT_MS; tasks.nowMs < endMs; ) yield (_, waiter) => waiter.resolve(0, OK);
     }
   }
-  tasks.start([work()]);
+  tasks.start("bank", [work()]);
 }
 
 /** Whether a node still has a lock or a decision of a transaction. */

@@ -45,7 +45,7 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: numb
       yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly])(books, random);
     while (!(yield* transfer(books, random, true)));
   }
-  tasks.start(Array.from({ length: tellerCount }, work), {
+  tasks.start("branch", Array.from({ length: tellerCount }, work), {
     giveUpMs: 700,
     delayMs: (node) => {
       if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process, BRANCH_STALL_MS);

@@ -6,7 +6,9 @@ import { ownedResult } from "../../cluster/commit/read-results.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { Result } from "../../record/result.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
+import { type ErrorCode, ERRORS } from "../../core/errors.ts";
+import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
 import { ScanCursors } from "../../server/command/scan-cursors.ts";
@@ -92,11 +94,19 @@ export function pipeline(calls: readonly ScriptCall[]): Request {
       assert(typeof script !== "string", "the scripts of tellers compile");
       const finish = (result: Result): void => {
         assert(results.length === place, "the scripts of a caller end once each, in their order");
-        if (results.push(ownedResult(result.kind === "results" ? result.results[0]! : result)) === calls.length)
-          waiter.resolve(0, { kind: "results", results });
+        const own = ownedResult(result.kind === "results" ? result.results[0]! : result);
+        const reply = own.kind === "bytes" ? byteString(own.bytes) : "";
+        if (reply.startsWith("-")) waiter.judge?.(scriptError(reply.slice(1)));
+        if (results.push(own) === calls.length) waiter.resolve(0, { kind: "results", results });
       };
       const step = { kind: "script", sha: script.sha, script, ...call, isReadOnly: false, version: 2 } as const;
       scripts.submit({ caller, bucket: call.bucket, steps: [step], conditions: [], byteCount: 0, finish });
     }
   };
+}
+
+/** A script sees an error as a line of RESP. The code is the first one that has the line's first word. */
+export function scriptError(line: string): ErrorResult {
+  const code = (Object.keys(ERRORS) as ErrorCode[]).find((one) => line.startsWith(`${ERRORS[one].word} `));
+  return errorResult(code ?? "INVALID_ARGUMENT", line);
 }

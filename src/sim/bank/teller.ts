@@ -148,16 +148,18 @@ function* transferInteractively(teller: Teller): Task {
   const result = yield ({ interactive }, waiter) => {
     const transaction = interactive.begin({ timeoutMs: MOMENT_MS, owner: "", mayLock: () => true });
     const journals: string[] = [];
-    transaction.start(() => undefined);
-    if (random.chance(0.3)) transaction.range(BUCKETS[0], { ...ALL_ACCOUNTS, limit: 0 }, () => undefined);
+    transaction.start((started) => waiter.judge?.(started));
+    if (random.chance(0.3))
+      transaction.range(BUCKETS[0], { ...ALL_ACCOUNTS, limit: 0 }, (page) => waiter.judge?.(page));
     for (const part of [reads.slice(0, 3), reads.slice(3)]) {
       transaction.execute(BUCKETS[0], [{ conditions: [], operations: part }], 1 << 20, (groups) => {
+        waiter.judge?.(groups);
         const [found] = groups.kind === "results" ? groups.results : [];
         if (found?.kind === "results") journals.push(...found.results.map(textOf));
         if (journals.length === ACCOUNT_COUNT) books.checkTotal(journals, askedAt, "an interactive transaction");
       });
     }
-    transaction.execute(BUCKETS[0], [{ conditions: [], operations }], 1 << 20, () => undefined);
+    transaction.execute(BUCKETS[0], [{ conditions: [], operations }], 1 << 20, (groups) => waiter.judge?.(groups));
     transaction.commit(undefined, (outcome) => waiter.resolve(0, outcome));
   };
   noteOutcome(teller, id, result);

@@ -8,6 +8,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { eventText, WATCHED_BUCKET } from "./logged-changes.ts";
+import { errorResult, type Result } from "../../record/result.ts";
 
 interface Visit {
   readonly node: SimNode;
@@ -22,12 +23,14 @@ export class SimWatcher {
   readonly #scheduler: Scheduler;
   readonly #prefix: string;
   readonly #violations: string[];
+  readonly #judge: (result: Result) => void;
   /** The events received for each key. */
   readonly #events = new Map<string, string[]>();
   #visit: Visit | null = null;
   #isReading = true;
 
-  constructor(scheduler: Scheduler, prefix: string, violations: string[]) {
+  constructor(scheduler: Scheduler, prefix: string, violations: string[], judge: (result: Result) => void) {
+    this.#judge = judge;
     this.#scheduler = scheduler;
     this.#prefix = prefix;
     this.#violations = violations;
@@ -82,7 +85,7 @@ export class SimWatcher {
       mayLeave: () => this.#isReading && this.#visit === visit,
       page: (changes, token) => this.#take(changes, token),
       failed: (code, message) => {
-        if (code === "HISTORY_GONE" || code === "INVALID_ARGUMENT") this.#violations.push(`a watch ended: ${message}`);
+        this.#judge(errorResult(code, message));
         if (this.#visit === visit) this.#visit = null;
       },
     });

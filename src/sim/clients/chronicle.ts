@@ -164,6 +164,7 @@ export class Chronicle {
         const resolve = (_: number, result: Result): void => {
           if (isKept) this.#mustBeKept(result);
           counts[i] = bitCount(result.kind === "stamped" ? result.value : EMPTY_BYTES);
+          waiter.judge?.(result);
           done(result);
         };
         view(node).get(this.#buckets[places[i]! % 2]!, KEYS[places[i]!]!, false, { resolve }, 0);

@@ -7,14 +7,23 @@
  * This holds only while all clocks agree, because reads are not logged.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Waiter } from "../../cluster/api/request.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { stampNumber, stampOf, stampOfNumber } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import type { Task, Tasks } from "../tasks.ts";
-import { atNode, readAtOnce, reading, type Request, transact, transactBulk, write, writing } from "../requests.ts";
+import {
+  type ClientWaiter,
+  atNode,
+  readAtOnce,
+  reading,
+  type Request,
+  transact,
+  transactBulk,
+  write,
+  writing,
+} from "../requests.ts";
 
 /** No other client of the simulation uses it. */
 const BUCKET = { name: "10" };
@@ -116,7 +125,7 @@ export class ExpiringKeys {
   }
 
   /** The watch lasts until its first failure. */
-  #watch(node: Coordinator, waiter: Waiter): void {
+  #watch(node: Coordinator, waiter: ClientWaiter): void {
     const expired = new Set<string>();
     const query = { key: EMPTY_BYTES, isPrefix: true, since: null, withPrevious: false };
     node.changes.watch(node.buckets.ref(BUCKET.name), query, {
@@ -127,7 +136,7 @@ export class ExpiringKeys {
           if (type === "expire") expired.add(text(key));
         }
       },
-      failed: () => undefined,
+      failed: (code, message) => waiter.judge?.({ kind: "error", code, message }),
     });
     waiter.resolve(0, OK);
   }
@@ -150,8 +159,9 @@ function interact(make: (node: Coordinator) => Transaction): Request {
   return (node, waiter) => {
     const transaction = node.interactive.begin({ timeoutMs: 1_000, owner: "", mayLock: () => true });
     let found: Result = OK;
-    transaction.start(() => undefined);
+    transaction.start((started) => waiter.judge?.(started));
     transaction.execute(BUCKET.name, [make(node)], 1 << 20, (groups) => {
+      waiter.judge?.(groups);
       found = groups.kind === "results" ? groups.results[0]! : groups;
     });
     transaction.commit(undefined, (outcome) => waiter.resolve(0, outcome.kind === "error" ? outcome : found));

@@ -88,7 +88,7 @@ export class IndexClients {
     ];
     tasks.push(this.#administer(GOODS), this.#administer(PEOPLE));
     if (auditor.tasks.random.chance(0.5)) tasks.push(this.#empty());
-    auditor.tasks.start(tasks, auditor.pace);
+    auditor.tasks.start("indexes", tasks, auditor.pace);
   }
 
   #judge(writes: readonly DocumentWrite[], result: Result): void {

@@ -78,6 +78,7 @@ export class QuorumClients {
       deliver: (result, resume) => resume(result),
     };
     tasks.start(
+      "quorum",
       Array.from({ length: clientCount }, () => this.#work()),
       pace,
     );
@@ -136,6 +137,7 @@ export class QuorumClients {
         const { history, call } = one;
         const later = requests.slice(place + 1).filter((other) => other.history === history);
         const answered = waiterOf((result) => {
+          waiter.judge?.(result);
           const value = result.kind === "stamped" ? valueText(result.value) : undefined;
           if (one.isAnswered || later.some((other) => other.call.value === value))
             violations.push(history.describe(`the ${call.kind} @${call.beganAt} was overtaken, or answered twice`));
@@ -220,6 +222,7 @@ export class QuorumClients {
       const range = { prefix: EMPTY_BYTES, lower: isReverse ? null : bound, upper: isReverse ? bound : null };
       const limits = { entriesMax: random.between(1, SCAN_ENTRIES_MAX), bytesMax: 4 * PADDING_BYTES };
       const answered = waiterOf((result) => {
+        waiter.judge?.(result);
         if (result.kind === "entries") this.#judgePage(call, ahead, result);
         waiter.resolve(tag, OK);
       });

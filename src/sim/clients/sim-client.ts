@@ -31,6 +31,7 @@ import { SINGLE_BUCKET, type PlannedCall, type Workload } from "./workload.ts";
 import { read, readPage, readStamped, type Request, transact, unchanged, writing } from "../requests.ts";
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { CommandType } from "../../record/command-format.ts";
+import { unexplainedErrors } from "../checks/client-errors.ts";
 
 const WATCH_MS = 50;
 const RETRY_MS = 20;
@@ -151,6 +152,7 @@ export class SimClient implements SessionHost<Connection> {
 
   #resolve(tag: number, result: Result): void {
     if (this.#resolved.has(tag)) this.violations.push(`an operation of ${this.#name} was answered twice`);
+    this.violations.push(...unexplainedErrors("keys", result, this.#nodes));
     this.#resolved.add(tag);
     this.#forsaken.get(tag)?.late?.(result);
     this.#forsaken.delete(tag);

@@ -7,6 +7,9 @@ import type { SimNode } from "../sim-node.ts";
 import { loggedChanges, WATCHED_BUCKET, type WatchedLog } from "../changes/logged-changes.ts";
 import { SimWatcher } from "../changes/sim-watcher.ts";
 import { submit, write, writing } from "../requests.ts";
+import { unexplainedErrors } from "../checks/client-errors.ts";
+import { waiterOf } from "../../cluster/api/request.ts";
+import type { Result } from "../../record/result.ts";
 
 const PREFIXES = ["", "a", "b1"];
 const KEYS = ["a1", "a2", "a3", "b1", "b2", "c"];
@@ -16,8 +19,6 @@ const STEP_MS_MAX = 30;
 const KEPT_MS = 365 * 86_400_000;
 /** Long enough to be stored apart from its change. */
 const PADDING = ".".repeat(4200);
-/** Answers are ignored, because the log shows the outcome. */
-const UNHEEDED = { resolve: () => undefined };
 
 export class WatchClients {
   readonly violations: string[] = [];
@@ -42,7 +43,7 @@ export class WatchClients {
   }
 
   start(): void {
-    this.#watchers = PREFIXES.map((prefix) => new SimWatcher(this.#scheduler, prefix, this.violations));
+    this.#watchers = PREFIXES.map((prefix) => new SimWatcher(this.#scheduler, prefix, this.violations, this.#judge));
     this.#step();
   }
 
@@ -51,6 +52,11 @@ export class WatchClients {
     const logged = loggedChanges(this.#log);
     return this.#watchers.every((watcher) => watcher.hasAll(logged));
   }
+
+  /** Only the errors among the answers matter, because the log shows the outcome of each write. */
+  readonly #judge = (result: Result): void => {
+    this.violations.push(...unexplainedErrors("watches", result, this.#nodes));
+  };
 
   #step(): void {
     const scheduler = this.#scheduler;
@@ -63,7 +69,7 @@ export class WatchClients {
     if (this.isClosing) return;
     scheduler.schedule(0, process, () => {
       if (hasFeed) this.#write(coordinator);
-      else coordinator.buckets.alter(WATCHED_BUCKET.name, { changesMs: KEPT_MS }, UNHEEDED, 0);
+      else coordinator.buckets.alter(WATCHED_BUCKET.name, { changesMs: KEPT_MS }, waiterOf(this.#judge), 0);
     });
   }
 
@@ -75,6 +81,6 @@ export class WatchClients {
     const expiryMs = isPut && random.chance(this.#expiryChance) ? coordinator.wallMs() + random.below(600) : 0;
     const modifiers = type === CommandType.conditionalPut ? MODIFIER_NX : 0;
     const operation = { ...writing(type, utf8(random.pick(KEYS)), utf8(value), expiryMs), modifiers };
-    submit(write(WATCHED_BUCKET.name, operation), coordinator, UNHEEDED.resolve);
+    submit(write(WATCHED_BUCKET.name, operation), coordinator, this.#judge);
   }
 }

@@ -1,6 +1,7 @@
 /** Sends commands on collections in every way that a client has, and flattens their replies as the model does. */
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
-import { retryOf } from "../../core/errors.ts";
+import { type ErrorCode, retryOf } from "../../core/errors.ts";
+import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { keyPositions } from "../../keys/collections/command.ts";
 import { COLLECTION_ROWS, isWrite } from "../../keys/collections/commands.ts";
 import { runWithout } from "../../cluster/waits/waiter-calls.ts";
@@ -12,7 +13,7 @@ import { CommandType, type Once, rangeOf } from "../../record/command-format.ts"
 import type { ErrorResult, Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
-import { pipeline } from "../bank/script-requests.ts";
+import { pipeline, scriptError } from "../bank/script-requests.ts";
 import { type Request, transact, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { type Command, REFUSED } from "./model.ts";
@@ -43,16 +44,18 @@ const SCRIPT = `
     at = at + ARGV[at] + 1
   end
   return table.concat(replies, '|')`;
-/** The errors of commands that the model knows. A script sees only their texts. */
-const EXPECTED_ERROR = /no such key|index out of range|equal or smaller|NOGROUP|BUSYGROUP/;
+/** TOO_LARGE has no word of its own in a script. If a text is missing here, the model rejects the refusal. */
 const LIMIT_ERROR = /longest value|too large|too long/;
-const MISMATCH = /do not match its head|could not be read/;
+/** The codes with which a command itself answers. The model judges them like any other reply. */
+const REPLY_CODES: readonly ErrorCode[] = ["INVALID_ARGUMENT", "NO_KEY", "WRONGTYPE", "TOO_LARGE"];
 
 /** A reply for each command, or whether the commands may have been executed. */
 export type Replies = readonly string[] | "refused" | "unknown";
 
 export class CommandSender {
   readonly #tasks: Tasks;
+  /** Whether a node could refuse all commands on collections when the last ones were sent. */
+  #wasFounding = false;
   #once: Once | null = null;
 
   constructor(tasks: Tasks) {
@@ -63,9 +66,10 @@ export class CommandSender {
   *send(bucket: string, commands: readonly Command[], padding = "~", isScript = false): Task<Replies> {
     const { random } = this.#tasks;
     const padded = commands.map((command) => command.map((word) => word.replaceAll("~", padding)));
+    this.#wasFounding = this.#tasks.isFounding;
     const way = random.fraction();
     let answer: Result;
-    if (isScript || way < 0.3) answer = scriptResults(yield script(bucket, padded));
+    if (isScript || way < 0.3) answer = yield script(bucket, padded);
     else if (way < 0.38) answer = yield interactive(bucket, padded);
     else if (way < 0.6 && !commands.every(isRead)) return yield* this.#sendOnce(bucket, padded, padding);
     else answer = yield direct(bucket, padded, undefined, random.chance(0.3));
@@ -99,14 +103,22 @@ export class CommandSender {
 
   #repliesOf(commands: readonly Command[], answer: Result, padding: string): Replies {
     const results = answer.kind === "results" ? answer.results : commands.map(() => answer);
-    const errors = results.filter((one) => one.kind === "error").filter(({ message }) => !EXPECTED_ERROR.test(message));
-    const mismatch = errors.find(({ message }) => MISMATCH.test(message));
-    if (mismatch !== undefined) this.#tasks.violations.push(`${commands.map(([name]) => name)}: ${mismatch.message}`);
-    if (answer.kind === "error" && errors.length > 0) return isUnknown(answer) ? "unknown" : "refused";
-    if (errors.some(({ code }) => code !== "TOO_LARGE")) return "unknown";
+    const errors = results.filter((one) => one.kind === "error").filter(({ code }) => !REPLY_CODES.includes(code));
+    // No run restores a bucket, and only damage can fail a single command of a transaction that is executed.
+    const wrong = errors.find(
+      ({ code, message }) => message === INCOMPLETE.message || (answer.kind === "results" && code !== "CORRUPTION"),
+    );
+    if (wrong !== undefined)
+      this.#tasks.violations.push(`${commands.map(([name]) => name)}: ${wrong.code} ${wrong.message}`);
+    if (errors.length > 0) return answer.kind === "error" && !isUnknown(answer) ? "refused" : "unknown";
+    const isInvalid = results.some((one) => one.kind === "error" && one.code === "INVALID_ARGUMENT");
+    if (isInvalid && (this.#wasFounding || this.#tasks.isFounding))
+      return answer.kind === "error" ? "refused" : "unknown";
     return results.map((result, at) => {
       if (result.kind === "error" && result.code === "TOO_LARGE") return SKIPPED;
-      if (commands[at]![0]! in GENERIC) return "";
+      const name = commands[at]![0]!;
+      // RENAME of a missing key is refused, and the model gives it no reply either.
+      if (name in GENERIC && (result.kind !== "error" || name === "rename")) return "";
       return result.kind === "reply" ? wordsOf(result.reply).join(" ").replaceAll(padding, "~") : REFUSED;
     });
   }
@@ -157,9 +169,10 @@ function interactive(bucket: string, commands: readonly Command[]): Request {
   return (node, waiter) => {
     const transaction = node.interactive.begin({ timeoutMs: TRANSACTION_MS, owner: "", mayLock: () => true });
     const results: Result[] = [];
-    transaction.start(() => undefined);
+    transaction.start((started) => waiter.judge?.(started));
     for (const command of commands) {
       transaction.execute(bucket, [{ conditions: [], operations: [operationOf(command)] }], 1 << 20, (groups) => {
+        waiter.judge?.(groups);
         const group = groups.kind === "results" ? groups.results[0]! : groups;
         results.push(group.kind === "results" ? group.results[0]! : group);
       });
@@ -172,7 +185,11 @@ function interactive(bucket: string, commands: readonly Command[]): Request {
 
 function script(bucket: string, commands: readonly Command[]): Request {
   const args = commands.flatMap(([name, ...rest]) => [String(1 + rest.length), name!.split("|")[0]!, ...rest]);
-  return pipeline([{ source: SCRIPT, bucket, keys: [], args }]);
+  const request = pipeline([{ source: SCRIPT, bucket, keys: [], args }]);
+  return (node, waiter, tag, ordering) => {
+    const converting = waiterOf((answer) => waiter.resolve(tag, scriptResults(answer)));
+    request(node, converting, tag, ordering);
+  };
 }
 
 /** Gives the answer of a script the form of a transaction's. */
@@ -180,10 +197,10 @@ function scriptResults(answer: Result): Result {
   const result = answer.kind === "results" ? answer.results[0]! : answer;
   if (result.kind !== "bytes") return result;
   const [header, body] = byteString(result.bytes).split("\r\n");
-  if (body === "" && header![0] === "-") return { kind: "error", code: "UNKNOWN_OUTCOME", message: header! };
-  const resultOf = (reply: string): Result =>
-    reply[0] === REFUSED
-      ? { kind: "error", code: LIMIT_ERROR.test(reply) ? "TOO_LARGE" : "INVALID_ARGUMENT", message: reply }
-      : { kind: "reply", reply };
+  if (body === "" && header![0] === "-") return scriptError(header!.slice(1));
+  const resultOf = (reply: string): Result => {
+    if (reply[0] !== REFUSED) return { kind: "reply", reply };
+    return LIMIT_ERROR.test(reply) ? { kind: "error", code: "TOO_LARGE", message: reply } : scriptError(reply.slice(1));
+  };
   return { kind: "results", results: body!.split("|").map(resultOf) };
 }

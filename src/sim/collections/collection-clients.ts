@@ -53,13 +53,13 @@ export class CollectionClients {
         scheduler.schedule(0, null, () => resume(owned));
       },
     };
-    tasks.start([this.#setUp()]);
+    tasks.start("collections", [this.#setUp()]);
   }
 
   /** Adds hashes with an index to the spread bucket. */
   indexHashes(): void {
-    this.#tasks.start([changeHashes(this.#tasks, SPREAD)], this.#pace);
-    this.#tasks.start([verifyHashes(this.#tasks, SPREAD)], { ...this.#pace, delayMs: () => VERIFY_MS });
+    this.#tasks.start("collections", [changeHashes(this.#tasks, SPREAD)], this.#pace);
+    this.#tasks.start("collections", [verifyHashes(this.#tasks, SPREAD)], { ...this.#pace, delayMs: () => VERIFY_MS });
   }
 
   *#setUp(): Task {
@@ -71,8 +71,8 @@ export class CollectionClients {
     const players = teams.flatMap((team) => [false, false, true].map((isReader) => this.rounds.client(team, isReader)));
     const producers = Array.from({ length: producerCount }, () => this.#queues.producer(calmQueueCount));
     const tasks = [...thenOnce(players, this.rounds.judge()), ...thenOnce(producers, this.#queues.judge())];
-    this.#tasks.start([...tasks, this.#litter()], this.#pace);
-    this.#tasks.start([this.#inspect()], { ...this.#pace, delayMs: () => SURVEY_MS });
+    this.#tasks.start("collections", [...tasks, this.#litter()], this.#pace);
+    this.#tasks.start("collections", [this.#inspect()], { ...this.#pace, delayMs: () => SURVEY_MS });
   }
 
   /** Fills lists, and lets them expire, overwrites or renames them. Some are saved just before their expiry. */

@@ -133,6 +133,7 @@ export class Queues {
       const waiter: Waiter = { args, started: call && { node, call }, result: null };
       const ended = (result: Result): void => {
         if (waiter.result !== null) this.#tasks.violations.push(`${args.join(" ")} has ended twice`);
+        answer.judge?.(result);
         waiter.result = result;
         if (result.kind === "reply" && result.reply !== null) this.#tasks.work["blocking pops"] += 1;
       };

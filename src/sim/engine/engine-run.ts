@@ -113,7 +113,7 @@ function reportOf(seed: number, sim: EngineSim): EngineRun {
   return {
     seed,
     // Later violations may be consequences of the first one.
-    violations: witness.violations
+    violations: [...trace.takeDefects(), ...witness.violations]
       .slice(0, VIOLATIONS_MAX)
       .map((what) => `after ${operationCount} operations, ${what}`),
     fingerprint: trace.fingerprint,

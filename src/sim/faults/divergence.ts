@@ -21,24 +21,48 @@ import type { Trace } from "../world/trace.ts";
 /** Only the clients of collections use it too. */
 const PLAIN_BUCKET = "9";
 const STATE_BUCKET = "diverging";
-/** The time for the roots to become equal after the faults. A repair that has lost a frame may wait 10 s by itself. */
-const AGREEMENT_MS = 25_000;
+/** The time for the roots to become equal after the faults. */
+const AGREEMENT_MS = 10_000;
 const VALUE = "a value that one replica will lose";
 /** The generator polynomial of CRC-32. Adding it to any five bytes of a message leaves the checksum unchanged. */
 const POLYNOMIAL = [0x41, 0x06, 0x71, 0xdb, 0x01];
+const CHANGED_VALUE = utf8(VALUE).map((byte, place) => byte ^ (POLYNOMIAL[place] ?? 0));
+const LOOK_MS = 250;
+/** Refusals and alarms from before a repair may still arrive during this many looks. */
+const REPAIRED_LOOKS = 4;
 
 export class Divergence {
   readonly violations: string[] = [];
   readonly #trace: Trace;
   readonly #states: StateWatch;
-  #hasDiverged = false;
+  /** The node with the changed value, until it is repaired. */
+  #victim: SimNode | null = null;
+  #lookAtMs = 0;
+  /** The number of consecutive looks that found the victim repaired. */
+  #repairedLooks = 0;
 
   constructor(trace: Trace, states: StateWatch) {
     this.#trace = trace;
     this.#states = states;
     trace.onProblem = (node, message) => {
-      if (!this.#hasDiverged && /replica.* differ/.test(message)) this.violations.push(`${node} reports: ${message}`);
+      if (this.#victim === null && /replica.* differ/.test(message))
+        this.violations.push(`${node} reports: ${message}`);
     };
+  }
+
+  /** Notices the repair. From then on the changed value excuses no alarm and no error. */
+  look(nodes: readonly SimNode[], nowMs: number): void {
+    const victim = this.#victim;
+    if (victim === null || nowMs < this.#lookAtMs) return;
+    this.#lookAtMs = nowMs + LOOK_MS;
+    const isCalm = ({ coordinator, isRetired }: SimNode): boolean =>
+      coordinator?.status.shards().every((one) => one.quarantined + one.differing.length === 0) ?? isRetired;
+    const isRepaired = nodes.every(isCalm) && findInTables(victim, CHANGED_VALUE) === null;
+    this.#repairedLooks = isRepaired ? this.#repairedLooks + 1 : 0;
+    if (this.#repairedLooks <= REPAIRED_LOOKS) return;
+    this.#trace.note(`${victim.name}: the changed value is gone`);
+    victim.hasDiverged = false;
+    this.#victim = null;
   }
 
   inPlainBucket(tasks: Tasks, victim: SimNode): Task {
@@ -92,22 +116,24 @@ export class Divergence {
 
   /** False if no table has the value yet. */
   #tamper(victim: SimNode): boolean {
-    const { disk, files, name } = victim;
-    for (const path of disk.isDead ? [] : disk.files().filter((file) => file.endsWith(".sst"))) {
-      const content = Buffer.from(disk.spare(() => files.readWhole(path)));
-      const offset = content.indexOf(VALUE);
-      if (offset < 0) continue;
-      const changed = Uint8Array.from(POLYNOMIAL, (byte, place) => content[offset + place]! ^ byte);
-      disk.spare(() => {
-        const file = files.open(path, "write");
-        file.write(changed, offset);
-        file.sync();
-      });
-      this.#trace.note(`${name}: a value in ${path} is changed, with valid checksums`);
-      this.#hasDiverged = true;
-      victim.hasDiverged = true;
-      return true;
-    }
-    return false;
+    const found = findInTables(victim, utf8(VALUE));
+    if (found === null) return false;
+    victim.disk.spare(() => {
+      const file = victim.files.open(found.path, "write");
+      file.write(CHANGED_VALUE.subarray(0, POLYNOMIAL.length), found.offset);
+      file.sync();
+    });
+    this.#trace.note(`${victim.name}: a value in ${found.path} is changed, with valid checksums`);
+    this.#victim = victim;
+    victim.hasDiverged = true;
+    return true;
   }
+}
+
+function findInTables({ disk, files }: SimNode, bytes: Uint8Array): { path: string; offset: number } | null {
+  for (const path of disk.isDead ? [] : disk.files().filter((file) => file.endsWith(".sst"))) {
+    const offset = Buffer.from(disk.spare(() => files.readWhole(path))).indexOf(bytes);
+    if (offset >= 0) return { path, offset };
+  }
+  return null;
 }

@@ -11,6 +11,7 @@ import { drawn, type Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { SEGMENT_BYTES } from "../sim-shard.ts";
 import { readPage, submit } from "../requests.ts";
+import { unexplainedErrors } from "../checks/client-errors.ts";
 
 /** Free space on a disk: from where a leader refuses writes down to where followers accept only urgent entries. */
 const ROOM_SEGMENTS: Range = { min: 1.25, max: 1.6 };
@@ -125,7 +126,10 @@ export class FullDisks {
     };
     const count = readPage("0", shard, { after: null, examineMax: 1, pattern: null, mode: "count" });
     this.#stage.scheduler.schedule(0, process, () =>
-      submit(count, coordinator, ({ kind }) => finish(kind !== "error")),
+      submit(count, coordinator, (result) => {
+        this.violations.push(...unexplainedErrors("plain", result, this.#stage.nodes));
+        finish(result.kind !== "error");
+      }),
     );
     // Its process may have ended by then.
     this.#later(REPLY_ELECTIONS * this.#stage.shape.electionMs, () => finish(false));

@@ -117,7 +117,7 @@ export class Nemesis {
     for (const node of this.#stage.nodes) {
       node.disk.cancelPlans();
       node.disk.giveRoom();
-      node.disk.slowSyncs(null);
+      node.disk.endSlowSyncs();
       if (!node.isUp && !node.isRetired) node.start();
     }
   }

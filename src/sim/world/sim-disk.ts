@@ -15,6 +15,7 @@ import type { DirectoryLock, Disk, DiskFile, OpenMode } from "../../env/disk.ts"
 import { Namespace } from "./sim-namespace.ts";
 import { Inode, type Survival } from "./sim-inode.ts";
 import type { Range, Scheduler, SimProcess } from "./scheduler.ts";
+import type { Timer } from "../../env/clock.ts";
 
 /**
  * Thrown at a planned crash, and by all calls of a dead process. No EnvelopeError: production code must not catch it.
@@ -63,6 +64,8 @@ export interface SimDiskOptions {
 
 export class SimDisk implements Disk {
   readonly #random: Random;
+  /** The error codes of the faults that this disk has had, in any life. */
+  readonly injectedCodes = new Set<string>();
   readonly #options: SimDiskOptions;
   #names = new Namespace();
   /** By the number of a call among all calls, or by its kind and its number among those. */
@@ -79,6 +82,8 @@ export class SimDisk implements Disk {
   #isSpared = false;
   #process: SimProcess | null = null;
   #syncFreeAtMs = 0;
+  /** The syncs under way, oldest first. */
+  readonly #queuedSyncs = new Map<() => void, Timer>();
   #slowSyncMs: Range | null = null;
 
   constructor(seed: number, options: SimDiskOptions) {
@@ -131,8 +136,19 @@ export class SimDisk implements Disk {
     this.#slowSyncMs = delayMs;
   }
 
+  /** Returns to the usual speed, also for the queued syncs. Those could keep the disk slow for many seconds. */
+  endSlowSyncs(): void {
+    this.#slowSyncMs = null;
+    this.#syncFreeAtMs = 0;
+    for (const [complete, timer] of this.#queuedSyncs) {
+      timer.cancel();
+      this.#queueSync(complete);
+    }
+  }
+
   /** From now on only this many more bytes fit. */
   leaveRoom(byteCount: number): void {
+    this.injectedCodes.add("DISKFULL");
     this.#capacityBytes = this.#names.usedBytes() + byteCount;
   }
 
@@ -176,6 +192,7 @@ export class SimDisk implements Disk {
     this.#failed = false;
     this.#locks.clear();
     this.#syncFreeAtMs = 0;
+    this.#queuedSyncs.clear();
   }
 
   flipBit(path: string, position: number, bit: number): void {
@@ -350,6 +367,7 @@ export class SimDisk implements Disk {
       throw new SimulatedCrash(`at ${call} of ${path}, call ${this.#callCount}`);
     }
     this.#failed = true;
+    this.injectedCodes.add(code);
     throw new EnvelopeError(code, `cannot ${call} ${path}: planned ${code}, call ${this.#callCount}`);
   }
 
@@ -392,14 +410,19 @@ export class SimDisk implements Disk {
     const life = this.#life;
     const changeEnd = inode.changeEnd;
     const complete = (): void => {
+      this.#queuedSyncs.delete(complete);
       if (life === this.#life) done(this.#sync(path, life, inode, changeEnd));
     };
+    this.#queueSync(complete);
+  }
+
+  #queueSync(complete: () => void): void {
     const { sync } = this.#options;
     if (sync === null) return complete();
     const nowMs = sync.scheduler.nowMs;
     this.#syncFreeAtMs =
       Math.max(this.#syncFreeAtMs, nowMs) + sync.scheduler.duration(this.#slowSyncMs ?? sync.delayMs);
-    sync.scheduler.schedule(this.#syncFreeAtMs - nowMs, this.#process, complete);
+    this.#queuedSyncs.set(complete, sync.scheduler.schedule(this.#syncFreeAtMs - nowMs, this.#process, complete));
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
+import { DEFECT_MESSAGE, takeDefects } from "../../core/defects.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -18,12 +19,22 @@ export class Trace {
   readonly #listener: TraceListener;
   /** Gets the warnings and errors of all nodes. */
   onProblem: (node: string, message: string) => void = () => undefined;
+  readonly #loggedDefects: string[] = [];
   #checksum = 0;
   #lineCount = 0;
 
   constructor(scheduler: Scheduler, listener: TraceListener) {
     this.#scheduler = scheduler;
     this.#listener = listener;
+    // Earlier work on this thread is no part of the run.
+    takeDefects();
+  }
+
+  /** Returns a violation for each defect in a command since the last call, whether a node has logged it or not yet. */
+  takeDefects(): string[] {
+    const unlogged = takeDefects();
+    const logged = this.#loggedDefects.splice(0);
+    return unlogged === null ? logged : [...logged, `${DEFECT_MESSAGE}: ${JSON.stringify(unlogged)}`];
   }
 
   note(line: string): void {
@@ -47,6 +58,7 @@ export class Trace {
   /** The log of a simulated node. */
   logger(node: string): Logger {
     const line = (level: string) => (message: string, fields?: Record<string, unknown>) => {
+      if (message === DEFECT_MESSAGE) this.#loggedDefects.push(`${message} at ${node}: ${JSON.stringify(fields)}`);
       if (level === "warn" || level === "error") this.onProblem(node, message);
       this.note(`${node} ${level} ${message}${fields === undefined ? "" : ` ${JSON.stringify(fields)}`}`);
     };

@@ -58,6 +58,15 @@ test("random writes, truncations and reads give what a plain file gives", () => 
   }
 });
 
+test("the bytes of a completed last block do not appear in the gap before a later write", () => {
+  const { disk } = simulated();
+  const file = disk.open("/d/file", "create");
+  file.write(new Uint8Array(10).fill(1), 0);
+  file.write(new Uint8Array(6).fill(1), 10);
+  file.write(Uint8Array.of(2), 20);
+  expect([...disk.readWhole("/d/file").subarray(15)]).toEqual([1, 0, 0, 0, 0, 2]);
+});
+
 test("megabytes are written and read in one call, also past the page cache, and under a second name", () => {
   const disk = withDataKey(new RealDisk(), key);
   const path = `${directory}/large`;

@@ -6,6 +6,16 @@ function bug(seedCount: number, ...changes: readonly (readonly [file: string, te
 }
 
 export const PLANTED_COLLECTION_BUGS = {
+  "a command on a collection throws": bug(10, [
+    "keys/collections/hashes",
+    "  return removedCount;",
+    '  throw new TypeError("planted");',
+  ]),
+  "a command on a collection reports damage without a cause": bug(10, [
+    "keys/collections/hashes",
+    "  return removedCount;",
+    '  throw refusal("planted", "CORRUPTION");',
+  ]),
   // The first command with pages after a restart acts as if the tables had its head alone.
   "a crash leaves the head of a collection without its pages": bug(
     50,

@@ -1,0 +1,54 @@
+/**
+ * Judges every error that a simulated client gets, by its code. The error must follow from a fault that the run has
+ * injected, or from the requests that this kind of client makes. Any other error fails the run.
+ */
+import type { ErrorCode } from "../../core/errors.ts";
+import type { Result } from "../../record/result.ts";
+import type { SimNode } from "../sim-node.ts";
+
+/** Lost frames, delays and restarts cause these codes. The network has such faults until a run ends. */
+const OF_NETWORK: readonly ErrorCode[] = ["UNAVAILABLE", "OVERLOADED", "SHUTTING_DOWN", "NO_QUORUM", "UNKNOWN_OUTCOME"];
+
+/** A node refuses newer commands with these codes until it has heard the features of all members. */
+const OF_FOUNDING: readonly ErrorCode[] = ["CROSS_SHARD", "CONFIG", "INVALID_ARGUMENT"];
+
+/** The codes that the requests of each kind of client can get from a healthy cluster. */
+const OF_REQUESTS = {
+  keys: ["BUCKET_EXISTS", "NO_BUCKET", "NO_KEY", "CONFLICT", "NOT_AN_INTEGER", "SESSION_GONE"],
+  bank: ["CONFLICT", "DEADLOCK", "ABORTED", "SESSION_GONE", "HISTORY_GONE"],
+  branch: ["BUCKET_EXISTS"],
+  expiries: ["CONFLICT", "DEADLOCK", "ABORTED", "HISTORY_GONE"],
+  chronicle: ["HISTORY_GONE"],
+  quorum: ["BUCKET_EXISTS"],
+  indexes: ["BUCKET_EXISTS", "DUPLICATE", "NO_INDEX", "SESSION_GONE"],
+  proofs: ["BUCKET_EXISTS", "APPEND_ONLY", "NO_KEY", "SESSION_GONE"],
+  // The model judges whether a command had to be refused with INVALID_ARGUMENT, NO_KEY or WRONGTYPE.
+  collections: [
+    "BUCKET_EXISTS",
+    "INVALID_ARGUMENT",
+    "NO_KEY",
+    "TOO_LARGE",
+    "WRONGTYPE",
+    "CONFLICT",
+    "DEADLOCK",
+    "ABORTED",
+    "SESSION_GONE",
+  ],
+  loader: ["SESSION_GONE"],
+  watches: [],
+  plain: [],
+} as const satisfies Record<string, readonly ErrorCode[]>;
+
+export type ClientKind = keyof typeof OF_REQUESTS;
+
+/** Returns a violation for each unexplained error in the result, or in the results that it contains. */
+export function unexplainedErrors(kind: ClientKind, result: Result, nodes: readonly SimNode[]): string[] {
+  if (result.kind === "results") return result.results.flatMap((one) => unexplainedErrors(kind, one, nodes));
+  if (result.kind === "written") return unexplainedErrors(kind, result.result, nodes);
+  if (result.kind !== "error") return [];
+  const { code, message } = result;
+  const expected: readonly ErrorCode[] = OF_REQUESTS[kind];
+  if (OF_NETWORK.includes(code) || expected.includes(code) || nodes.some((node) => node.explains(code))) return [];
+  if (OF_FOUNDING.includes(code) && nodes.some((node) => node.isFounding)) return [];
+  return [`no fault explains the error of a client (${kind}): ${code} ${message}`];
+}
