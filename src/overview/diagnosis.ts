@@ -33,6 +33,7 @@ interface Evidence {
   /** Those that have answered. */
   readonly nodes: readonly (NodeFigures & { readonly name: string })[];
   readonly shards: readonly ShardRow[];
+  readonly orphans: readonly number[];
   readonly ring: RingView | null;
 }
 
@@ -54,11 +55,12 @@ export function diagnose(earlier: Figures | null, figures: Figures): readonly Ch
   const nodes = figures.nodes.flatMap(({ name, report }) => (report === null ? [] : { ...report, name }));
   const ring = ringOf(figures);
   const shards = shardRows(figures);
-  const evidence = { earlier, figures, nodes, shards, ring };
+  const orphans = orphansOf(shards, nodes);
+  const evidence = { earlier, figures, nodes, shards, orphans, ring };
   const drops = dropFindings(figures);
   const checks = {
     ...CHECKS,
-    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring, lacksLeader(shards)) }),
+    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring, orphans.length > 0) }),
     ...(drops.length > 0 && { "dropped-buckets": () => drops }),
     ...(nodes.some((node) => node.encryption !== undefined) && { encryption }),
   };
@@ -72,16 +74,24 @@ export function statusOf(findings: readonly Finding[]): CheckResult["status"] {
   return findings.some(({ severity }) => severity === "error") ? "error" : findings.length > 0 ? "warning" : "ok";
 }
 
-function lacksLeader(shards: readonly ShardRow[]): boolean {
-  return shards.some(({ leader }) => leader === null);
+/** The shards without a leader. A leader that has lost its majority counts as none, even before it has stepped down. */
+function orphansOf(shards: Evidence["shards"], nodes: Evidence["nodes"]): readonly number[] {
+  const isOrphan = ({ shard, leader }: ShardRow): boolean => {
+    const report = nodes.find(({ name }) => name === leader);
+    if (report === undefined) return leader === null;
+    const voters = report.shards[shard]?.voters ?? [];
+    const lostCount = report.peers.filter(({ name, connected }) => !connected && voters.includes(name)).length;
+    return lostCount > 0 && 2 * lostCount >= voters.length;
+  };
+  return shards.filter(isOrphan).map(({ shard }) => shard);
 }
 
-function* members({ figures, nodes, ring, shards }: Evidence): Iterable<Finding> {
+function* members({ figures, nodes, ring, orphans }: Evidence): Iterable<Finding> {
   for (const { name } of figures.nodes.filter(({ problem }) => isSilent(problem))) {
     yield error(
       name,
       `${name} does not answer.`,
-      lacksLeader(shards)
+      orphans.length > 0
         ? START_OR_RECOVER
         : ring?.holders.some((holder) => holder.name === name)
           ? startOrRemove(name)
@@ -95,9 +105,8 @@ function* members({ figures, nodes, ring, shards }: Evidence): Iterable<Finding>
   }
 }
 
-function* replication({ shards, nodes, ring }: Evidence): Iterable<Finding> {
+function* replication({ shards, nodes, ring, orphans }: Evidence): Iterable<Finding> {
   yield* differences(nodes);
-  const orphans = shards.filter(({ leader }) => leader === null).map(({ shard }) => shard);
   if (orphans.length > 0) {
     yield error(
       null,

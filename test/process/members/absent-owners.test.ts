@@ -17,7 +17,7 @@ afterEach(() => cluster.stop());
 const addressOf = (node) => cluster.targets.split(",")[node];
 const tool = (node, ...words) => cli(...words, "--target", addressOf(node));
 const untilConnected = (node, count) =>
-  until(async () => (await cluster.status(node)).members.filter(({ connected }) => connected).length === count);
+  until(async () => (await cluster.status(node))?.members.filter(({ connected }) => connected).length === count);
 
 async function replies(node, ...lines) {
   using client = await cluster.client([node]);
@@ -75,7 +75,7 @@ test("the steps of doctor save the keys of all survivors, although some partitio
   await untilConnected(0, 5);
   await replies(0, create, "USE carts", ...keys.map((key) => `SET ${key} ${key}`));
   for (const node of [2, 3, 4]) await cluster.kill(node);
-  for (const node of [0, 1]) await until(async () => !(await cluster.status(node)).shards[0].readable);
+  for (const node of [0, 1]) await untilConnected(node, 2);
   const readable = async () =>
     (await replies(0, "USE carts", "READ LEVEL one", ...keys.map((key) => `GET ${key}`))).filter((one) =>
       keys.includes(one),
