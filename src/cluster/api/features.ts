@@ -79,6 +79,8 @@ export const Feature = {
   strays: 38,
   /** The profile of a bucket tells the limits that its tenant has set from those of an operator. */
   ownLimits: 39,
+  /** Voters sign the head of a state with the time of their wall clocks while the cluster time is ahead of those. */
+  datedHeads: 40,
   /** The command that creates a bucket can drop its predecessor in the same step. */
   bucketReplacement: 45,
 } as const;

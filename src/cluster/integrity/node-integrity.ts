@@ -5,7 +5,7 @@
  */
 import type { IntegrityAnswer, IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { nodeId } from "../../core/ids.ts";
-import { stampNumber } from "../../core/stamp.ts";
+import { firstStampAt, type Stamp, stampNumber } from "../../core/stamp.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import { checkpointText, originOf, originsOf, stateText } from "../../proofs/note-format.ts";
 import type { Head, Proof, Trust } from "../../proofs/proof.ts";
@@ -13,6 +13,7 @@ import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
 import type { KeyList } from "../../record/system/key-list-format.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
+import { HeadTimes } from "./head-times.ts";
 import { readAtLeader, shardWithIntegrity } from "./integrity-reads.ts";
 import type { Challenge, Integrity, Outcome } from "./integrity.ts";
 import { KeyLists, trustOf } from "./key-lists.ts";
@@ -34,7 +35,8 @@ const NO_LIST = errorResult("UNAVAILABLE", "it cannot read the list of keys");
 /** A head or proof that lacks its signatures. `fields` are those of its kind. */
 interface Unsigned {
   readonly ask: HeadAsk;
-  text(origin: string): string;
+  /** `date` replaces the stamp of a state. */
+  text(origin: string, date?: Stamp): string;
   readonly valueBytes: number;
   fields(): object;
 }
@@ -46,6 +48,7 @@ export class NodeIntegrity implements Integrity {
   readonly #node: SigningParts;
   readonly #dispatcher: Dispatcher;
   readonly #signatures: Signatures;
+  readonly #times: HeadTimes;
   readonly #states: StateProofs;
   /** By the number of the list of keys and the text: the requests that wait for a note, and the latest notes. */
   readonly #signings = new Map<string, Outcome<string>[]>();
@@ -56,6 +59,7 @@ export class NodeIntegrity implements Integrity {
   constructor(node: SigningParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
+    this.#times = new HeadTimes(node);
     this.#signatures = new Signatures(node, (ask) => this.#judge(ask));
     this.keyLists = new KeyLists(node, dispatcher, this.#signatures);
     this.#states = new StateProofs(dispatcher, node.environment.clock, node.settings);
@@ -93,7 +97,7 @@ export class NodeIntegrity implements Integrity {
   *#judge(ask: Parameters<Judge>[0]): ReturnType<Judge> {
     if (ask.kind === "keyList") return yield* this.keyLists.judge(ask);
     const cluster = yield* this.keyLists.cluster();
-    return cluster === null ? NO_LIST : yield* ownHeadText(this.#node, this.#dispatcher, cluster, ask);
+    return cluster === null ? NO_LIST : yield* ownHeadText(this.#node, this.#dispatcher, this.#times, cluster, ask);
   }
 
   /** Makes sure that the bucket has integrity, and gives the list of keys. */
@@ -121,7 +125,7 @@ export class NodeIntegrity implements Integrity {
       const isLedger = bucket.settings.integrity === "ledger";
       const unsigned = yield* isLedger ? this.#ledger(bucket, key, challenge) : this.#state(bucket, key, challenge);
       if (isError(unsigned) && bucket.id === id) return unsigned;
-      const note = isError(unsigned) || bucket.id !== id ? REPLACED : yield* this.#note(bucket, unsigned, list);
+      const note = isError(unsigned) || bucket.id !== id ? REPLACED : yield* this.#sign(bucket, unsigned, list);
       if (isError(note)) {
         if (note === TOO_MANY || clock.monotonicMs() >= deadlineMs) return note;
         yield (resume) => void clock.after(RETRY_MS, resume);
@@ -159,7 +163,7 @@ export class NodeIntegrity implements Integrity {
     const { value = null, expiryMs, path = [], neighbour } = found.entry ?? {};
     return {
       ask: { kind: "state", bucket: bucket.name, bucketId, index, stamp },
-      text: (origin) => stateText(origin, stampNumber(stamp), root, noncesHash),
+      text: (origin, date = stamp) => stateText(origin, stampNumber(date), root, noncesHash),
       valueBytes: value?.length ?? 0,
       fields: () => ({
         nonces: nonces.map(base64),
@@ -168,6 +172,19 @@ export class NodeIntegrity implements Integrity {
         ...(neighbour && { neighbour: { keyHash: base64(neighbour.keyHash), valueHash: base64(neighbour.valueHash) } }),
       }),
     };
+  }
+
+  *#sign(bucket: BucketRef, unsigned: Unsigned, list: KeyList): Waiting<string | ErrorResult> {
+    const { ask } = unsigned;
+    if (ask.kind !== "state") return yield* this.#note(bucket, unsigned, list);
+    const timeMs = this.#times.dateOf(ask.stamp);
+    const isAlone = this.#node.health.configurationOf(bucket.shard!).voters.length === 1;
+    if (timeMs === null || isAlone) return yield* this.#note(bucket, unsigned, list);
+    const text = (origin: string): string => unsigned.text(origin, firstStampAt(timeMs));
+    const dated = yield* this.#note(bucket, { ...unsigned, ask: { ...ask, kind: "datedState", timeMs }, text }, list);
+    if (!isError(dated) || bucket.id !== ask.bucketId) return dated;
+    // The clock of this node may be the only one that is behind the stamp.
+    return yield* this.#note(bucket, unsigned, list);
   }
 
   *#note(bucket: BucketRef, unsigned: Unsigned, list: KeyList): Waiting<string | ErrorResult> {

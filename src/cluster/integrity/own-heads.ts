@@ -3,32 +3,33 @@
  * asking node chooses only the position. Main thread only.
  */
 import type { IntegrityAnswer, IntegrityQuery } from "../../bridge/integrity-read-format.ts";
-import { stampMs, stampNumber } from "../../core/stamp.ts";
+import { firstStampAt, stampNumber } from "../../core/stamp.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
 import { checkpointText, originOf, stateText } from "../../proofs/note-format.ts";
 import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
+import type { HeadTimes } from "./head-times.ts";
 import { readReplica } from "./integrity-reads.ts";
 import type { SignAsk } from "./sign-format.ts";
 import type { SigningParts } from "./signatures.ts";
 
-/** A head with a later stamp would pass for a fresh one for too long. */
-const AHEAD_MS_MAX = 1_000;
-
-export type HeadAsk = Extract<SignAsk, { kind: "ledger" | "state" }>;
+export type HeadAsk = Extract<SignAsk, { kind: "ledger" | "state" | "datedState" }>;
 
 const refusal = (why: string): ErrorResult => errorResult("UNAVAILABLE", why);
 
 export function* ownHeadText(
-  { catalog, lanes, health, environment }: SigningParts,
+  { catalog, lanes, health }: SigningParts,
   dispatcher: Dispatcher,
+  times: HeadTimes,
   cluster: string,
   ask: HeadAsk,
 ): Waiting<string | ErrorResult> {
   const bucket = catalog.ref(ask.bucket);
   if (bucket.id < ask.bucketId) yield* awaited((done) => dispatcher.buckets.lookUp(ask.bucket, done));
   const { id, shard, seed, settings } = bucket;
-  if (id !== ask.bucketId || shard === null || settings.integrity !== ask.kind) return refusal("it has another bucket");
+  const integrity = ask.kind === "ledger" ? "ledger" : "state";
+  if (id !== ask.bucketId || shard === null || settings.integrity !== integrity)
+    return refusal("it has another bucket");
   const origin = originOf(cluster, ask.bucket, seed);
   const read = <Query extends IntegrityQuery>(query: Query): Waiting<IntegrityAnswer<Query> | ErrorResult> =>
     awaited((done) => readReplica(lanes[shard]!.group, { bucket: id, minIndex: ask.index }, query, done));
@@ -43,8 +44,8 @@ export function* ownHeadText(
   const { stamp, root, noncesHash } = found.head;
   // A single voter made the stamp itself. It would sign nothing for hours after its clock was set back.
   const isAlone = health.configurationOf(shard).voters.length === 1;
-  const aheadMs = isAlone ? 0 : stampMs(stamp) - environment.clock.wallMs();
-  if (aheadMs > AHEAD_MS_MAX) return refusal(`the time of the head is ${aheadMs} ms ahead of its clock`);
-  if (aheadMs > 0) yield (resume) => void environment.clock.after(aheadMs, resume);
-  return stateText(origin, stampNumber(stamp), root, noncesHash);
+  const dateMs = ask.kind === "datedState" ? ask.timeMs : null;
+  const objection = isAlone && dateMs === null ? null : yield* times.approve(stamp, dateMs);
+  if (objection !== null) return refusal(objection);
+  return stateText(origin, stampNumber(dateMs === null ? stamp : firstStampAt(dateMs)), root, noncesHash);
 }

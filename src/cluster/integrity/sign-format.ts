@@ -29,6 +29,8 @@ const ASK = variants(
     keyList: [2, { number: u32, threshold: u32, members: list(nodeField, 2) }],
     ledger: [3, { ...HEAD, size: u64 }],
     state: [4, { ...HEAD, stamp: stampField }],
+    /** The head at `stamp`, with `timeMs` as its time. */
+    datedState: [5, { ...HEAD, stamp: stampField, timeMs: u64 }],
   },
 );
 

@@ -11,6 +11,7 @@ import { NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { KeyCatalog } from "../catalog/key-catalog.ts";
 import type { MemberParts } from "../members/member-admin.ts";
+import type { ClusterTime } from "../peers/cluster-time.ts";
 import type { PeerCalls } from "../peers/peer-calls.ts";
 import type { Lane } from "../routing/lane.ts";
 import { SIGN_CALL, type SignAsk } from "./sign-format.ts";
@@ -26,6 +27,7 @@ export interface SigningParts extends MemberParts {
   readonly keyCatalog: KeyCatalog;
   readonly lanes: readonly Lane[];
   readonly peerCalls: PeerCalls;
+  readonly time: Pick<ClusterTime, "aheadMs">;
   readonly health: {
     readonly departed: readonly MemberRecord[];
     configurationOf(shard: number): { readonly voters: readonly NodeId[] };

@@ -198,11 +198,60 @@ test("a voter waits up to a second for a stamp ahead of its clock, and then name
   leader.jumpClock(600);
   cluster.settle();
   const askedMs = cluster.scheduler.nowMs;
-  await verifyProof(cluster.prove("n1", STATE, "a"), trust);
+  await verifyProof(cluster.prove(leader.name, STATE, "a"), trust);
   expect(cluster.scheduler.nowMs - askedMs).toBeGreaterThan(500);
   leader.jumpClock(60_000);
   cluster.settle();
-  expect(cluster.prove("n1", STATE, "a").message).toMatch(/2 members must sign.*n\d: .* ms ahead of its clock/);
+  expect(cluster.prove(leader.name, STATE, "a").message).toMatch(/2 members must sign.*n\d: .* ms ahead of its clock/);
+});
+
+function afterClockError(name) {
+  const cluster = filled(3);
+  const trust = cluster.trust("n1");
+  const wrong = name === "leader" ? cluster.running.find(({ isLeader }) => isLeader) : cluster.nodes[name];
+  wrong.jumpClock(3_600_000);
+  cluster.put(wrong.name, STATE, "d", "late");
+  cluster.prove(wrong.name, STATE, "a");
+  cluster.settle();
+  wrong.jumpClock(-3_600_000);
+  cluster.settle();
+  return { cluster, trust };
+}
+
+test.each(["n1", "n2", "n3"])(
+  "heads have true and rising times after the clock of %s was an hour ahead",
+  async (name) => {
+    const { cluster, trust } = afterClockError(name);
+    cluster.nodes.n2.jumpClock(-400);
+    let after;
+    for (const asked of ["n1", "n2", "n3", "n2", "n1", "n2"]) {
+      after = (await verifyProof(cluster.prove(asked, STATE, "a"), trust, { after })).head;
+      const ageMs = cluster.nodes.n1.coordinator.wallMs() - after.timeMs;
+      expect(ageMs).toBeWithin(0, 1000);
+      cluster.settle(100);
+    }
+    await expectProofs(cluster, trust);
+  },
+);
+
+test("an old head with a stamp in the future is not signed with the present time", () => {
+  const { cluster } = afterClockError("leader");
+  const collect = spyOn(Signatures.prototype, "collect");
+  cluster.prove("n1", STATE, "a");
+  const [honest] = collect.mock.calls.at(-1);
+  cluster.settle(5_000);
+  const ask = { ...honest.ask, timeMs: honest.ask.timeMs + 5_000 };
+  const outcome = cluster.call("n1", (_, done) => collect.mock.contexts[0].collect({ ...honest, ask }, done));
+  expect(outcome.message).toContain("by its clock");
+});
+
+test("a node with a slow clock still gets heads with the time of the others", async () => {
+  const cluster = filled(3);
+  const trust = cluster.trust("n1");
+  const slow = cluster.running.find(({ isLeader }) => !isLeader);
+  const nowMs = slow.coordinator.wallMs();
+  slow.jumpClock(-600_000);
+  await verifyProof(cluster.prove(slow.name, STATE, "a"), trust, { maxAgeMs: 100, nowMs });
 });
 
 test("one node gets no signatures for a root, an origin or a list of keys of its own invention", () => {
