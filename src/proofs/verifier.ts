@@ -46,7 +46,8 @@ export async function verifyHead(
   const { origin, bucket, integrity } = claimed;
   check(typeof first.cluster === "string", "the trust file names no cluster");
   check(origin.startsWith(`${first.cluster}/`), "the head is of another cluster than the trust file");
-  const present = await presentKeys(first, document.keyLists);
+  const keyLists = newerLists(first, document.keyLists, expected.keyLists ?? expected.after?.keyLists ?? []);
+  const present = await presentKeys(first, keyLists);
   await checkSigners({ text, signatures }, present, present.threshold, "the head");
   check(document.bucket === bucket && document.integrity === integrity, "the head differs from its signed note");
   check(bucket === (expected.bucket ?? bucket), `the head is of another bucket, ${JSON.stringify(bucket)}`);
@@ -69,7 +70,7 @@ export async function verifyHead(
     const holds = isSameSize ? claimed.root === after.root : await isPrefix(after, claimed, path);
     check(holds, "the ledger is inconsistent with the earlier head");
   }
-  return claimed;
+  return keyLists.length === 0 ? claimed : { ...claimed, keyLists };
 }
 
 /** Checks the head of a proof, and that it has this value for the key, or lacks the key. */
@@ -125,15 +126,29 @@ function parsed<Document extends { readonly version: 1 }>(given: Document | stri
   return document;
 }
 
-/** Follows the signed lists that are newer than the trust file. */
-async function presentKeys(first: Trust, keyLists: unknown): Promise<Trust> {
-  let present = first;
+/** The lists after the trust file. A known list replaces an offered one of its number, so old keys cannot fork them. */
+function newerLists(first: Trust, offered: unknown, known: unknown): string[] {
   whole(first.number, "the number of the trust file");
-  for (const signed of listOf(keyLists, "the chain of key lists", KEY_LISTS_MAX)) {
+  const read = (lists: unknown) =>
+    listOf(lists, "the chain of key lists", KEY_LISTS_MAX).map((signed) => ({
+      ...parseKeyList(parseNote(signed).text),
+      signed: signed as string,
+    }));
+  const isOwn = ({ cluster }: Trust): boolean => cluster === first.cluster;
+  const given = read(offered);
+  check(given.every(isOwn), "a list of keys is of another cluster");
+  const kept = read(known).filter(isOwn);
+  const before = given.filter(({ number }) => number < (kept[0]?.number ?? 0));
+  const later = given.filter(({ number }) => number > (kept.at(-1)?.number ?? 0));
+  return [...before, ...kept, ...later].filter(({ number }) => number > first.number).map(({ signed }) => signed);
+}
+
+/** Follows the signed lists from the trust file on. */
+async function presentKeys(first: Trust, keyLists: readonly string[]): Promise<Trust> {
+  let present = first;
+  for (const signed of keyLists) {
     const note = parseNote(signed);
     const next = parseKeyList(note.text);
-    check(next.cluster === first.cluster, "a list of keys is of another cluster");
-    if (next.number <= first.number) continue;
     check(next.number === present.number + 1, `no signed list of keys follows list ${present.number}`);
     const majority = Math.floor(listOf(present.keys, "the list of keys", KEYS_MAX).length / 2) + 1;
     await checkSigners(note, present, majority, `list ${next.number} of keys`);

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect, InvalidArgumentError, ProofError, text } from "../../src/client.ts";
 import { open } from "../../src/embedded.ts";
 import * as verifier from "../../src/verify.ts";
-import { base64, ledger, TRUST } from "../proofs/model.ts";
+import { base64, keyList, ledger, signer, SIGNERS, TRUST } from "../proofs/model.ts";
 import { documentReply, lyingProxy } from "./lying-proxy.ts";
 
 const VERIFY = { verify: true };
@@ -225,4 +225,32 @@ test("an older server gives an error that says so", async () => {
   remote.proxy.reply = (reply, request) =>
     request?.type === "prove" ? { type: "error", code: "PROTOCOL", message, retry: "never" } : reply;
   await expect(remote.bucket.get("a", VERIFY)).rejects.toThrow("needs a newer build");
+});
+
+test("retired keys sign no head for a client that has seen a newer list, in any bucket and after a restart", async () => {
+  const [{ name }, other] = [await filled("ledger"), await filled("ledger")];
+  const successors = ["n4", "n5"].map(signer);
+  const keyLists = [keyList(2, 2, successors, SIGNERS)];
+  const present = { ...ledger(3, { bucket: name, by: successors }).head, keyLists };
+  await using first = await behindProxy(name, { trust: TRUST });
+  first.proxy.lie(() => present);
+  await first.bucket.root(VERIFY);
+  await using restarted = await behindProxy(name, {
+    trust: TRUST,
+    heads: JSON.parse(JSON.stringify([...first.db.heads])),
+  });
+  const forked = [2, 3].map((number) => keyList(number, 2, SIGNERS, SIGNERS));
+  for (const { proxy, db } of [first, restarted]) {
+    for (const lists of [[], forked.slice(0, 1), forked]) {
+      proxy.lie(({ bucket }) => ({ ...ledger(4, { bucket, since: 3 }).head, keyLists: lists }));
+      for (const bucket of [name, other.name])
+        expect(await failure(db.bucket(bucket).root(VERIFY))).toContain("too few trusted signers");
+    }
+  }
+  const outdated = ledger(3, { bucket: name }).head;
+  await failure(verifier.verifyHead(outdated, TRUST, { after: await verifier.verifyHead(present, TRUST) }));
+  // An honest node may learn of the new list a moment after the client.
+  const answers = [outdated, present];
+  first.proxy.lie(() => answers.shift());
+  await first.bucket.root(VERIFY);
 });

@@ -16,10 +16,10 @@ export interface CheckpointFlags {
   readonly trust?: string;
 }
 
-export type Checkpoint = Pick<VerifiedHead, "bucket" | "origin" | "size"> & {
+export type Checkpoint = Pick<VerifiedHead, "bucket" | "origin" | "size" | "keyLists"> & {
   readonly root: Uint8Array;
-  /** Whether its signatures were checked. */
-  readonly isTrusted: boolean;
+  /** The trust file with which its signatures were checked, if any. */
+  readonly trust: Trust | null;
 };
 
 /** Null without `--against`. Throws INVALID_ARGUMENT if the file is no checkpoint, or its signatures do not hold. */
@@ -32,7 +32,7 @@ export async function checkpointOf({ against, trust }: CheckpointFlags): Promise
     const isJson = content.startsWith("{");
     let head = readCheckpoint(isJson ? JSON.parse(content).note : content);
     if (keys !== null) head = await (isJson ? verifyHead(content, keys) : verifyCheckpoint(content, keys));
-    return { ...head, root: Uint8Array.fromBase64(head.root), isTrusted: keys !== null };
+    return { ...head, root: Uint8Array.fromBase64(head.root), trust: keys };
   } catch (cause) {
     if (!(cause instanceof ProofError || cause instanceof SyntaxError)) throw cause;
     throw invalidArgument(`${against} is no valid checkpoint of a ledger: ${cause.message}`);

@@ -7,13 +7,17 @@ import { EMPTY_BYTES, equalBytes, text } from "../../core/bytes/bytes.ts";
 import { sha256 } from "../../core/bytes/sha256.ts";
 import { EnvelopeError, type ErrorCode, invalidArgument } from "../../core/errors.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
+import { ProofError, type Trust, type VerifiedHead } from "../../proofs/proof.ts";
+import { readCheckpoint, verifyHead } from "../../proofs/verifier.ts";
 import { blockHash, decodeBlock, LedgerPart } from "../../record/ledger/ledger-format.ts";
 import { LedgerChain } from "../../record/ledger/ledger-tree.ts";
 import { ProgressLine } from "../progress.ts";
 import { type Reply, replyText, textsOf } from "../resp/reply.ts";
 import { mayPass, RespClient } from "../resp/resp-client.ts";
+import { printWarning } from "../surroundings.ts";
 import { checkInterrupt, withRetries } from "../../env/retries.ts";
 import { type Checkpoint, type CheckpointFlags, checkpointOf } from "./checkpoint-file.ts";
+import { SeenKeys } from "./seen-keys.ts";
 
 const PAGE_COUNT = "1000";
 const GIVE_UP_MS = 30_000;
@@ -43,8 +47,10 @@ export async function runLedgerVerify(
   using client = new RespClient({ targets });
   const ask = await askerOf(client, bucket, signal, (reason) => progress.noteRetry(reason));
   try {
-    const summary = await new LedgerCheck(ask, checkpoint).run(progress);
+    const check = new LedgerCheck(ask, bucket, checkpoint);
+    const summary = await check.run(progress);
     process.stdout.write(visibleLines(`sound: ledger ${bucket}: ${summary}\n`));
+    if (check.warning !== null) printWarning(check.warning);
     return 0;
   } catch (cause) {
     progress.endLine();
@@ -55,12 +61,16 @@ export async function runLedgerVerify(
 }
 
 class LedgerCheck {
+  /** Names the records that no trusted signature covers although a trust file was given. */
+  warning: string | null = null;
   readonly #ask: Ask;
+  readonly #bucket: string;
   readonly #checkpoint: Checkpoint | null;
   /** The server's blocks from the next one on. */
   #blocks: Reply[] = [];
 
-  constructor(ask: Ask, checkpoint: Checkpoint | null) {
+  constructor(ask: Ask, bucket: string, checkpoint: Checkpoint | null) {
+    this.#bucket = bucket;
     this.#ask = ask;
     this.#checkpoint = checkpoint;
   }
@@ -74,22 +84,34 @@ class LedgerCheck {
       demand(!isReplaced, `${cause.message}, so it lacks the checkpoint of ${checkpoint?.origin}`);
       throw cause;
     });
-    const [size = 0, batch = 0] = ["records", "batch"].map((name) => Number(replyText(fieldOf(info, name))));
+    const [toldSize = 0, batch = 0] = ["records", "batch"].map((name) => Number(replyText(fieldOf(info, name))));
+    demand(Number.isSafeInteger(toldSize) && toldSize >= 0, "the server gives no number of records");
+    const head = checkpoint?.trust ? await this.#presentHead(checkpoint, checkpoint.trust) : null;
+    // The ledger may have grown between the two answers.
+    const size = head?.size ?? toldSize;
+    demand(size >= toldSize, `it has ${toldSize} records, but its signed head covers only ${size}`);
     const chain = new LedgerChain(batch);
-    this.#compareCheckpoint(chain);
+    const keys = new SeenKeys();
+    const compareRoots = (): void => {
+      this.#compareCheckpoint(chain);
+      if (chain.size !== toldSize) return;
+      const isTold = chain.root.toBase64() === replyText(fieldOf(info, "root"));
+      demand(isTold, "the records do not match the root that the server has");
+    };
+    compareRoots();
     while (chain.size < size) {
       const page = itemsOf(await this.#ask("LEDGER", "RECORDS", String(chain.size), PAGE_COUNT));
       demand(page.length > 0, `record ${chain.size} is missing`);
       for (const record of page.slice(0, size - chain.size)) {
-        const block = addRecord(chain, record);
+        const block = addRecord(chain, keys, record);
         if (block !== undefined) await this.#compareBlock(chain.size / batch - 1, block);
-        this.#compareCheckpoint(chain);
+        compareRoots();
       }
       progress.update(chain.size, chain.size / size);
     }
     progress.finish(size);
     const root = chain.root.toBase64();
-    demand(root === replyText(fieldOf(info, "root")), "the records do not match the root that the server has");
+    demand(head === null || root === head.root, "the records do not match the signed head");
     demand(keyCount <= size, `the bucket has ${keyCount} keys, but only ${size} records`);
     const summary = `${size} records, ${Math.floor(size / batch)} blocks, root ${root}`;
     if (checkpoint === null) return summary;
@@ -97,8 +119,27 @@ class LedgerCheck {
     demand(checkpoint.size <= size, cut);
     const isListed = textsOf(fieldOf(info, "origins")).includes(checkpoint.origin);
     const remark = isListed ? "" : `, whose origin ${checkpoint.origin} it does not list`;
-    const caveat = checkpoint.isTrusted ? "" : "; its signatures were not checked, which needs --trust";
+    const caveat = checkpoint.trust !== null ? "" : "; its signatures were not checked, which needs --trust";
     return `${summary}; it contains the checkpoint of ${checkpoint.size} records${remark}${caveat}`;
+  }
+
+  /** A restored ledger is signed by another cluster, whose keys are known only from the server itself. */
+  async #presentHead({ keyLists, size }: Checkpoint, trust: Trust): Promise<VerifiedHead> {
+    const document = replyText(await this.#ask("ROOT")) ?? "";
+    try {
+      const claimed = readCheckpoint(JSON.parse(document)?.note);
+      const isRestored = !claimed.origin.startsWith(`${trust.cluster}/`);
+      if (isRestored && claimed.size > size) {
+        this.warning =
+          `the trust file covers only the first ${size} of ${claimed.size} records, because the server says that the ` +
+          `ledger is now in another cluster, as ${claimed.origin}; check a new checkpoint with that cluster's trust file`;
+      }
+      const keys = isRestored ? (replyText(await this.#ask("TRUST")) ?? "") : trust;
+      return await verifyHead(document, keys, { bucket: this.#bucket, keyLists });
+    } catch (cause) {
+      if (!(cause instanceof ProofError || cause instanceof SyntaxError)) throw cause;
+      throw new EnvelopeError("CORRUPTION", `its present head is not valid: ${cause.message}`);
+    }
   }
 
   #compareCheckpoint(chain: LedgerChain): void {
@@ -123,11 +164,16 @@ class LedgerCheck {
 }
 
 /** Returns the block that the record completes. */
-function addRecord(chain: LedgerChain, record: Reply): Uint8Array | undefined {
+function addRecord(chain: LedgerChain, keys: SeenKeys, record: Reply): Uint8Array | undefined {
   const [, time, key, value, storedHash] = itemsOf(record);
   const fields = { timeMs: Number(time && replyText(time)), key: bytesOf(key), valueHash: sha256(bytesOf(value)) };
   if (fields.valueHash.toBase64() !== text(bytesOf(storedHash)))
     demand(false, `the value of record ${chain.size} was changed (key ${JSON.stringify(text(fields.key))})`);
+  if (!keys.add(fields.key))
+    demand(
+      false,
+      `record ${chain.size} repeats the key of an earlier record (key ${JSON.stringify(text(fields.key))})`,
+    );
   return chain.add(fields).find((entry) => entry.key[0] === LedgerPart.block)?.value;
 }
 

@@ -16,6 +16,7 @@ import { checkOptions } from "../known-options.ts";
 import type { Patience } from "../transport/patience.ts";
 import { impatienceError } from "../transport/retry-policy.ts";
 import { plainCall, type RetryingCaller } from "../transport/retrying-caller.ts";
+import { lastListNumber, savedKeyLists } from "./trust.ts";
 
 /** A read that has lost this often waits until it can advance the head itself. */
 const LOSSES_MAX = 2;
@@ -83,7 +84,7 @@ export async function fetchVerified(
     for (let losses = takesNewOrigin ? LOSSES_MAX : 0; ; losses++) {
       while (losses >= LOSSES_MAX && advancing.has(bucket)) await endOf(advancing.get(bucket), patience);
       const after = heads.get(bucket);
-      const asked = attempt(calls, key, { ...options, timeoutMs: patience.remainingMs }, after, takesNewOrigin);
+      const asked = attempt(calls, key, () => ({ ...options, timeoutMs: patience.remainingMs }), after, takesNewOrigin);
       if (!advancing.has(bucket)) return await advance(calls, asked);
       const verified = await asked;
       if (isSame(verified.head, after) || isSame(verified.head, heads.get(bucket))) return verified;
@@ -112,7 +113,7 @@ async function advance({ caller, bucket }: KeyCalls, asked: Promise<Verified>): 
 async function attempt(
   calls: KeyCalls,
   key: Uint8Array | null,
-  options: CallOptions,
+  options: () => CallOptions,
   last: VerifiedHead | undefined,
   takesNewOrigin: boolean,
 ): Promise<Verified> {
@@ -120,13 +121,22 @@ async function attempt(
   if (state.keys === null)
     throw new InvalidArgumentError("a verified read needs connect({ trust }), with the output of `envelopedb trust`");
   const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
-  const document = await fetchDocument(calls, key, options, { nonce, since: last?.size ?? 0 });
-  if (state.keys === "own") state.keys = await fetchTrust(calls.caller, options);
+  const challenge = { nonce, since: last?.size ?? 0 };
+  let document = await fetchDocument(calls, key, options(), challenge);
+  if (state.keys === "own") state.keys = await fetchTrust(calls.caller, options());
+  state.keyLists ??= savedKeyLists(state.heads.values(), state.keys);
+  // An honest node may have begun its answer just before the keys changed.
+  if (lastListNumber(document.keyLists) < lastListNumber(state.keyLists))
+    document = await fetchDocument(calls, key, options(), challenge);
   const origin = takesNewOrigin ? parseHeadText(parseNote(document.note).text).head.origin : null;
   const after = last && origin !== null ? { ...last, origin, timeMs: 0 } : last;
-  const expected = { bucket: calls.bucket, nonce: toBase64(nonce), ...(after && { after }) };
-  if (key === null) return { document, head: await verifyHead(document, state.keys, expected), value: null };
-  return { document, ...(await verifyProof(document as Proof, state.keys, { ...expected, key })) };
+  const expected = { bucket: calls.bucket, nonce: toBase64(nonce), keyLists: state.keyLists, ...(after && { after }) };
+  const { head, value } =
+    key === null
+      ? { head: await verifyHead(document, state.keys, expected), value: null }
+      : await verifyProof(document as Proof, state.keys, { ...expected, key });
+  if (lastListNumber(head.keyLists) > lastListNumber(state.keyLists)) state.keyLists = head.keyLists!;
+  return { document, head, value };
 }
 
 /** The nonce shows that the head of a state is new, so only its origin must agree. Throws for a fork. */

@@ -63,6 +63,9 @@ export function KeyProof({ shown, ...place }: KeyPlace & { readonly shown: Uint8
   );
 }
 
+/** The signed lists of keys that this page has verified. Keys that they retire can no longer sign. */
+let keyLists: readonly string[] | undefined;
+
 async function check(place: KeyPlace, stored: string | null): Promise<Checked> {
   if (globalThis.crypto?.subtle === undefined) throw new Error(NO_CRYPTO);
   const nonce = toBase64(crypto.getRandomValues(new Uint8Array(NONCE_BYTES)));
@@ -71,7 +74,13 @@ async function check(place: KeyPlace, stored: string | null): Promise<Checked> {
     const document = textOfAnswer(
       await request("GET", `${keyPath(place, "/proof")}&nonce=${encodeURIComponent(nonce)}`),
     );
-    const proof = await verifyProof(document, trust, { bucket: place.bucket, key: typedKey(place.name), nonce });
+    const proof = await verifyProof(document, trust, {
+      bucket: place.bucket,
+      key: typedKey(place.name),
+      nonce,
+      keyLists,
+    });
+    keyLists = proof.head.keyLists ?? keyLists;
     return { ...proof, document, hasOwnTrust: stored !== null };
   } catch (cause) {
     if (cause instanceof ApiError && cause.status === 404)
