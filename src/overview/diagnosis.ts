@@ -170,6 +170,13 @@ function* clockSkew({ figures }: Evidence): Iterable<Finding> {
       "Keys may expire early or late. Run NTP on every machine: timedatectl set-ntp true",
     );
   }
+  const behindMs = Math.min(...clocks.map(({ report }) => report?.figures["clock_behind_ms"] ?? 0));
+  if (behindMs <= SKEW_MS_MAX) return;
+  yield warning(
+    null,
+    `The cluster time is ${showMs(behindMs)} ahead of every node's clock, because a clock was ahead and was set back.`,
+    "Keys may have expired early. The cluster time runs 1 % slower until it agrees again. Check NTP on every machine.",
+  );
 }
 
 /** Judges the syncs between the two reports, or those since the start if there were too few. */

@@ -87,6 +87,12 @@ test.each([
   expect(findingsOf(now)).toEqual([expect.stringMatching(finding)]);
 });
 
+test("a cluster time that is ahead of all clocks gives one finding", () => {
+  const now = figuresAt(1000);
+  for (const { report } of now.nodes) report.figures = { ...report.figures, clock_behind_ms: 3_600_000 };
+  expect(findingsOf(now)).toEqual([expect.stringMatching(/^clock-skew: The cluster time is .* ahead of every/)]);
+});
+
 test("an encrypted node draws warnings for plain members and for its ports without TLS", () => {
   const now = figuresAt(1000);
   Object.assign(now.nodes[0].report, { encryption: { plainPorts: [] } });
