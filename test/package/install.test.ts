@@ -12,8 +12,8 @@ const NPM = Bun.which("npm");
 const HAS_HISTORY = existsSync(join(ROOT, ".git"));
 const PROGRAM = 'import { connect } from "envelopedb/client"; console.log(typeof connect);';
 const QUIET = ["--no-audit", "--no-fund", "--engine-strict"];
-/** The package itself, and what the main jobs need. */
-const PACKAGES_MAX = 20;
+/** The package itself, what the main jobs need, and five folders for the provider of AWS credentials. */
+const PACKAGES_MAX = 25;
 
 let repository;
 
