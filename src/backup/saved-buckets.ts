@@ -1,4 +1,5 @@
 /** The buckets among the rows of a backup's catalog. */
+import { isLedger } from "../core/bucket-kinds.ts";
 import { text } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Row } from "../core/reports/backup-row-format.ts";
@@ -42,14 +43,10 @@ export function bucketsIn(catalog: readonly Row[], names: readonly string[] = []
   return [...buckets.values()].filter(({ name }) => names.length === 0 || names.includes(name));
 }
 
-export function isQuorum({ profile }: SavedBucket): boolean {
-  return profile.consistency === "quorum";
-}
-
 /** The field of a manifest from which a restore derives the origins of its ledgers. */
 export async function clustersFor(
   source: { clusters(): Promise<string[]> },
   buckets: readonly SavedBucket[],
 ): Promise<{ clusters?: string[] }> {
-  return buckets.some(({ profile }) => profile.integrity === "ledger") ? { clusters: await source.clusters() } : {};
+  return buckets.some(({ profile }) => isLedger(profile)) ? { clusters: await source.clusters() } : {};
 }

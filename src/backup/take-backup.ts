@@ -2,6 +2,7 @@
  * Writes one backup: the catalog and the buckets as of a pinned moment, and then the manifest. Quorum buckets have no
  * moments, and are scanned.
  */
+import { isQuorum } from "../core/bucket-kinds.ts";
 import type { Row } from "../core/reports/backup-row-format.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { LocationLock } from "./locations/location-lock.ts";
@@ -11,7 +12,7 @@ import { PartWriter } from "./part-writer.ts";
 import type { ReportedRun } from "./reported-run.ts";
 import { splitIntoParts } from "./parts.ts";
 import { checkInterrupt } from "../env/retries.ts";
-import { bucketOfRow, bucketsIn, clustersFor, isQuorum, type SavedBucket, seedOfSchemaRow } from "./saved-buckets.ts";
+import { bucketOfRow, bucketsIn, clustersFor, type SavedBucket, seedOfSchemaRow } from "./saved-buckets.ts";
 import { isPageSpace, pageSpaceOf } from "../core/companions.ts";
 
 const LOCK_POLL_MS = 500;
@@ -96,10 +97,10 @@ async function writeFiles(run: BackupSource, pin: PinnedMoment, { id, names, isF
   const previous = await task.repository.recent((backup) => seriesOf(backup) === seriesName(database, names));
   const writer = await PartWriter.open(task.repository, isFull);
   using _estimate = run.estimateKeys?.(chosen, previous);
-  const ids = chosen.filter((bucket) => !isQuorum(bucket)).map((bucket) => bucket.id);
+  const ids = chosen.filter((bucket) => !isQuorum(bucket.profile)).map((bucket) => bucket.id);
   const shards = await pin.shardsOf(ids, null);
   async function* partsOf(bucket: SavedBucket): AsyncGenerator<readonly Row[]> {
-    if (isQuorum(bucket)) yield* splitIntoParts(run.counted(run.quorumRows(bucket.name)));
+    if (isQuorum(bucket.profile)) yield* splitIntoParts(run.counted(run.quorumRows(bucket.name)));
     else yield* partsIn(bucket.id);
   }
   async function* partsIn(id: number): AsyncGenerator<readonly Row[]> {
@@ -120,7 +121,7 @@ async function writeFiles(run: BackupSource, pin: PinnedMoment, { id, names, isF
     buckets.push({ name: bucket.name, id: bucket.id, ...counts, parts, ...(pages.length > 0 && { pages }) });
     run.storedBytes = writer.storedBytes;
   }
-  const scanned = chosen.filter(isQuorum).map(({ name }) => name);
+  const scanned = chosen.filter(({ profile }) => isQuorum(profile)).map(({ name }) => name);
   const optional = {
     ...(scanned.length > 0 && { scanned }),
     ...(run.hasCollections && { hasCollections: true as const }),

@@ -1,4 +1,5 @@
 /** A database over any kind of channel: sockets to a cluster, or calls inside the process. */
+import { isLedger, supports } from "../core/bucket-kinds.ts";
 import {
   BUCKET_SETTINGS,
   type BucketSetting,
@@ -128,7 +129,7 @@ class ChannelBuckets implements Buckets {
 
   /** Tells the program if the existing bucket is not the one that it has asked for. */
   async #compare(name: string, wanted: Partial<BucketSettings>, options: CallOptions): Promise<void> {
-    const needsIntegrity = (wanted.integrity ?? "none") !== "none";
+    const needsIntegrity = supports(wanted, "proofs");
     const buckets = await this.#list(options).catch((cause: unknown) => {
       if (needsIntegrity) throw cause;
       warnOnce(`unread ${name}`, `EnvelopeDB could not read the settings of the existing bucket ${name}: ${cause}`);
@@ -193,7 +194,7 @@ class ChannelBuckets implements Buckets {
 /** A ledger or a quorum bucket also differs from a bucket for which no kind is named. */
 function differencesOf(found: BucketInfo, wanted: Partial<BucketSettings>): string[] {
   const defaults: Partial<BucketSettings> = { replicas: DEFAULT_REPLICAS, batch: DEFAULT_BATCH };
-  const asked = { consistency: "raft", ...(found.integrity === "ledger" && { integrity: "none" }), ...wanted };
+  const asked = { consistency: "raft", ...(isLedger(found) && { integrity: "none" }), ...wanted };
   return BUCKET_SETTINGS.flatMap(({ field, name, type }) => {
     const value = asked[field];
     if (value === undefined) return [];

@@ -1,4 +1,5 @@
 /** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
+import { isQuorum } from "../core/bucket-kinds.ts";
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
 import { CATALOG_SHARD } from "../core/ids.ts";
 import { DEFAULT_REPLICAS } from "../core/levels.ts";
@@ -86,8 +87,8 @@ export class NodeCoordinator implements Coordinator {
 
   /** While earlier operations on a bucket wait for its look-up, later ones follow them through the router. */
   keysOf(bucket: BucketRef): Keys {
-    const isQuorum = bucket.settings.consistency === "quorum" && !this.dispatcher.lookUps.holds(bucket);
-    return isQuorum ? this.quorum.keys : this.#router;
+    const isInRing = isQuorum(bucket.settings) && !this.dispatcher.lookUps.holds(bucket);
+    return isInRing ? this.quorum.keys : this.#router;
   }
 
   transactLocked(ordering: ConnectionOrdering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void {
@@ -128,10 +129,9 @@ function bucketsOf(
     tag: number,
     { discardsKeys = false, needsAll = false } = {},
   ): Done => {
-    const isQuorum = (): boolean => catalog.ref(name).settings.consistency === "quorum";
-    const wasQuorum = isQuorum();
+    const wasQuorum = isQuorum(catalog.ref(name).settings);
     return (result) => {
-      if (isError(result) || !(wasQuorum || isQuorum())) waiter.resolve(tag, result);
+      if (isError(result) || !(wasQuorum || isQuorum(catalog.ref(name).settings))) waiter.resolve(tag, result);
       else keeper.spread(name, discardsKeys && wasQuorum, (spread) => waiter.resolve(tag, needsAll ? spread : result));
     };
   };
@@ -141,16 +141,15 @@ function bucketsOf(
     inRing: () => ({ epoch: ring.epoch, buckets: ring.current?.record.buckets.map(({ name }) => name) ?? [] }),
     lookUp(name, waiter, tag) {
       // A client that chooses a quorum bucket must not wait for a majority, so this node's own ring answers.
-      const isQuorum = catalog.ref(catalog.ref(name).selects ?? name).settings.consistency === "quorum";
-      if (isQuorum && !health.groupOf(CATALOG_SHARD).readable) waiter.resolve(tag, OK);
+      const { settings } = catalog.ref(catalog.ref(name).selects ?? name);
+      if (isQuorum(settings) && !health.groupOf(CATALOG_SHARD).readable) waiter.resolve(tag, OK);
       else buckets.lookUp(name, resolving(waiter, tag));
     },
     refresh: (waiter, tag) => buckets.refresh(resolving(waiter, tag)),
     create(name, given, waiter, tag, replacedId) {
-      const isQuorum = given.consistency === "quorum";
       const isState =
         defaultIntegrity === "state" &&
-        !isQuorum &&
+        !isQuorum(given) &&
         given.placement !== "spread" &&
         features.isAgreed(Feature.integrity);
       const chosen = isState ? { integrity: defaultIntegrity, ...given } : given;
@@ -162,7 +161,7 @@ function bucketsOf(
       const refusal = refusalOf(settings);
       const done = changed(name, waiter, tag, { discardsKeys: replacedId !== undefined });
       if (refusal !== null) return done(refusal);
-      if (!isQuorum) return buckets.create(name, settings, done, replacedId);
+      if (!isQuorum(given)) return buckets.create(name, settings, done, replacedId);
       keeper.found((founded) =>
         isError(founded)
           ? done(founded)

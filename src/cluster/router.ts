@@ -5,6 +5,7 @@
  *
  * Clients use this node's wall clock. The router converts their times to and from the cluster's time. Main thread only.
  */
+import { isQuorum } from "../core/bucket-kinds.ts";
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { transactionKeys } from "../keys/command-keys.ts";
@@ -87,7 +88,7 @@ export class Router implements Keys {
   write(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, ownWaiter: Waiter, tag: number): void {
     if (write.type !== CommandType.put && !isCommandAgreed(write.type, this.#node.features))
       return ownWaiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
-    if (ordering.writeLevel === "all" && bucket.id !== 0 && bucket.settings.consistency === "raft")
+    if (ordering.writeLevel === "all" && bucket.id !== 0 && !isQuorum(bucket.settings))
       return ownWaiter.resolve(tag, ALL_NEEDS_QUORUM_BUCKET);
     const isComputed = write.type !== CommandType.put && write.type !== CommandType.transaction;
     if (
@@ -363,7 +364,7 @@ export class Router implements Keys {
 
   /** An operation that has waited may find that its name now means a quorum bucket. The dispatcher hands it over. */
   #needsDispatcher({ id, settings }: BucketRef): boolean {
-    return id === 0 || this.dispatcher.lookUps.any || settings.consistency === "quorum";
+    return id === 0 || this.dispatcher.lookUps.any || isQuorum(settings);
   }
 
   #laneOf(bucket: BucketRef, { bytes, start, end }: ByteRange): Lane {

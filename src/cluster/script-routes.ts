@@ -2,6 +2,7 @@
  * Brings scripts and their keys together. The leader of a shard reads versions straight from its memtables, and a
  * follower sends the scripts of a bucket in one shard to that leader. Main thread only.
  */
+import { supports } from "../core/bucket-kinds.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { slabBytes } from "../core/bytes/slab-bytes.ts";
 import { copyBytes } from "../core/bytes/bytes.ts";
@@ -196,7 +197,7 @@ export class Peeks {
   /** The version of a key, with a copy of its value. "unseen": only tables can have the key. Null: it must be read. */
   peek(bucket: BucketRef, key: Uint8Array): StampedResult | "absent" | "unseen" | null {
     const { id, name, settings } = bucket;
-    const shard = id === 0 || settings.consistency === "quorum" ? null : this.#shardOf(bucket, key);
+    const shard = id === 0 || !supports(settings, "scripts") ? null : this.#shardOf(bucket, key);
     this.#hasMissedShard ||= shard === null;
     if (shard === null) return null;
     const { group, admission, term, commitIndex, settledMs } = shard;

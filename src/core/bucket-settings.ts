@@ -4,16 +4,9 @@
  *
  * Length: every setting is a row of this file.
  */
+import { isQuorum, kindRefusal } from "./bucket-kinds.ts";
 import { durabilityText, parseDurability, SYNC } from "./durability.ts";
-import {
-  DEFAULT_REPLICAS,
-  type Level,
-  LEVELS,
-  needsOneOrder,
-  parseLevel,
-  QUORUM_FEATURE,
-  REPLICAS_MAX,
-} from "./levels.ts";
+import { DEFAULT_REPLICAS, type Level, LEVELS, parseLevel, QUORUM_FEATURE, REPLICAS_MAX } from "./levels.ts";
 import { parseByteSize, parseDuration } from "./text/units.ts";
 import { showBytes, showCount, showMs, showRate } from "./text/quantities.ts";
 
@@ -350,27 +343,6 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
   return settings;
 }
 
-const KIND_NAMES = {
-  plain: "a plain bucket",
-  single: "a bucket with the placement single",
-  ledger: "a ledger",
-  state: "a state bucket",
-  quorum: "a quorum bucket",
-};
-
-type KindSettings = Partial<Pick<BucketSettings, "consistency" | "integrity" | "placement">>;
-
-export function kindOf({ consistency, integrity, placement }: KindSettings): keyof typeof KIND_NAMES {
-  if (consistency === "quorum") return consistency;
-  if (integrity === "ledger" || integrity === "state") return integrity;
-  return placement === "single" ? placement : "plain";
-}
-
-/** The kind of a bucket, as messages name it. */
-export function kindName(settings: KindSettings): string {
-  return KIND_NAMES[kindOf(settings)];
-}
-
 /** Why a bucket cannot be created with these settings together, or null. */
 export function contradictionIn(settings: Partial<BucketSettings>): string | null {
   const { integrity = "none", batch = 0, placement, durability = SYNC } = settings;
@@ -383,15 +355,15 @@ export function contradictionIn(settings: Partial<BucketSettings>): string | nul
 
 /** Why these settings do not fit the consistency among them, or null. It also applies to later changes. */
 export function quorumConflictIn(settings: Partial<BucketSettings>): string | null {
-  const isQuorum = settings.consistency === "quorum";
   const [unfit] = Object.keys(
-    settingsWhere(settings, (row, value) => isSet(row, value) && !fitsKind(row.field, isQuorum)),
+    settingsWhere(settings, (row, value) => isSet(row, value) && !fitsKind(row.field, isQuorum(settings))),
   );
   const name = BUCKET_SETTINGS.find(({ field }) => field === unfit)?.name;
   if (name === undefined) return null;
-  return isQuorum
-    ? needsOneOrder(`the setting ${name}`)
-    : `only a bucket with the consistency quorum has the setting ${name}`;
+  return (
+    kindRefusal(settings, "orderedSettings", `the setting ${name}`) ??
+    `only a bucket with the consistency quorum has the setting ${name}`
+  );
 }
 
 /** The settings that are present and whose row passes the test. */

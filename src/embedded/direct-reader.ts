@@ -6,6 +6,7 @@
  * a closed or failed database. An asynchronous call then sends an ordinary request, which waits or gets the error. A
  * synchronous call uses `insist`, which does the same by blocking.
  */
+import { isQuorum, kindRefusal } from "../core/bucket-kinds.ts";
 import type { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import {
   DeadlineExceededError,
@@ -145,9 +146,7 @@ export class DirectReader {
   }
 
   #isReadable(bucket: BucketRef): boolean {
-    return (
-      bucket.id !== 0 && bucket.settings.consistency === "raft" && !this.#caller.isClosed && this.#core.failure === null
-    );
+    return bucket.id !== 0 && !isQuorum(bucket.settings) && !this.#caller.isClosed && this.#core.failure === null;
   }
 
   #refuseImpossible(bucket: BucketRef, key: Uint8Array): void {
@@ -160,8 +159,8 @@ export class DirectReader {
     const problem = bucketNameProblem(name) ?? problemWith({ type: "get", key, versioned: false }, settings, false);
     if (problem?.type === "error") throw errorFrom(problem);
     if (id === 0) throw new NoBucketError(`no such bucket: ${name}`);
-    if (bucket.settings.consistency === "quorum")
-      throw new InvalidArgumentError("a quorum bucket has no getSync and scanSync; use get and scan");
+    const refusal = kindRefusal(bucket.settings, "syncReads");
+    if (refusal !== null) throw new InvalidArgumentError(refusal);
     if (reads.isWorking) throw new UnavailableError("the database cannot be read from its own logger");
   }
 

@@ -8,6 +8,7 @@
  * event loop has continued, its turn runs in a microtask. Such a *streak* ends after a millisecond, so that timers and
  * sockets are served.
  */
+import { isQuorum } from "../core/bucket-kinds.ts";
 import type { PlainRequest, RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
 import type { CallOptions, KeyOptions } from "../client/database.ts";
 import { bytesOf, type HandleDefaults, isConditional, KeyCalls } from "../client/key-calls.ts";
@@ -65,7 +66,7 @@ export class DirectCalls extends KeyCalls {
   }
 
   override get isQuorum(): boolean {
-    return this.ref.settings.consistency === "quorum";
+    return isQuorum(this.ref.settings);
   }
 
   override send<Type extends OperationReply["type"]>(

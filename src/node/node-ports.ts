@@ -159,7 +159,7 @@ function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): 
     shards: node.coordinator.status.shards(),
     members: node.coordinator.members.list(),
     figures: node.coordinator.status.figures(),
-    features: node.features.shortStatus,
+    features: node.features.status,
     allFeatures: node.features.status,
     ...(node.ring.current !== null && { servesQuorumBuckets: node.quorum.local.group?.accepting === true }),
     ...(obstacle === null ? {} : { problem: obstacle }),

@@ -6,6 +6,7 @@
  * command that writes more than once checks `hasRoom` first. A command must not read what it has written, because its
  * writes may be staged (companion-writes.ts). Shard thread.
  */
+import { isLedger } from "../core/bucket-kinds.ts";
 import { assert } from "../core/assert.ts";
 import { copyBytes, writeLatin1 } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
@@ -100,7 +101,7 @@ export class CommandContext implements KeyContext {
   }
 
   isLedger(): boolean {
-    return this.store.settings.of(this.command.bucket)?.more.integrity === "ledger";
+    return isLedger(this.store.settings.of(this.command.bucket)?.more);
   }
 
   /** Applying never asks a schema: the commands of such a bucket run at their coordinator. */

@@ -139,8 +139,8 @@ test("REST and gRPC refuse what needs one order", async () => {
 
 test("synchronous reads are refused, because they would read the Raft shards", () => {
   const bucket = served.database.bucket("q");
-  expect(() => bucket.getSync("k")).toThrow("a quorum bucket has no getSync and scanSync");
-  expect(() => [...bucket.scanSync()]).toThrow("a quorum bucket has no getSync and scanSync");
+  expect(() => bucket.getSync("k")).toThrow("getSync or scanSync needs one order");
+  expect(() => [...bucket.scanSync()]).toThrow("getSync or scanSync needs one order");
 });
 
 test.each(["client", "embedded"])("the %s library reads, writes and scans", async (name) => {

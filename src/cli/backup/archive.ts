@@ -6,6 +6,7 @@
  * The shards keep every version since the pin of the last segment. That pin is released only after the next segment is
  * stored.
  */
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -27,7 +28,7 @@ import { Pin } from "./pin.ts";
 import { orDamage } from "../../backup/repository.ts";
 import { outcomeOf } from "../../env/retries.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, clustersFor, isQuorum } from "../../backup/saved-buckets.ts";
+import { bucketOfRow, bucketsIn, clustersFor } from "../../backup/saved-buckets.ts";
 import { takeBackup } from "../../backup/take-backup.ts";
 import { isPageSpace } from "../../core/companions.ts";
 
@@ -118,9 +119,9 @@ async function lastSegment({ task: { repository, progress }, database }: Run): P
 async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Content> {
   const changes = await readCatalog(pin, since);
   const buckets = [...bucketsIn(await readCatalog(since, null)), ...changes.flatMap((row) => bucketOfRow(row) ?? [])];
-  const logged = buckets.filter((bucket) => !isQuorum(bucket));
+  const logged = buckets.filter((bucket) => !isQuorum(bucket.profile));
   const shards = await pin.shardsOf([...new Set(logged.map(({ id }) => id))], since);
-  const unlogged = [...new Set(buckets.filter(isQuorum).map(({ name }) => name))];
+  const unlogged = [...new Set(buckets.filter(({ profile }) => isQuorum(profile)).map(({ name }) => name))];
   async function* versionsOf(bucket: number): AsyncGenerator<readonly Row[]> {
     for (const shard of shards.get(bucket)!) yield* run.counted(pin.rows(shard, bucket, since), isPageSpace(bucket));
   }

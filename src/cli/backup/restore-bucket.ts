@@ -2,9 +2,10 @@
  * Gives a restore its empty named bucket. A running application creates a missing bucket again at once, by USE or
  * `ifAbsent`, and perhaps of another kind. So an existing bucket is replaced in one step, and is never missing.
  */
+import { kindName } from "../../core/bucket-kinds.ts";
 import type { SavedBucket } from "../../backup/saved-buckets.ts";
 import { plainCall, type RetryingCaller } from "../../client/transport/retrying-caller.ts";
-import { type BucketSettings, isSet, kindName, settingsWhere } from "../../core/bucket-settings.ts";
+import { type BucketSettings, isSet, settingsWhere } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { outcomeOf } from "../../env/retries.ts";
 import type { ClusterLink } from "../resp/cluster-link.ts";

@@ -1,5 +1,6 @@
 /** What absent members mean for a restore that replaces buckets. It is checked before the first bucket is dropped. */
-import { isQuorum, type SavedBucket } from "../../backup/saved-buckets.ts";
+import { isQuorum } from "../../core/bucket-kinds.ts";
+import type { SavedBucket } from "../../backup/saved-buckets.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { DEFAULT_REPLICAS } from "../../core/levels.ts";
 import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
@@ -19,12 +20,13 @@ export function checkMembers(run: Run, buckets: readonly SavedBucket[], needsAll
     const figures = await figuresOf(run);
     if (figures === null) return;
     const orphan = shardRows(figures).find(({ leader }) => leader === null);
-    if (orphan !== undefined && !buckets.every(isQuorum)) throw refusal(`shard ${orphan.shard} has no leader`);
+    if (orphan !== undefined && !buckets.every(({ profile }) => isQuorum(profile)))
+      throw refusal(`shard ${orphan.shard} has no leader`);
     const ring = ringOf(figures);
     const absent = ring?.holders.flatMap(({ name, isUp }) => (isUp ? [] : [name])) ?? [];
     if (ring === null || absent.length === 0) return;
     const silence = `no answer from ${absent.join(", ")}`;
-    const short = buckets.find((bucket) => isQuorum(bucket) && !canLoad(ring, absent, bucket));
+    const short = buckets.find((bucket) => isQuorum(bucket.profile) && !canLoad(ring, absent, bucket));
     if (short !== undefined) throw refusal(`${silence}, so the quorum bucket ${short.name} lacks a majority of owners`);
     const replaced = ring.buckets.map(({ name }) => name).filter((name) => buckets.some((one) => one.name === name));
     if (replaced.length === 0) return;

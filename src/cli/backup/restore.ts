@@ -3,8 +3,9 @@
  * is changed before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings,
  * and build its indexes. Users come last.
  */
+import { isQuorum, kindName } from "../../core/bucket-kinds.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
-import { kindName, settingsWhere } from "../../core/bucket-settings.ts";
+import { settingsWhere } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { ProgressLine } from "../progress.ts";
@@ -18,7 +19,7 @@ import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../../env/retries.ts";
 import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, isQuorum, type SavedBucket, seedOfSchemaRow } from "../../backup/saved-buckets.ts";
+import { bucketOfRow, bucketsIn, type SavedBucket, seedOfSchemaRow } from "../../backup/saved-buckets.ts";
 import {
   addSchemas,
   applySettings,
@@ -101,11 +102,11 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
  */
 async function planQuorumBuckets({ link }: Run, { backup }: RestorePoint, saved: readonly SavedBucket[]) {
   const notes: string[] = [];
-  if (!saved.some(isQuorum)) return { buckets: saved, notes };
+  if (!saved.some(({ profile }) => isQuorum(profile))) return { buckets: saved, notes };
   const present = await bucketNames(link);
   const hasQuorumBuckets = await isAccepted(link.command("WRITE", "LEVEL"));
   const buckets = saved.flatMap((bucket) => {
-    if (!isQuorum(bucket)) return [bucket];
+    if (!isQuorum(bucket.profile)) return [bucket];
     const isSaved = backup.buckets.some(({ id }) => id === bucket.id);
     const isLeft = !isSaved && present.has(bucket.name);
     const content = isSaved

@@ -1,10 +1,10 @@
 /** Sets up the buckets of a backup in a restore. */
+import { kindName } from "../../core/bucket-kinds.ts";
 import {
   type BucketSettings,
   infoName,
   isLimit,
   isSet,
-  kindName,
   settingsWhere,
   showSettings,
   UNSET,

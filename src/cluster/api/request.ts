@@ -1,4 +1,5 @@
 /** The types that every request of a client carries: its bucket, its place in the connection's order and its waiter. */
+import { isLedger } from "../../core/bucket-kinds.ts";
 import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import type { Level } from "../../core/levels.ts";
@@ -42,8 +43,8 @@ export interface Waiter {
   resolve(tag: number, result: Result): void;
 }
 
-export function isLedger({ id, settings }: BucketRef): boolean {
-  return id !== 0 && settings.integrity === "ledger";
+export function isLiveLedger({ id, settings }: BucketRef): boolean {
+  return id !== 0 && isLedger(settings);
 }
 
 /** A waiter for a single request, which needs no tag. */

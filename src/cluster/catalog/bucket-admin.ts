@@ -3,6 +3,7 @@
  * then the catalog records that the fence is everywhere, and only then the client gets its answer. If a node crashes in
  * between, the leader of shard 0 completes the work, because fences are idempotent. Main thread only.
  */
+import { isLedger, supports } from "../../core/bucket-kinds.ts";
 import { encode } from "@msgpack/msgpack";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
@@ -80,14 +81,12 @@ export class BucketAdmin {
 
   #create(name: string, settings: Profile, done: Done): void {
     const place =
-      settings.placement === "single" || (settings.integrity ?? "none") !== "none"
-        ? { shard: this.#emptiestShard() }
-        : null;
+      settings.placement === "single" || supports(settings, "proofs") ? { shard: this.#emptiestShard() } : null;
     const profile: Profile = {
       consistency: "raft",
       ...settings,
       ...place,
-      ...(settings.integrity === "ledger" && HIDDEN),
+      ...(isLedger(settings) && HIDDEN),
     };
     if (place !== null) this.#placing.add(place);
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {

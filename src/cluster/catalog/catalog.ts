@@ -6,6 +6,7 @@
  * All users of a name share one ref, which is updated when the bucket changes. Clients can ask for any name, so a ref
  * without a bucket is kept only while it is referenced. Main thread only.
  */
+import { isLedger, isQuorum, isState } from "../../core/bucket-kinds.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { BUCKET_SETTINGS, type BucketSettings, settingsWhere, UNSET } from "../../core/bucket-settings.ts";
 import { SYNC } from "../../core/durability.ts";
@@ -155,7 +156,7 @@ export class Catalog {
   placeOf(name: string, { seed, profile }: BucketEntry): BucketPlace {
     const isPlacedDatabase = this.#databaseShards !== null && NUMBERED_BUCKETS.includes(name);
     // Callers that walk over shards see a quorum bucket as one shard.
-    if (profile.consistency === "quorum") return { seed, shard: 0 };
+    if (isQuorum(profile)) return { seed, shard: 0 };
     return { seed, shard: isPlacedDatabase ? Number(name) % this.#databaseShards : (profile.shard ?? null) };
   }
 
@@ -206,16 +207,16 @@ export class Catalog {
     const isNew = ref.id !== id;
     this.#quotas.delete(ref.id);
     this.states.delete(ref.id);
-    const placement = shard === null || profile.consistency === "quorum" ? "spread" : "single";
+    const placement = shard === null || isQuorum(profile) ? "spread" : "single";
     const settings = { ...this.#defaults, ...settingsWhere(profile, () => true), placement };
     // A node signs the records that it has applied, so it must never lose one.
-    if (settings.integrity === "ledger") settings.durability = SYNC;
+    if (isLedger(settings)) settings.durability = SYNC;
     const hasShardSettings = isCopiedToShards(profile);
     Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects, earlierOrigins, indexes });
     ref.schema = profile.schema ?? null;
     const { quotaBytes: bytes, quotaKeys: keys } = settings;
     if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys, isInOneShard: shard !== null });
-    if (settings.integrity === "state") this.states.add(id);
+    if (isState(settings)) this.states.add(id);
     if (isNew) this.onNewId(ref);
   }
 

@@ -3,6 +3,7 @@
  * first attempt asks for all locks at once and never waits. Later ones wait for their locks in the order of the shards.
  * So there is neither deadlock nor starvation, and a client never sees a conflict of locks. Main thread only.
  */
+import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
 import { awaited, thenCall } from "../../core/waiting.ts";
@@ -18,7 +19,7 @@ import type { BucketRef } from "../api/request.ts";
 import type { WriteOptions } from "../api/write.ts";
 import type { Dispatcher, Origin, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
-import { type Level, needsOneOrder } from "../../core/levels.ts";
+import type { Level } from "../../core/levels.ts";
 import { ABANDONED, ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "../api/operation.ts";
 import { Attempt, type Ending } from "./attempt.ts";
 import { runBucketWork, runJob } from "./job-steps.ts";
@@ -47,8 +48,6 @@ const NOT_AGREED = errorResult(
   "CROSS_SHARD",
   "a transaction over several shards or buckets needs all members to run a build that has them; nothing was done",
 );
-
-const NO_ORDER = errorResult("INVALID_ARGUMENT", needsOneOrder("a transaction, COPY or MOVE"));
 
 export class Commits {
   readonly #node: RoutingParts;
@@ -181,7 +180,10 @@ export class Commits {
       if (error !== undefined) return error;
       const refusal = isUnlogged ? null : yield* this.#confirmUnique(task);
       if (refusal !== null) return refusal;
-      if ([...task.buckets].some((name) => node.catalog.ref(name).settings.consistency === "quorum")) return NO_ORDER;
+      for (const name of task.buckets) {
+        const refusal = kindRefusal(node.catalog.ref(name).settings, "transactions", "a transaction, COPY or MOVE");
+        if (refusal !== null) return errorResult("INVALID_ARGUMENT", refusal);
+      }
       if (!isUnlogged && writeLevel === "all") return ALL_NEEDS_QUORUM_BUCKET;
       const id = this.#nextId();
       const attempt = new Attempt({

@@ -1,6 +1,7 @@
 /**
  * Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only.
  */
+import { isLedger } from "../../core/bucket-kinds.ts";
 import { assert } from "../../core/assert.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
@@ -10,7 +11,7 @@ import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
-import { isLedger } from "../api/request.ts";
+import { isLiveLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
@@ -93,7 +94,7 @@ export function* evaluateJob(
   const workspace = new Workspace(
     nowMs - aheadMs,
     valueBytesMax,
-    (name) => isLedger(node.catalog.ref(name)),
+    (name) => isLiveLedger(node.catalog.ref(name)),
     surroundingsOf(node),
   );
   const nextTurn = (resume: () => void): void => node.later(resume);
@@ -117,7 +118,7 @@ export function* evaluateJob(
     const { ref, part, position } = planned;
     const { found, writes } = plan.parts[part]!;
     const breaksLedger =
-      ref.settings.integrity === "ledger" && !isAddition(found[position]!.kind !== "nil", value === null, expiryMs);
+      isLedger(ref.settings) && !isAddition(found[position]!.kind !== "nil", value === null, expiryMs);
     let refusal: Result | null = breaksLedger ? APPEND_ONLY : null;
     // A new expiry leaves the value as it was stored, perhaps before the schema.
     if (ref.schema && value !== null && valueOrigin(cause) !== "none")

@@ -19,7 +19,7 @@ import {
   type Words,
 } from "../../record/transaction-format.ts";
 import { orderHash } from "../api/key-order.ts";
-import { type BucketRef, isLedger } from "../api/request.ts";
+import { type BucketRef, isLiveLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { type Attempt, done, type Ending } from "./attempt.ts";
 import { type CommitJob, transactionJob } from "./job.ts";
@@ -121,7 +121,7 @@ export class PackedPuts {
 
 /** Whether the bucket is spread, and its puts need no check by their coordinator. */
 export function takesPackedPuts(bucket: BucketRef): boolean {
-  return bucket.id !== 0 && bucket.shard === null && bucket.schema === null && !isLedger(bucket);
+  return bucket.id !== 0 && bucket.shard === null && bucket.schema === null && !isLiveLedger(bucket);
 }
 
 /** Like `runMerged`. The members have one bucket, and no key in common. */

@@ -2,6 +2,7 @@
  * Cuts the keys of a transaction into parts. A part lies in one shard, and is small enough for one command and for any
  * memtable. Most transactions have one part in each of their shards. Main thread only.
  */
+import { isLedger } from "../../core/bucket-kinds.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { isPatch, measurePatch, PATCHED_PAGE_BYTES } from "../../record/collections/patch-format.ts";
@@ -99,7 +100,7 @@ export class Plan {
     }
     planned.isExclusive ||= isExclusive;
     // The coordinator has to know whether a key that it adds to a ledger exists.
-    planned.wanted |= ref.settings.integrity === "ledger" ? wanted | Wanted.metadata : wanted;
+    planned.wanted |= isLedger(ref.settings) ? wanted | Wanted.metadata : wanted;
     planned.addedBytes = Math.min(U32_MAX, planned.addedBytes + addedBytes);
     planned.mark ??= mark;
     return planned;

@@ -8,6 +8,7 @@
  * read at its own moment, so the hash describes one state only if nothing is written or expires meanwhile. Main thread
  * only.
  */
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import {
   blob,
@@ -89,7 +90,7 @@ export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<Ch
     else Object.assign(state, { from: page.next, unknown: [...state.unknown, ...missing] });
   } while (state.shard < shards && node.time.monotonicMs() < untilMs);
   const isDone = state.shard === shards;
-  const skipped = node.catalog.list().flatMap(({ name, settings }) => (settings.consistency === "quorum" ? name : []));
+  const skipped = node.catalog.list().flatMap(({ name, settings }) => (isQuorum(settings) ? name : []));
   return {
     cursor: isDone ? null : Buffer.from(encodeWhole(CURSOR, state)).toString("base64url"),
     hash: isDone && !state.isSplit ? sha256(state.sum).toHex() : null,

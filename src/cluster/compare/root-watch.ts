@@ -10,6 +10,7 @@
  * against its own replica. A follower checks the leader's, and reports its own root at once if it differs. Main thread
  * only.
  */
+import { isState, supports } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import {
   blob,
@@ -145,10 +146,10 @@ export class RootWatch {
     const { catalog, lanes } = this.#parts.node;
     const watched = new Map<number, Watched>();
     for (const { id, name, shard, settings } of catalog.withShardSettings()) {
-      const group = shard === null || settings.integrity === "none" ? undefined : lanes[shard]?.group;
+      const group = shard === null || !supports(settings, "proofs") ? undefined : lanes[shard]?.group;
       if (group?.isMember !== true || group.configuration.voters.length + group.configuration.learners.length < 2)
         continue;
-      watched.set(id, this.#watched.get(id) ?? { id, name, isState: settings.integrity === "state", group });
+      watched.set(id, this.#watched.get(id) ?? { id, name, isState: isState(settings), group });
     }
     this.#watched = watched;
     for (const id of this.#comparedIndexes.keys()) if (!watched.has(id)) this.#comparedIndexes.delete(id);

@@ -1,5 +1,5 @@
 /** Sends reads of hashes to the leader of a shard, or to the replica of this node. Main thread only. */
-import { kindName } from "../../core/bucket-settings.ts";
+import { kindOf, supports, whyRefused } from "../../core/bucket-kinds.ts";
 import { decodeAnswer, type IntegrityAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { errorResult } from "../../record/result.ts";
 import { type BucketRef, waiterOf } from "../api/request.ts";
@@ -9,13 +9,12 @@ import type { Outcome } from "./integrity.ts";
 
 /** Looks the bucket up if this node does not know it, and gives the shard of a bucket with integrity. */
 export function shardWithIntegrity({ buckets }: Dispatcher, bucket: BucketRef, done: Outcome<number>): void {
-  const known = (): number | null => (bucket.id === 0 || bucket.settings.integrity === "none" ? null : bucket.shard);
+  const known = (): number | null => (bucket.id === 0 || !supports(bucket.settings, "proofs") ? null : bucket.shard);
   const shard = known();
   if (shard !== null) return done(shard);
   buckets.lookUp(bucket.name, (found) => {
     if (found.kind === "error") return done(found);
-    const why = `${kindName(bucket.settings)} keeps no hashes for proofs: ${bucket.name} was not created with INTEGRITY ledger or state`;
-    done(known() ?? errorResult("INVALID_ARGUMENT", why));
+    done(known() ?? errorResult("INVALID_ARGUMENT", whyRefused(kindOf(bucket.settings), "proofs")));
   });
 }
 

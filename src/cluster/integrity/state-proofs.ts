@@ -3,6 +3,7 @@
  * while it is under way share the next one. While the leader rebuilds its trie, requests wait until their deadline.
  * Main thread only.
  */
+import { isState } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -95,7 +96,7 @@ export class StateProofs {
     if (waiting.length === 0) return void this.#waiting.delete(bucket);
     shardWithIntegrity(this.#dispatcher, bucket, (shard) => {
       if (typeof shard !== "number") this.#fail(bucket, shard);
-      else if (bucket.settings.integrity === "state") this.#send(bucket, shard, waiting);
+      else if (isState(bucket.settings)) this.#send(bucket, shard, waiting);
       else this.#fail(bucket, errorResult("INVALID_ARGUMENT", `the bucket ${bucket.name} is no state bucket`));
     });
   }

@@ -5,7 +5,7 @@ import { replyBytes } from "../../record/collections/reply-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
-import { isLedger } from "../api/request.ts";
+import { isLiveLedger } from "../api/request.ts";
 import { executeWithPages, surroundingsOf } from "../commit/page-steps.ts";
 import type { Steps } from "../commit/steps.ts";
 import { conflict } from "./read-set.ts";
@@ -30,7 +30,7 @@ export class Draft {
     this.overlay = new Overlay(
       LONG_AGO_MS,
       host.node.commonValueBytesMax,
-      (name) => isLedger(host.coordinator.buckets.ref(name)),
+      (name) => isLiveLedger(host.coordinator.buckets.ref(name)),
       { ...surroundingsOf(host.node), clockMs: () => host.coordinator.wallMs() },
     );
   }

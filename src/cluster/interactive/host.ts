@@ -1,6 +1,6 @@
 /** The node, errors and way of waiting that the parts of an interactive transaction share. Main thread only. */
+import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { needsOneOrder } from "../../core/levels.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../coordinator.ts";
@@ -19,8 +19,8 @@ export const KEY_COST_BYTES = 256;
 /** The ref of a bucket that a transaction may use. Throws INVALID_ARGUMENT for a quorum bucket. */
 export function raftBucket({ coordinator }: Host, name: string): BucketRef {
   const bucket = coordinator.buckets.ref(name);
-  if (bucket.settings.consistency === "quorum")
-    throw new EnvelopeError("INVALID_ARGUMENT", needsOneOrder("a transaction"));
+  const refusal = kindRefusal(bucket.settings, "transactions");
+  if (refusal !== null) throw new EnvelopeError("INVALID_ARGUMENT", refusal);
   return bucket;
 }
 

@@ -3,6 +3,7 @@
  * for a request, and pauses between two estimates to limit their cost. A shard that does not answer counts with its
  * last estimate. Main thread.
  */
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -71,7 +72,7 @@ export class KeyEstimates {
       for (const waiter of waiting.splice(0)) waiter();
     };
     const timer = clock.after(Math.max(...due.map((shard) => this.#waitMs(shard))), end);
-    const buckets = this.#host.buckets().filter(({ settings }) => settings.consistency !== "quorum");
+    const buckets = this.#host.buckets().filter(({ settings }) => !isQuorum(settings));
     const oldest = buckets.sort((a, b) => a.seed - b.seed).slice(0, BUCKETS_MAX);
     let left = due.length;
     for (const shard of due) this.#ask(shard, oldest, () => --left === 0 && end());

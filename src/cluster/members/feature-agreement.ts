@@ -96,11 +96,6 @@ export class FeatureAgreement implements Features {
     }));
   }
 
-  /** The list that release 102c98d showed, and later features only while an upgrade waits for them. */
-  get shortStatus(): readonly FeatureStatus[] {
-    return this.status.filter(({ agreed }, at) => !agreed || OWN_FEATURES[at]! <= FEATURES.backups);
-  }
-
   /** The names of the members whose build may lack the feature. */
   missingOn(feature: Feature): readonly string[] {
     return this.#members.list().flatMap(({ id, name }) => (this.#has(id, feature) ? [] : [name]));

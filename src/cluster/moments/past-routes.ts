@@ -8,12 +8,12 @@
  *
  * Main thread only.
  */
+import { supports, whyRefused } from "../../core/bucket-kinds.ts";
 import { type BucketRef, waiterOf } from "../api/request.ts";
 import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format.ts";
 import type { PastQuery } from "../../bridge/past-read-format.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { needsOneOrder } from "../../core/levels.ts";
 import { isAbove, laterStamp, type Stamp, stampMs, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
@@ -32,10 +32,7 @@ export const NOT_UPGRADED = errorResult(
   "snapshots, history and changes need a newer build on every member",
 );
 const NO_ANSWER = errorResult("UNAVAILABLE", "the leader of the shard did not answer; it is safe to retry");
-const NO_PAST = errorResult(
-  "INVALID_ARGUMENT",
-  needsOneOrder("a snapshot or history", "GET and scans of the present, or a bucket with the consistency raft"),
-);
+const NO_PAST = errorResult("INVALID_ARGUMENT", whyRefused("quorum", "past"));
 const FUTURE = errorResult("INVALID_ARGUMENT", "that moment is in the future");
 
 /** A shard, or the key whose shard it is. */
@@ -110,8 +107,9 @@ export class PastRoutes {
     this.#names.set(label, callers);
     this.catalogEntry(bucketKey(name), stamp, (result) => {
       const entry = decodeBucketEntry(name, result.kind === "stamped" ? result.value : null);
-      const isQuorum = entry?.profile.consistency === "quorum";
-      const found = isQuorum ? NO_PAST : entry && { id: entry.id, ...this.#node.catalog.placeOf(name, entry) };
+      const found =
+        entry &&
+        (supports(entry.profile, "past") ? { id: entry.id, ...this.#node.catalog.placeOf(name, entry) } : NO_PAST);
       const place = result.kind === "error" ? result : (found ?? errorResult("NO_BUCKET", `no such bucket: ${name}`));
       if ("kind" in place) this.#names.delete(label);
       else this.#names.set(label, place);
@@ -129,7 +127,7 @@ export class PastRoutes {
         else this.#readHistory(name, target, query, done);
       });
     if (id === 0) return lookUp(errorResult("NO_BUCKET", `no such bucket: ${name}`));
-    if (bucket.settings.consistency === "quorum") return done(NO_PAST);
+    if (!supports(bucket.settings, "past")) return done(NO_PAST);
     const shard = this.#shardOf(bucket, target);
     const answered: Done = (result) =>
       result.kind === "error" && result.code === "FENCED" ? lookUp(result) : done(result);

@@ -3,6 +3,7 @@
  * bucket is unknown, or the id turns out to be fenced, the name is looked up in shard 0 and the operation is sent
  * again. The node's own operations on system buckets take this path too. Main thread only.
  */
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import type { TokenTable } from "../../core/token-table.ts";
@@ -161,7 +162,7 @@ export class Dispatcher implements SystemAccess {
       this.lookUps.add(operation, bucket, 0);
       return;
     }
-    if (bucket?.settings.consistency === "quorum") return this.onQuorumBucket(operation, bucket);
+    if (bucket !== null && isQuorum(bucket.settings)) return this.onQuorumBucket(operation, bucket);
     if (bucket !== null && isWrite && operation.terms.writeLevel === "all")
       return operation.waiter.resolve(operation.tag, ALL_NEEDS_QUORUM_BUCKET);
     this.lookUps.begun(operation);

@@ -5,6 +5,7 @@
  *
  * A waiter stays at its client's node, and nothing about it is stored. Main thread only.
  */
+import { supports } from "../../core/bucket-kinds.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
@@ -52,8 +53,7 @@ export class NodeWaits implements Waits {
   }
 
   prepare(terms: WaitTerms): BlockedCall | null {
-    const { consistency, integrity } = terms.bucket.settings;
-    if (consistency === "quorum" || integrity !== "none" || !this.#node.features.isAgreed(Feature.collections))
+    if (!supports(terms.bucket.settings, "collections") || !this.#node.features.isAgreed(Feature.collections))
       return null;
     const form = BLOCKING_FORMS.get(terms.args[0]!)?.(terms.args) ?? null;
     return form === null ? null : new BlockedCall(this.#host, terms, form);

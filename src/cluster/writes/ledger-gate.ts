@@ -5,6 +5,7 @@
  * The gate knows every ledger that a write can name: the catalog hides a new ledger until its shard has applied its
  * settings, and a leader accepts writes only after it has applied all earlier entries. Main thread only.
  */
+import { isLedger } from "../../core/bucket-kinds.ts";
 import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -28,7 +29,7 @@ export class LedgerGate {
 
   learn({ key, value }: SystemChange): void {
     const settings = settingsIn(key, value);
-    if (settings?.more.integrity === "ledger") this.#ledgers.add(settings.bucket);
+    if (settings !== null && isLedger(settings.more)) this.#ledgers.add(settings.bucket);
     this.any ||= settings?.more.ledger?.shard === this.#shard;
   }
 

@@ -1,4 +1,5 @@
 /** Buckets and their settings. */
+import { kindOf } from "../../core/bucket-kinds.ts";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import {
@@ -7,7 +8,6 @@ import {
   CHANGEABLE_SETTINGS,
   fitsKind,
   isLimit,
-  kindOf,
 } from "../../core/bucket-settings.ts";
 import { UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";

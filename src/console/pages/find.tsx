@@ -1,4 +1,5 @@
 /** The indexes of a bucket with the progress of their builds, and a box for queries. */
+import { supports } from "../../core/bucket-kinds.ts";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showCount } from "../../core/text/quantities.ts";
@@ -44,7 +45,7 @@ interface Query {
 
 export function FindPage({ query }: PageProps): VNode {
   return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => {
-    const names = buckets.filter(({ consistency }) => consistency !== "quorum").map(({ name }) => name);
+    const names = buckets.filter((bucket) => supports(bucket, "indexes")).map(({ name }) => name);
     const { bucket = names[0] ?? "0" } = query;
     return (
       <>

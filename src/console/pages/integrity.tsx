@@ -1,4 +1,5 @@
 /** A bucket with integrity: the roots of its replicas and, for a ledger, the chain of blocks with their records. */
+import { isLedger, supports } from "../../core/bucket-kinds.ts";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
@@ -43,7 +44,7 @@ interface Subject {
 export function IntegrityPage({ query }: PageProps): VNode {
   const [revision, setRevision] = useState(0);
   return whenLoaded(useLoaded("buckets", listBuckets, { revision }), (all) => {
-    const buckets = all.filter(({ integrity }) => integrity !== "none");
+    const buckets = all.filter((bucket) => supports(bucket, "proofs"));
     const chosen = query.bucket === undefined ? buckets[0] : buckets.find(({ name }) => name === query.bucket);
     if (chosen === undefined) {
       return (
@@ -66,7 +67,7 @@ export function IntegrityPage({ query }: PageProps): VNode {
           <Button onClick={() => setRevision(revision + 1)}>Reload</Button>
         </div>
         <Replicas {...subject} />
-        {chosen.integrity === "ledger" && <LedgerView key={chosen.name} {...subject} />}
+        {isLedger(chosen) && <LedgerView key={chosen.name} {...subject} />}
       </>
     );
   });

@@ -1,4 +1,5 @@
 /** One key in the browser: value, expiry and history. An edit or deletion applies only to the version that is shown. */
+import { supports } from "../../core/bucket-kinds.ts";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { CollectionType } from "../../core/key-types.ts";
@@ -64,7 +65,7 @@ export function KeyDetails(props: DetailsProps): VNode {
           </>
         ))}
       </Card>
-      {integrity !== "none" && (shown || isAbsent) && (
+      {supports({ integrity }, "proofs") && (shown || isAbsent) && (
         <KeyProof key={shown?.etag} bucket={props.bucket} name={name} shown={shown?.bytes ?? null} />
       )}
       {integrity !== "ledger" && !props.isQuorum && (
@@ -86,7 +87,7 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
   const setTtl = (ttlMs: number): Promise<unknown> =>
     ttlMs === 0 ? send("DELETE", keyPath(place, "/ttl")) : send("PUT", keyPath(place, "/ttl"), { ttlMs });
   const save = <Button onClick={() => download("value.bin", seen.bytes)}>Download</Button>;
-  if (place.integrity === "ledger") return save;
+  if (!supports(place, "removals")) return save;
   return (
     <>
       {seen.collection === null && seen.bytes.length <= EDITED_BYTES_MAX && (

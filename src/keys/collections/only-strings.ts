@@ -1,12 +1,14 @@
 /** The buckets that refuse collections: their proofs and rules are about the value of a string. Any thread. */
+import { kindName, supports } from "../../core/bucket-kinds.ts";
 import { type ErrorResult, errorResult } from "../../record/result.ts";
 
-export type OnlyStrings = "a ledger" | "a state bucket" | "a bucket with a schema";
+/** Such a bucket as messages name it, for example "a ledger". */
+export type OnlyStrings = string;
 
 /** Null if the bucket takes collections. */
 export function onlyStringsIn(integrity: unknown, hasSchema: boolean): OnlyStrings | null {
-  if (integrity === "ledger") return "a ledger";
-  return integrity === "state" ? "a state bucket" : hasSchema ? "a bucket with a schema" : null;
+  if (integrity !== undefined && !supports({ integrity }, "collections")) return kindName({ integrity });
+  return hasSchema ? "a bucket with a schema" : null;
 }
 
 /** `what` is the name of a command, or the type of a collection. */

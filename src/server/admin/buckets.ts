@@ -1,6 +1,7 @@
 /**
  * The administration of buckets. RESP, the binary protocol, REST and gRPC all call these functions. Main thread only.
  */
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import {
@@ -143,7 +144,7 @@ export function noSuchBucket(name: string): EnvelopeError {
 
 /** The shard of a bucket that lies in a single one. A quorum bucket lies in none. */
 export function shownShard({ shard, settings }: BucketRef): { readonly shard?: number } {
-  return shard === null || settings.consistency === "quorum" ? {} : { shard };
+  return shard === null || isQuorum(settings) ? {} : { shard };
 }
 
 function lookUp({ coordinator: { buckets } }: Actor, name: string, done: Done<BucketRef>): void {

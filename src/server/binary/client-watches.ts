@@ -3,8 +3,8 @@
  * does not count as an operation under way, because it must not keep the connection's other requests waiting. Main
  * thread only.
  */
+import { kindRefusal } from "../../core/bucket-kinds.ts";
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
-import { needsOneOrder } from "../../core/levels.ts";
 import type { ErrorReply } from "../../wire/binary-messages.ts";
 import type { WatchRequest } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
@@ -26,11 +26,6 @@ interface OpenWatch {
   credits: number;
 }
 
-const NO_FEED = failure(
-  "INVALID_ARGUMENT",
-  needsOneOrder("a watch of changes", "scans, or a bucket with the consistency raft"),
-);
-
 export class ClientWatches {
   readonly #session: SessionParts;
   readonly #watches = new Map<number, OpenWatch>();
@@ -47,7 +42,8 @@ export class ClientWatches {
     const problem = bucketNameProblem(asked.bucket) ?? (isFull ? TOO_MANY : null);
     if (problem !== null) return this.#session.sink.reply(id, problem);
     const bucket = this.#session.coordinator.buckets.ref(asked.bucket);
-    if (bucket.settings.consistency === "quorum") return this.#session.sink.reply(id, NO_FEED);
+    const unfit = kindRefusal(bucket.settings, "watches");
+    if (unfit !== null) return this.#session.sink.reply(id, failure("INVALID_ARGUMENT", unfit));
     const request = { ...asked, key: asked.key.slice() };
     const running = this.#session.coordinator.changes.watch(bucket, request, {
       mayLeave: () => this.#mayLeave(watch),

@@ -2,9 +2,9 @@
  * Refuses by name the RESP commands that a quorum bucket cannot execute. The coordinator refuses their operations too,
  * but it does not know the command from which they came.
  */
+import { kindRefusal, type Capability } from "../../core/bucket-kinds.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import { text } from "../../core/bytes/bytes.ts";
-import { needsOneOrder } from "../../core/levels.ts";
 import { COLLECTION_ROWS } from "../../keys/collections/commands.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { selectedName } from "../access/bucket-name.ts";
@@ -18,28 +18,33 @@ const PLAIN_WRITES: ReadonlySet<string> = new Set([
 ]);
 const NOTIFICATION_CHANNEL = /^__key(?:space|event)@(.*?)__:/s;
 
-/** `instead` is what a program can do in the same bucket. */
-export function notInQuorumBucket(what: string, instead?: string): string {
-  return `ERR ${needsOneOrder(what, instead && `${instead}, or a bucket with the consistency raft`)}`;
+/** The error with which the bucket refuses a capability, or null. */
+export function refusalIn(
+  { settings }: Pick<BucketRef, "settings">,
+  capability: Capability,
+  what?: string,
+): string | null {
+  const refusal = kindRefusal(settings, capability, what);
+  return refusal === null ? null : `ERR ${refusal}`;
 }
-
-export const NO_TRACKING = notInQuorumBucket("CLIENT TRACKING", "a connection without a cache");
 
 /**
  * The error for a command in a quorum bucket, or null. MULTI itself is accepted, because a client may have sent the
  * commands behind it already. They would otherwise run one by one.
  */
-export function quorumRefusal({ transactions, tracker }: ConnectedClient, entry: CommandInfo): string | null {
+export function quorumRefusal(
+  { transactions, tracker }: ConnectedClient,
+  bucket: BucketRef,
+  entry: CommandInfo,
+): string | null {
   const { name } = entry;
-  if (entry.isScript === true) return notInQuorumBucket(`a script (${name.toUpperCase()})`, "single commands");
+  if (entry.isScript === true) return refusalIn(bucket, "scripts", `a script (${name.toUpperCase()})`);
   if (entry.keys[0] === 0) return null;
-  if (transactions.isQueueing) return notInQuorumBucket("MULTI", "a pipeline without MULTI");
-  if (transactions.open !== null) return notInQuorumBucket("BEGIN", "single commands");
-  if (entry.isOnKeys && entry.isWrite && !PLAIN_WRITES.has(name)) {
-    const instead = COLLECTION_ROWS.has(name) ? "strings only" : "GET, SET and DEL if a concurrent write may be lost";
-    return notInQuorumBucket(name.toUpperCase(), instead);
-  }
-  return tracker !== null && entry.isRead ? NO_TRACKING : null;
+  if (transactions.isQueueing) return refusalIn(bucket, "transactions", "MULTI");
+  if (transactions.open !== null) return refusalIn(bucket, "transactions", "BEGIN");
+  if (entry.isOnKeys && entry.isWrite && !PLAIN_WRITES.has(name))
+    return refusalIn(bucket, COLLECTION_ROWS.has(name) ? "collections" : "computedWrites", name.toUpperCase());
+  return tracker !== null && entry.isRead ? refusalIn(bucket, "tracking") : null;
 }
 
 /** The error for a channel or pattern of the keyspace notifications of a quorum bucket, or null. */
@@ -49,6 +54,5 @@ export function notificationRefusal(client: ConnectedClient, channel: Uint8Array
   const { coordinator, login, session } = client;
   const name = NUMBERED_BUCKETS.includes(label) ? selectedName(coordinator, label) : label;
   const bucket: BucketRef = label === "*" ? session.bucket : coordinator.buckets.ref(name);
-  const isQuorum = bucket.settings.consistency === "quorum" && login.principal.sees(bucket.name);
-  return isQuorum ? notInQuorumBucket("a keyspace notification", "PUBLISH after each write") : null;
+  return login.principal.sees(bucket.name) ? refusalIn(bucket, "notifications") : null;
 }

@@ -1,8 +1,8 @@
 /** The administration of indexes, for all ports. Main thread only. */
+import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { IndexChange } from "../../cluster/indexes/node-indexes.ts";
-import { kindName } from "../../core/bucket-settings.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
@@ -63,10 +63,8 @@ export function createIndex(
       (one) => one.status.name === name && one.status.state === "failed",
     );
     yield* change(asker, bucket, ({ indexes, shard, settings }, number) => {
-      if (definition.on === "hash" && settings.integrity !== "none")
-        throw invalidArgument(
-          `an index on hashes is refused, because ${kindName(settings)} holds only strings; index JSON (ON JSON)`,
-        );
+      const refusal = definition.on === "hash" ? kindRefusal(settings, "collections", "an index on hashes") : null;
+      if (refusal !== null) throw invalidArgument(`${refusal}; index JSON (ON JSON)`);
       if (definition.isUnique && shard === null)
         throw invalidArgument(
           'a unique index needs a bucket in one shard, and a plain bucket is spread over all; create the bucket with the placement "single"',

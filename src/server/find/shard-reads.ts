@@ -1,8 +1,8 @@
 /** What queries and the administration of indexes share: finding the bucket, and paced reads. Main thread only. */
+import { kindRefusal, supports } from "../../core/bucket-kinds.ts";
 import type { IndexAnswer, IndexQuery, Unready } from "../../indexing/index-reads.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
-import { needsOneOrder } from "../../core/levels.ts";
 import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
 import type { HitFields } from "../../indexing/hash-document.ts";
@@ -60,8 +60,8 @@ export function* outcomeOf<Value>(start: (done: Done<Value>) => void): Waiting<V
 /** Brings the bucket's definitions up to date. Throws NO_BUCKET, and refuses a quorum bucket. */
 export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
   yield* outcomeOf<null>((done) => actor.coordinator.buckets.lookUp(bucket.name, waiterFor(done), 0));
-  if (bucket.settings.consistency === "quorum")
-    throw invalidArgument(needsOneOrder("an index, a query or a vector search"));
+  const refusal = kindRefusal(bucket.settings, "indexes");
+  if (refusal !== null) throw invalidArgument(refusal);
 }
 
 /**
@@ -74,7 +74,7 @@ export function* withDefinitions<Planned, Value>(
   plan: () => Planned,
   runPlan: (planned: Planned) => Waiting<Value | EnvelopeError>,
 ): Waiting<Value> {
-  const planned = bucket.id === 0 || bucket.settings.consistency === "quorum" ? null : caught(plan);
+  const planned = bucket.id === 0 || !supports(bucket.settings, "indexes") ? null : caught(plan);
   const first = planned === null || planned instanceof EnvelopeError ? null : yield* runPlan(planned);
   if (first !== null && !(first instanceof EnvelopeError)) return first;
   yield* lookUp(asker, bucket);

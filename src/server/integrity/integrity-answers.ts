@@ -2,13 +2,13 @@
  * Answers the requests for the trust file, heads, proofs and the contents of ledgers, for every port. A port checks
  * `INTEGRITY_RIGHTS` first, and gives the reply its own shape. Main thread only.
  */
-import { type BucketRef, isLedger, waiterOf } from "../../cluster/api/request.ts";
+import { isQuorum, whyRefused } from "../../core/bucket-kinds.ts";
+import { type BucketRef, isLiveLedger, waiterOf } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Outcome } from "../../cluster/integrity/integrity.ts";
 import { unreachable } from "../../core/assert.ts";
 import { DEFAULT_BATCH } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
-import { needsOneOrder } from "../../core/levels.ts";
 import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { errorResult, isError } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -27,10 +27,7 @@ const INVALID_NONCE = errorResult("INVALID_ARGUMENT", `a nonce has ${NONCE_BYTES
 export type IntegrityQuestion = Exclude<IntegrityRequest, { readonly type: "ledgerWait" }>;
 type LedgerRequest = RequestOf<"ledgerInfo" | "ledgerRecords" | "ledgerBlocks">;
 
-const NO_INTEGRITY = errorResult(
-  "INVALID_ARGUMENT",
-  needsOneOrder("a root, a proof or a ledger (ROOT, PROVE, LEDGER)", "a bucket with the setting integrity"),
-);
+const NO_INTEGRITY = errorResult("INVALID_ARGUMENT", whyRefused("quorum", "proofs"));
 
 /** Reads either alphabet of base64. Any other text gives a nonce that `answerIntegrity` refuses. */
 export function nonceFrom(text: string): Uint8Array {
@@ -43,16 +40,16 @@ export function answerIntegrity(coordinator: Coordinator, request: IntegrityQues
   const asDocument = then<object>(done, (value) => done({ type: "document", json: utf8(JSON.stringify(value)) }));
   if (request.type === "trust") return integrity.trust(asDocument);
   const bucket = buckets.ref(request.bucket);
-  if (bucket.settings.consistency === "quorum") return done(NO_INTEGRITY);
+  if (isQuorum(bucket.settings)) return done(NO_INTEGRITY);
   if (request.type === "root" || request.type === "prove") {
     if (request.nonce !== null && request.nonce.length !== NONCE_BYTES) return done(INVALID_NONCE);
     const challenge = { nonce: request.nonce, since: request.since };
     if (request.type === "root") return integrity.head(bucket, challenge, asDocument);
     return integrity.prove(bucket, request.key, challenge, asDocument);
   }
-  if (isLedger(bucket)) return readLedger(coordinator, bucket, request, done);
+  if (isLiveLedger(bucket)) return readLedger(coordinator, bucket, request, done);
   const lookedUp = then(done, () => {
-    if (isLedger(bucket)) readLedger(coordinator, bucket, request, done);
+    if (isLiveLedger(bucket)) readLedger(coordinator, bucket, request, done);
     else done(errorResult("INVALID_ARGUMENT", `the bucket ${bucket.name} was not created with INTEGRITY ledger`));
   });
   buckets.lookUp(bucket.name, waiterOf(lookedUp), 0);

@@ -8,6 +8,7 @@
  * A command waits while an act is recorded, and before and after an exclusive command. port-connection.ts lists the
  * other reasons for a stall. Received bytes stay in the parser meanwhile. Main thread only.
  */
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import { LONG_VALUE_BYTES_MIN } from "../../core/young-garbage.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -243,8 +244,8 @@ export class CommandIntake {
       (request.count > ARGUMENTS_AT_ONCE ? countProblem(entry, request) : null) ?? subcommandProblem(entry, request);
     if (problem !== null) return this.#reject(problem);
     if (!this.#isPermitted(entry, request)) return false;
-    const refusal =
-      this.#client.transactions.bucket.settings.consistency === "quorum" ? quorumRefusal(this.#client, entry) : null;
+    const { bucket } = this.#client.transactions;
+    const refusal = isQuorum(bucket.settings) ? quorumRefusal(this.#client, bucket, entry) : null;
     if (refusal !== null) return this.#reject(refusal);
     if (entry.keys[0] === 0) return true;
     if (this.#client.port.maxMemoryBytes !== 0 && addsData(entry)) return this.#reject(OUT_OF_MEMORY);

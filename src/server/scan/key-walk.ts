@@ -2,6 +2,7 @@
  * Iterates over the keys of a bucket in some or all shards: one shard after another, one page at a time. Each page is a
  * bounded step of the shard, so a long iteration does not delay others.
  */
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef, ShardPage, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
@@ -97,7 +98,7 @@ export function countBucket(
 /** Refuses a page of a partition of a Raft bucket. The node may learn the kind of the bucket only with the page. */
 export function onlyInRing(bucket: BucketRef, waiter: Waiter): Waiter {
   const refusal = errorResult("INVALID_ARGUMENT", NO_PARTITIONS);
-  const isValid = (result: Result): boolean => result.kind === "error" || bucket.settings.consistency === "quorum";
+  const isValid = (result: Result): boolean => result.kind === "error" || isQuorum(bucket.settings);
   return { resolve: (tag, result) => waiter.resolve(tag, isValid(result) ? result : refusal) };
 }
 

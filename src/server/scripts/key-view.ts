@@ -7,7 +7,7 @@
  * memtable is *guessed* to be absent. One read checks all guesses after the run. Main thread only.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
-import { isLedger, type Ordering } from "../../cluster/api/request.ts";
+import { isLiveLedger, type Ordering } from "../../cluster/api/request.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { Peeks } from "../../cluster/script-routes.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
@@ -108,7 +108,7 @@ export class KeyView {
     return new Overlay(
       Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs, this.#peeks?.timeMs ?? 0), this.#firstExpiryMs - 1),
       settings.valueBytesMax,
-      (name) => isLedger(coordinator.buckets.ref(name)),
+      (name) => isLiveLedger(coordinator.buckets.ref(name)),
       {
         ...coordinator.scripts.surroundings,
         peekPage: (bucket, key, id, number) =>

@@ -20,7 +20,7 @@ import { NOT_AN_INTEGER, noPermission, wrongArity, NO_SUCH_DATABASE } from "../c
 import { bytesOf, errorTable, luaString, statusTable } from "./conversions.ts";
 import { completed } from "./pattern-sort.ts";
 import type { ScriptProgram } from "./script-client.ts";
-import { notInQuorumBucket } from "../command/quorum-refusals.ts";
+import { refusalIn } from "../command/quorum-refusals.ts";
 import { numberedBucket } from "../access/bucket-name.ts";
 
 /** The request is valid until the first yield. */
@@ -62,7 +62,8 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
   if (!NUMBERED_BUCKETS.includes(request.text(1))) return errorTable(NO_SUCH_DATABASE);
   const { name, settings } = numberedBucket(client.host.coordinator, request.text(1));
   if (!caller.login.principal.sees(name)) return errorTable(noPermission("command", "select"));
-  if (settings.consistency === "quorum") return errorTable(notInQuorumBucket("a script", "single commands"));
+  const refusal = refusalIn({ settings }, "scripts");
+  if (refusal !== null) return errorTable(refusal);
   client.bucketName = name;
   return statusTable("OK");
 }

@@ -4,6 +4,7 @@
  *
  * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
+import { isLedger, isQuorum, type KindSettings } from "../../core/bucket-kinds.ts";
 import { decode, encode } from "@msgpack/msgpack";
 import { BUCKET_SETTINGS, isLimit, quorumConflictIn, settingsWhere } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, readU32, text, utf8 } from "../../core/bytes/bytes.ts";
@@ -115,8 +116,11 @@ function replaceBucket(context: CommandContext, name: string, given: Readonly<Re
   const byteCount = FIXED_BYTES + 6 * name.length + entry.length + versions.length * SCHEMA_KEY_BYTES;
   const versionCount = WRITES_MAX + versions.length;
   if (!context.hasRoom(byteCount, versionCount)) return null;
-  if (isQuorum(profile) || isQuorum(known.profile)) {
-    const outcome = putIntoRing(context, name, isQuorum(profile) ? entry : null, { byteCount, versionCount });
+  if (isQuorum(profile as KindSettings) || isQuorum(known.profile)) {
+    const outcome = putIntoRing(context, name, isQuorum(profile as KindSettings) ? entry : null, {
+      byteCount,
+      versionCount,
+    });
     if (outcome !== OK) return outcome;
   }
   context.setSystem(bucketKey(name), entry);
@@ -134,7 +138,7 @@ export function applyDropBucket(context: CommandContext): Result | null {
   if (known === null) return noBucket(name);
   const { keepsQuota, isForced, ifId = known.id } = decodeRetirement(context.command.value());
   if (ifId !== known.id) return OTHER_ID;
-  if (isLedger(known) && !isForced) return NEEDS_FORCE;
+  if (isLedger(known.profile) && !isForced) return NEEDS_FORCE;
   const versions = keptVersions(known.profile?.schema);
   if (!hasRoomFor(context, versions.length)) return null;
   const removed = setBucket(context, name, known.profile, null);
@@ -155,7 +159,7 @@ export function applyRenewBucket(context: CommandContext): Result | null {
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
   if ((decodeRetirement(context.command.value()).ifId ?? known.id) !== known.id) return OTHER_ID;
-  if (isLedger(known)) return APPEND_ONLY;
+  if (isLedger(known.profile)) return APPEND_ONLY;
   if (!context.hasRoom(FIXED_BYTES + known.entryBytes + 2 * name.length * 3, WRITES_MAX)) return null;
   const id = nextId(context);
   const stored = setBucket(context, name, known.profile, bucketEntry(id, known.seed, known.profile, known.revision));
@@ -194,14 +198,6 @@ function notDroppable(name: string): Result {
   return errorResult("INVALID_ARGUMENT", `the numbered bucket ${name} cannot be dropped`);
 }
 
-function isQuorum(profile: unknown): boolean {
-  return isRecord(profile) && profile["consistency"] === "quorum";
-}
-
-function isLedger({ profile }: BucketEntry): boolean {
-  return isRecord(profile) && profile["integrity"] === "ledger";
-}
-
 function knownBucket(context: CommandContext, name: string): (BucketEntry & { readonly entryBytes: number }) | null {
   const value = context.systemValue(bucketKey(name));
   const entry = decodeBucketEntry(name, value);
@@ -216,7 +212,7 @@ function setBucket(context: CommandContext, name: string, profile: unknown, entr
   const conflict = entry !== null && isRecord(profile) ? quorumConflictIn(profile) : null;
   if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
   const own = { byteCount: FIXED_BYTES + 6 * name.length + (entry?.length ?? 0), versionCount: WRITES_MAX };
-  const outcome = isQuorum(profile) ? putIntoRing(context, name, entry, own) : OK;
+  const outcome = isQuorum(profile as KindSettings) ? putIntoRing(context, name, entry, own) : OK;
   if (outcome === OK) context.setSystem(bucketKey(name), entry);
   return outcome;
 }

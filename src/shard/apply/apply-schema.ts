@@ -1,8 +1,8 @@
 /** Applies the changes of a bucket's schema to the catalog (record/system/schema-format.ts). Shard thread. */
+import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { encode } from "@msgpack/msgpack";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
-import { needsOneOrder } from "../../core/levels.ts";
 import { errorResult, integerResult, type Result } from "../../record/result.ts";
 import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format.ts";
 import { CHANGE_SCHEMA, keptVersions, SchemaChange, schemaKey } from "../../record/system/schema-format.ts";
@@ -21,7 +21,8 @@ export function applyChangeSchema(context: CommandContext): Result | null {
   if (change === null) return errorResult("INVALID_ARGUMENT", "this is no change of a schema");
   if (known === null || known.profile.isHidden === true) return noBucket(name);
   const { id, seed, profile } = known;
-  if (profile.consistency === "quorum") return errorResult("INVALID_ARGUMENT", needsOneOrder("a schema"));
+  const refusal = kindRefusal(profile, "schemas");
+  if (refusal !== null) return errorResult("INVALID_ARGUMENT", refusal);
   const { version: newest = 0, text: enforced = null } = profile.schema ?? {};
   const added = change.kind === SchemaChange.add ? change.text : null;
   const asked = change.kind === SchemaChange.purge ? 0 : change.version || newest;

@@ -7,6 +7,7 @@
  * They have that command's stamp. So a ledger's size counts only the records of commands that are completely applied,
  * and the command writes the same records again. Shard thread.
  */
+import { isLedger } from "../../core/bucket-kinds.ts";
 import { encodeAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { HASH_BYTES, sha256 } from "../../core/bytes/sha256.ts";
 import { COMPANIONS } from "../../core/companions.ts";
@@ -62,7 +63,7 @@ export class Ledgers implements Companion {
     this.#applied = applied;
     writes.add(this);
     context.store.settings.onChange((bucket, { more }) => {
-      if (more.integrity === "ledger" && !context.fences.has(bucket)) this.buckets.add(bucket);
+      if (isLedger(more) && !context.fences.has(bucket)) this.buckets.add(bucket);
     });
     context.fences.onAdded((bucket) => {
       this.buckets.delete(bucket);

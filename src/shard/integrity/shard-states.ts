@@ -9,6 +9,7 @@
  * on a member with a lower setting. At a quarter more, the trie that grows is dropped and tried again later. Shard
  * thread.
  */
+import { isState } from "../../core/bucket-kinds.ts";
 import type { IntegrityAnswers, StateStatus } from "../../bridge/integrity-read-format.ts";
 import type { SharedState } from "../../bridge/shared-state.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -71,7 +72,7 @@ export class ShardStates {
     this.#context = context;
     this.#applied = applied;
     context.store.settings.onChange((id, { more }) => {
-      if (more.integrity === "state" && !this.#buckets.has(id) && !context.fences.has(id)) this.#add(id);
+      if (isState(more) && !this.#buckets.has(id) && !context.fences.has(id)) this.#add(id);
     });
   }
 

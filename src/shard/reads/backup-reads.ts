@@ -3,6 +3,7 @@
  * each millisecond, which is all that a point in time can select. Of the system bucket only buckets, schemas, users and
  * roles are read: the keys that sign tokens never leave the cluster. Shard thread.
  */
+import { isLedger } from "../../core/bucket-kinds.ts";
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { companionKindOf, pageSpaceOf } from "../../core/companions.ts";
 import {
@@ -54,7 +55,7 @@ export function answerBackupRead(store: VersionStore, read: BackupRead, nowMs: n
     return mayHaveRows(store, bucket, since) ? OK : NIL;
   }
   using cursor = store.cursor({ bucket, prefix: EMPTY_BYTES, newerThan: since ?? ZERO_STAMP });
-  if (store.settings.of(bucket)?.more.integrity === "ledger")
+  if (isLedger(store.settings.of(bucket)?.more))
     return { kind: "bytes", bytes: ledgerPage(new LedgerReader(store, bucket), read) };
   const page = beginPage();
   const next = new PageWalk(cursor, read, page).run();

@@ -151,11 +151,3 @@ test("a defect while saving is not taken for a disk error", () => {
   };
   expect(() => hears(2, OWN_FEATURES)).toThrow("a defect");
 });
-
-test("the short status lists a later feature only until it is agreed", () => {
-  const isListed = (list) => list.some(({ name }) => name === "commitAtLocks");
-  const { features, hears } = start(["n1", "n2"]);
-  expect(isListed(features.shortStatus)).toBe(true);
-  hears(2, OWN_FEATURES);
-  expect([isListed(features.shortStatus), isListed(features.status)]).toEqual([false, true]);
-});

@@ -1,4 +1,5 @@
 /** Commands on buckets: choose, list, create, drop, empty; and maintenance of the node. */
+import { isQuorum, supports } from "../../../core/bucket-kinds.ts";
 import {
   BUCKET_SETTINGS,
   type BucketSetting,
@@ -274,7 +275,7 @@ function flushall(client: ConnectedClient, request: RequestArguments): void {
   const { coordinator } = client;
   const done = replyOutcome(client);
   const empty: Done = (error) => {
-    const emptied = coordinator.buckets.list().filter(({ settings }) => settings.integrity !== "ledger");
+    const emptied = coordinator.buckets.list().filter(({ settings }) => supports(settings, "removals"));
     const names = new Set([...emptied.map(({ name }) => name), ...NUMBERED_BUCKETS]);
     if (error === null) run(emptyEach(coordinator, [...names]), done);
     else done(error);
@@ -313,7 +314,7 @@ function emptyIfFilled(coordinator: Coordinator, name: string, done: Done): void
   };
   const bucket = coordinator.buckets.ref(name);
   // Replicas that a scan does not ask may have keys.
-  if (bucket.settings.consistency === "quorum") return coordinator.buckets.renew(name, waiterFor(done), 0);
+  if (isQuorum(bucket.settings)) return coordinator.buckets.renew(name, waiterFor(done), 0);
   walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace: null }, isStillEmpty, (error) => {
     if (error !== null || isEmpty) done(failureOf(error));
     else coordinator.buckets.renew(name, waiterFor(done), 0);

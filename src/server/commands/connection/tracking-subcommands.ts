@@ -7,7 +7,7 @@ import type { ConnectedClient } from "../../command/command-client.ts";
 import { subcommand, type Subcommand } from "../../command/command-table.ts";
 import type { Receiver } from "../../messages/push.ts";
 import { Tracker, type TrackingOptions } from "../../messages/tracker.ts";
-import { NO_TRACKING } from "../../command/quorum-refusals.ts";
+import { refusalIn } from "../../command/quorum-refusals.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { redirectOf } from "./client-list.ts";
 import { reply, replyWhenDone, setOf } from "../../command/replies.ts";
@@ -54,7 +54,8 @@ function switchOn(self: ConnectedClient, choices: Choices): void {
   const known = self.tracker?.prefixes.map(({ prefix }) => prefix) ?? [];
   const problem = modeProblem(choices, self.tracker?.options.mode ?? mode) ?? prefixProblem(choices.prefixes, known);
   if (problem !== null) return self.replyError(problem);
-  if (self.session.bucket.settings.consistency === "quorum") return self.replyError(NO_TRACKING);
+  const unfit = refusalIn(self.session.bucket, "tracking");
+  if (unfit !== null) return self.replyError(unfit);
   if (!self.isAgreed(Feature.changes)) return self.replyError("ERR tracking needs a newer build on every node");
   const options: TrackingOptions = { mode, noLoop: switches.has("noloop"), redirect };
   const tracker = self.tracker ?? new Tracker(self, options);

@@ -2,11 +2,11 @@
  * SWAPDB: one transaction reads all keys of two buckets and writes each to the other. Watches, histories and rights
  * stay with the buckets, and the limits of a transaction apply. Main thread only.
  */
+import { kindRefusal } from "../../../core/bucket-kinds.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { InteractiveTransaction, PageQuery } from "../../../cluster/interactive/interactive.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../../core/errors.ts";
-import { needsOneOrder } from "../../../core/levels.ts";
 import { CommandType } from "../../../record/command-format.ts";
 import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
@@ -45,9 +45,11 @@ function swapdb(client: ConnectedClient, request: RequestArguments): void {
   const done = replyOutcome(client);
   const refreshed: Done = (error) => {
     const buckets = numbers.map((number) => selectedName(coordinator, String(number)));
+    const [refusal] = buckets.flatMap(
+      (name) => kindRefusal(coordinator.buckets.ref(name).settings, "transactions", "SWAPDB") ?? [],
+    );
     if (error !== null || buckets[0] === buckets[1]) done(error);
-    else if (buckets.some((name) => coordinator.buckets.ref(name).settings.consistency === "quorum"))
-      done(invalidArgument(needsOneOrder("SWAPDB")));
+    else if (refusal !== undefined) done(invalidArgument(refusal));
     else run(swap(client, buckets, done));
   };
   coordinator.buckets.refresh(waiterFor(refreshed), 0);
