@@ -3,7 +3,7 @@
  *
  *   offset  bytes
  *        0      8  the stamp of the write (core/stamp.ts)
- *        8      2  the node that stamped it; 0 if the client did
+ *        8      2  the node that stamped it; 0 if the stamp is a client's, or was derived from one
  *       10      1  kind: 1 value, 2 value with times, 3 tombstone, 4 tombstone with a purge time
  *   kind 2     8  the stamp of the last change of the expiry; 0 if there was none
  *              8  the expiry, in milliseconds since 1970; 0 means none
@@ -73,6 +73,10 @@ export function valueIn(version: Uint8Array): Uint8Array {
 
 export function stampIn(version: Uint8Array): Stamp {
   return { high: readWord(version, 0), low: readWord(version, 4) };
+}
+
+export function hasClientStamp(version: Uint8Array): boolean {
+  return version[ORIGIN_OFFSET] === 0 && version[ORIGIN_OFFSET + 1] === 0;
 }
 
 export function changeStampIn(version: Uint8Array): Stamp {

@@ -32,6 +32,8 @@ export interface ErrorResult {
   readonly kind: "error";
   readonly code: ErrorCode;
   readonly message: string;
+  /** The stamp that has won over a client's own in a quorum bucket. It is not encoded for other nodes. */
+  readonly winningStamp?: Stamp;
 }
 
 /** The write is done, and as durable as its bucket promises. */
@@ -43,6 +45,8 @@ export interface OkResult {
 /** An existing key. `value` is empty if only the metadata was requested. */
 export interface VersionResult {
   readonly kind: "version";
+  /** In metadata from a quorum bucket, the time from which the remaining life counts. Default: the node's wall clock. */
+  readonly nowMs?: number;
   /** Only for a collection. `valueBytes` is then the size of the whole, and `value` at most its head. */
   readonly type?: CollectionKind | undefined;
   readonly valueBytes: number;

@@ -173,6 +173,8 @@ export interface ErrorReply {
   readonly message: string;
   /** Whether the client may retry. This may be more precise than the code. */
   readonly retry: Retry;
+  /** The stored version to which a write with a `stamp` has lost. */
+  readonly version?: bigint;
 }
 
 /**

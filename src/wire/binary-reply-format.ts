@@ -107,19 +107,26 @@ const VALUE: PackedReply<"value"> = {
   },
 };
 
-const errorFields = struct({ code: words, message: words, retry: retries });
+const errorFields = struct({ code: words, message: words, retry: retries, version: optional(unsigned64) });
 const ERROR: Packed<ErrorReply> = {
-  write: (into, { code, message, retry }) =>
+  write: (into, { code, message, retry, version }) =>
     errorFields.write(into, {
       code,
       message,
       retry: retry !== "decide" ? retry : code === "DUPLICATE" ? "never" : "safe",
+      version,
     }),
   read(from) {
-    const { code, message, retry } = errorFields.read(from);
+    const { code, message, retry, version } = errorFields.read(from);
     if (!isErrorCode(code)) return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
     const isDecide = retryOf(code) === "decide" && retry === (code === "DUPLICATE" ? "never" : "safe");
-    return { type: "error", code, message, retry: isDecide ? "decide" : retry };
+    return {
+      type: "error",
+      code,
+      message,
+      retry: isDecide ? "decide" : retry,
+      ...(version !== undefined && { version }),
+    };
   },
 };
 

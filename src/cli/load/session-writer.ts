@@ -4,8 +4,9 @@
  *
  * The keys of each shard go in atomic batches, one after the other, so the later of two writes to a key wins.
  *
- * A quorum bucket has neither sessions nor atomic batches. There each write gets its stamp here, once, and every copy
- * carries the same stamp. So a late copy loses to every later write.
+ * A quorum bucket has neither sessions nor atomic batches. There each write gets its stamp here, and every copy of its
+ * request carries the same stamp. So a late copy loses to every later write. A write that loses to an earlier one, whose
+ * clock was ahead, is sent in a new request with a higher stamp.
  *
  * A collection arrives by RESTORE. If it has several pieces, each is a write of its own, because the repetition of a
  * refused batch would append a piece twice.
@@ -17,9 +18,10 @@ import { openSocketChannel } from "../../client/transport/open-socket.ts";
 import { errorFrom } from "../../client/transport/retry-policy.ts";
 import { type Settings, settingsOf } from "../../client/settings.ts";
 import type { Target } from "../../client/target.ts";
-import { byteString, utf8 } from "../../core/bytes/bytes.ts";
+import { byteString, equalBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { REPLICAS_MAX } from "../../core/levels.ts";
 import { outcomeOf, type RetryOptions, withRetries } from "../../env/retries.ts";
 import { entryOfPiece, halvesOf } from "../export/collection-parts.ts";
 import type { KeyWrite, Piece } from "../export/key-entry.ts";
@@ -33,6 +35,8 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 const QUOTA_WAIT_MS = 10_000;
 /** The batches that are under way at once in a quorum bucket; a power of two. */
 const QUORUM_GROUPS = 4;
+/** A node refuses stamps that are an hour ahead of its clock. This is a second less, in the units of stamps. */
+const STAMP_LEAD_MAX = 3_599_000n << 16n;
 const SESSION_TTL_MS_MIN = 120_000;
 /** These refusals may concern only some keys of a batch. Every other error ends the tool's work. */
 const OF_KEYS: ReadonlySet<ErrorCode> = new Set([
@@ -55,6 +59,16 @@ export interface LinkOptions extends RetryOptions {
 }
 
 type Operation = Parameters<KeyCalls["send"]>[0];
+
+interface StampedOutcome {
+  /** For each write, null if it was stored. `version` is that of the stored write to which it has lost. */
+  readonly refusals: readonly ({
+    readonly code: ErrorCode;
+    readonly message: string;
+    readonly version?: bigint;
+  } | null)[];
+  readonly wasRepeated: boolean;
+}
 
 export class SessionWriter {
   readonly #options: LinkOptions;
@@ -157,29 +171,58 @@ export class SessionWriter {
     if (piece.isLast) this.#refused.delete(name);
   }
 
-  /** The batch may be repeated like a read, so the caller also waits for missing replicas. */
   async #writeStamped(writes: readonly KeyWrite[], problems: Map<KeyWrite, string>): Promise<void> {
     for (const write of writes)
       if (write.piece !== undefined) problems.set(write, "a quorum bucket holds only strings");
-    const batch = writes.filter(({ piece }) => piece === undefined);
+    let batch = writes.filter(({ piece }) => piece === undefined);
+    let floor = 0n;
+    // Each owner has at most one earlier version, so a write that loses more often has lost to a concurrent one.
+    for (let round = 0; batch.length > 0 && round <= REPLICAS_MAX; round++) {
+      const now = await this.#takeStamps(batch.length);
+      const { refusals, wasRepeated } = await this.#sendStamped(batch, now > floor ? now : floor + 1n);
+      const losers: KeyWrite[] = [];
+      for (const [i, write] of batch.entries()) {
+        const refusal = refusals[i]!;
+        if (refusal === null) continue;
+        const { code, message, version } = refusal;
+        const replacesIt = (other: KeyWrite, j: number): boolean =>
+          j > i && refusals[j] === null && equalBytes(other.key, write.key);
+        if (version !== undefined && batch.some(replacesIt)) continue;
+        // After a repetition, the winner may be a write that followed the first copy, and that must not be undone.
+        if (version === undefined || wasRepeated || version > now + STAMP_LEAD_MAX)
+          problems.set(write, `${code} ${message}`);
+        else {
+          losers.push(write);
+          if (version > floor) floor = version;
+        }
+      }
+      batch = losers;
+    }
+  }
+
+  /** The batch may be repeated like a read, so the caller also waits for missing replicas. */
+  async #sendStamped(batch: readonly KeyWrite[], stamp: bigint): Promise<StampedOutcome> {
     const { caller, bucket } = this.#calls;
-    const stamp = await this.#takeStamps(batch.length);
     const head = { type: "batch", bucket, mode: "linearizable", staleMs: 0, once: null, isAtomic: false } as const;
-    const call: Call = {
-      ...plainCall("read", { ...head, operations: batch.map(operationOf), stamp }),
-      failsAsWhole: true,
+    const plain = plainCall("read", { ...head, operations: batch.map(operationOf), tellsVersion: true, stamp });
+    let copyCount = 0;
+    const request: Call["request"] = (deadlineMs, once) => {
+      copyCount += 1;
+      return plain.request(deadlineMs, once);
     };
+    const call: Call = { ...plain, request, failsAsWhole: true };
     const send = () => caller.perform(call, this.#call, ["results"]).catch(throwForRetries);
     const reply = await outcomeOf(withRetries(this.#options, send));
     // Only a single write can be too large for a request.
     if (reply instanceof EnvelopeError && reply.code !== "TOO_LARGE") throw reply;
-    for (const [i, write] of batch.entries()) {
+    const refusals = batch.map((_, i) => {
       const result = reply instanceof EnvelopeError ? reply : reply.results[i]!;
-      if ("code" in result) problems.set(write, `${result.code} ${result.message}`);
-    }
+      return "code" in result ? result : null;
+    });
+    return { refusals, wasRepeated: copyCount > 1 };
   }
 
-  /** The first of `count` consecutive stamps, which are above those of all writes that the server has made so far. */
+  /** The first of `count` consecutive stamps, which lie just ahead of the server's clock. */
   async #takeStamps(count: number): Promise<bigint> {
     this.#clockOffset ??= this.#serverMs().then((ms) => ms + 1 - performance.now());
     const offsetMs = await this.#clockOffset;

@@ -44,8 +44,8 @@ export interface Call {
   leader(): string | null;
   request(deadlineMs: number, once: Once | null): BinaryRequest;
   /**
-   * The first error among the results of the batch, other than TOO_LARGE and WRONGTYPE, counts as the reply, so the
-   * call may be repeated.
+   * The first error among the results of the batch, other than TOO_LARGE, WRONGTYPE and the loss of a stamped write,
+   * counts as the reply, so the call may be repeated.
    */
   readonly failsAsWhole?: true;
 }
@@ -262,7 +262,7 @@ export class RetryingCaller {
 function asWhole(outcome: Outcome): Outcome {
   if (outcome.kind !== "reply" || outcome.reply.type !== "results") return outcome;
   const reply = outcome.reply.results.find(
-    (one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE",
+    (one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE" && one.version === undefined,
   );
   return reply === undefined ? outcome : { kind: "reply", reply };
 }

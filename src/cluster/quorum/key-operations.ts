@@ -2,18 +2,20 @@
  * Reads, writes and changes of the expiry of one key in a quorum bucket.
  *
  * A read whose owners disagree stores the winner at its own level before it answers. So no later read at that level
- * returns an older version. A write that loses to a stored version is stamped above that version and sent once more. So
- * a later write wins wherever the two levels overlap, whatever the clocks say. Main thread only.
+ * returns an older version. A write that loses to a stored version is stamped above that version and sent again. So a
+ * later write wins wherever the two levels overlap, whatever the clocks say. A change of the expiry that loses is applied
+ * to the winner instead. Main thread only.
  */
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
-import { HybridClock, laterStamp, type Stamp, stampMs, ZERO_STAMP } from "../../core/stamp.ts";
+import { isAbove, type Stamp, stampMs, stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import { type ByteRange, rangeOf } from "../../record/command-format.ts";
 import {
   changeStampIn,
   expiryIn,
+  hasClientStamp,
   headerBytesOf,
   isLiveAt,
   purgeTimeIn,
@@ -40,6 +42,11 @@ import { SKEW_MS_MAX } from "./quorum-host.ts";
 import { type Ask, AskKind } from "./replica-frame-format.ts";
 import type { Quorum, RingBucket } from "./ring.ts";
 import { CROWDED, LARGE_VERSION_BYTES, type ValueWindow } from "./value-window.ts";
+
+const STRENGTHS: Readonly<Record<Level, number>> = { one: 0, local_quorum: 1, quorum: 2, all: 3 };
+/** A stamp that no clock has made lies a random step above its floor, so that concurrent writes rarely get the same. */
+const STAMP_STEP_MAX = 0x1_0000;
+const LOST = errorResult("CONFLICT", "the key has a version with a later stamp, which stays");
 
 /** The client's side of an operation. The operation keeps `key`. */
 interface KeyRequest {
@@ -90,9 +97,15 @@ class GetPoll extends Poll {
   }
 }
 
+/** A stored version that has won over a write. */
+interface Rival {
+  readonly header: Uint8Array;
+  readonly owner: NodeId;
+}
+
 class MergePoll extends Poll {
-  /** The highest stamp of the versions that have won over this one; null if none has. */
-  winningStamp: Stamp | null = null;
+  /** The highest of the versions that have won over this one; null if none has. */
+  rival: Rival | null = null;
   /** Whether an owner had a value. */
   wasPresent = false;
   #afterOwnAnswer: (() => void) | null = null;
@@ -117,9 +130,12 @@ class MergePoll extends Poll {
     if (place === 0) this.#afterOwnAnswer?.();
   }
 
-  protected answered(result: Result): void {
-    if (result.kind === "bytes") this.winningStamp = laterStamp(stampIn(result.bytes), this.winningStamp ?? ZERO_STAMP);
-    this.wasPresent ||= result.kind === "ok" || (result.kind === "bytes" && isLiveAt(this.ask.madeMs, result.bytes));
+  protected answered(result: Result, _isLast: boolean, place: number): void {
+    this.wasPresent ||= result.kind === "ok";
+    if (result.kind !== "bytes") return;
+    this.wasPresent ||= isLiveAt(this.#operations.expiryTimeMs(), result.bytes);
+    if (this.rival === null || compareBytes(result.bytes, this.rival.header) > 0)
+      this.rival = { header: slabCopy(result.bytes), owner: this.quorum.nodes[place]! };
   }
 
   protected ended(failure: ErrorResult | null): void {
@@ -133,8 +149,8 @@ class MergePoll extends Poll {
 
 abstract class KeyOperation extends Operation {
   protected readonly key: Uint8Array;
-  readonly #readLevel: Level;
-  readonly #writeLevel: Level;
+  protected readonly readLevel: Level;
+  protected readonly writeLevel: Level;
   /**
    * When a read began its present attempt, or a write its first one. Replicas must see the true age of a write, because
    * a coordinator that was suspended for a day could otherwise send it again after the purge of a later tombstone.
@@ -142,6 +158,8 @@ abstract class KeyOperation extends Operation {
   protected madeMs = 0;
   #lastMerge: MergePoll | null = null;
   #mayBeStored = false;
+  /** The owners that have reported a rival. */
+  #rivalOwners: Set<NodeId> | null = null;
   #window: ValueWindow | null = null;
   readonly #ordering: ConnectionOrdering;
 
@@ -149,8 +167,8 @@ abstract class KeyOperation extends Operation {
     super(context, ref, waiter, tag);
     this.key = key;
     this.#ordering = ordering;
-    this.#readLevel = ordering.readLevel ?? ref.settings.readLevel;
-    this.#writeLevel = ordering.writeLevel ?? ref.settings.writeLevel;
+    this.readLevel = ordering.readLevel ?? ref.settings.readLevel;
+    this.writeLevel = ordering.writeLevel ?? ref.settings.writeLevel;
   }
 
   /** Whether the operation may have a version of this length under way. */
@@ -161,19 +179,18 @@ abstract class KeyOperation extends Operation {
   }
 
   /** `done` gets the winner, which is valid during the call, or null if the key has no value. */
-  protected read(bucket: RingBucket, done: (version: Uint8Array | null) => void): void {
+  protected read(bucket: RingBucket, quorum: Quorum, done: (version: Uint8Array | null) => void): void {
     const { context } = this;
     // Only the answer tells the length, and by then the replicas have done the work. So a read begins with a guess.
-    if (this.#window === null && !this.hasRoom(this.#readLevel, bucket.meanReadBytes))
+    if (this.#window === null && !this.hasRoom(quorum.level, bucket.meanReadBytes))
       return this.#window!.wait(this, bucket.meanReadBytes);
-    const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), this.#readLevel);
     const ask = this.#ask(AskKind.get, bucket, EMPTY_BYTES);
     new GetPoll(context, quorum, ask, this, ({ winner, ownersDiffer, putOffBytes }, failure) => {
       if (failure !== null) return this.fail(failure);
       bucket.meanReadBytes += ((putOffBytes || winner.length) - bucket.meanReadBytes) >> 3;
       if (putOffBytes > 0 && !this.hasRoom(quorum.level, putOffBytes)) return this.#window!.wait(this, putOffBytes);
       if (putOffBytes > 0) return this.isLate ? this.fail(CROWDED) : this.start();
-      const live = winner.length > 0 && isLiveAt(this.madeMs, winner) ? winner : null;
+      const live = winner.length > 0 && isLiveAt(this.timeFor(winner), winner) ? winner : null;
       // Every owner had a tombstone with a purge time, and some may have forgotten it by now.
       if (!ownersDiffer || purgeTimeIn(winner) !== 0) return done(live);
       context.parts.counts.readRepairs += 1;
@@ -184,14 +201,30 @@ abstract class KeyOperation extends Operation {
     }).begin();
   }
 
+  /** The time by which the version's expiry is judged. Most versions have none, and need no clock. */
+  protected timeFor(version: Uint8Array): number {
+    return expiryIn(version) === 0 ? 0 : this.context.expiryTimeMs(this.madeMs);
+  }
+
+  /**
+   * Notes a loss, and returns whether its owner has reported one before. That owner then got this rival during the
+   * operation, so the rival is concurrent, and may count as the later write. This also limits the number of attempts.
+   */
+  protected noteLoss({ owner }: Rival): boolean {
+    this.#rivalOwners ??= new Set();
+    const isConcurrent = this.#rivalOwners.has(owner);
+    this.#rivalOwners.add(owner);
+    return isConcurrent;
+  }
+
   /** The version must not change afterwards. */
   protected merge(bucket: RingBucket, version: Uint8Array, done: (poll: MergePoll) => void): void {
     if (this.#ordering.ownReadCount > 0) {
       this.#ordering.heldWrites ??= [];
       return void this.#ordering.heldWrites.push(() => this.start());
     }
-    if (!this.hasRoom(this.#writeLevel, version.length)) return this.#window!.wait(this, version.length);
-    const quorum = bucket.commonQuorum(this.key, this.#writeLevel);
+    if (!this.hasRoom(this.writeLevel, version.length)) return this.#window!.wait(this, version.length);
+    const quorum = bucket.commonQuorum(this.key, this.writeLevel);
     this.#lastMerge = new MergePoll(
       this.context,
       quorum,
@@ -205,19 +238,13 @@ abstract class KeyOperation extends Operation {
     this.#lastMerge.begin();
   }
 
-  /** A stamp above all that this node has seen lately, and above `floor`, which may come from a wrong clock. */
-  protected nextStamp(floor: Stamp | null): Stamp {
-    const { replica } = this.context.parts;
-    const { clock } = replica;
+  /** A stamp above those of other nodes that this node has seen lately in the bucket, and above `floor`. */
+  protected nextStamp({ clock }: RingBucket, floor: Stamp | null): Stamp {
     // The wall clock has been set back by more than the clocks of two nodes may differ.
     if (stampMs(clock) > this.madeMs + 2 * SKEW_MS_MAX) clock.high = 0;
-    if (floor !== null) replica.observe(floor, this.madeMs);
     clock.next(this.madeMs);
-    if (floor === null) return clock;
-    const above = new HybridClock();
-    above.observe(floor.high, floor.low);
-    above.next(0);
-    return laterStamp(above, clock);
+    if (floor === null || isAbove(clock, floor)) return clock;
+    return stampOfNumber(stampNumber(floor) + BigInt(this.context.parts.node.random.between(1, STAMP_STEP_MAX)));
   }
 
   protected writeRefusal({ code, message }: ErrorResult): ErrorResult {
@@ -248,11 +275,18 @@ export class KeyRead extends KeyOperation {
 
   protected attempt(bucket: RingBucket): void {
     this.madeMs = this.context.wallMs();
-    this.read(bucket, (version) => this.finish(version === null ? NIL : readResult(rangeOf(version), this.#request)));
+    const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), this.readLevel);
+    this.read(bucket, quorum, (version) =>
+      this.finish(version === null ? NIL : readResult(rangeOf(version), this.#request, this.timeFor(version))),
+    );
   }
 }
 
-export function readResult({ bytes, start, end }: ByteRange, { metadataOnly, isStamped }: KeyReadRequest): Result {
+export function readResult(
+  { bytes, start, end }: ByteRange,
+  { metadataOnly, isStamped }: KeyReadRequest,
+  nowMs: number,
+): Result {
   const whole = new ValueInPlace(bytes, start + headerBytesOf(bytes, start), end, expiryIn(bytes, start));
   if (!metadataOnly && !isStamped) return whole;
   const found = {
@@ -261,7 +295,9 @@ export function readResult({ bytes, start, end }: ByteRange, { metadataOnly, isS
     value: metadataOnly ? EMPTY_BYTES : whole.value,
   };
   const { high, low } = stampIn(bytes.subarray(start));
-  return isStamped ? { kind: "stamped", stampHigh: high, stampLow: low, ...found } : { kind: "version", ...found };
+  return isStamped
+    ? { kind: "stamped", stampHigh: high, stampLow: low, ...found }
+    : { kind: "version", nowMs, ...found };
 }
 
 /** A put, with the result ok; or a delete, with the result 1 if an owner that answered had a value, and else 0. */
@@ -270,7 +306,8 @@ export class KeyWrite extends KeyOperation {
   isVersioned = false;
   #version: Uint8Array;
   #isStamped = false;
-  #mayStampAgain = true;
+  #isStampFixed = false;
+  #hasLost = false;
   #wasPresent = false;
 
   /** It keeps the version, and stamps it. */
@@ -281,24 +318,37 @@ export class KeyWrite extends KeyOperation {
     if (fixedStamp === null) return;
     setStamp(version, fixedStamp, 0);
     this.#isStamped = true;
-    this.#mayStampAgain = false;
+    this.#isStampFixed = true;
   }
 
   protected attempt(bucket: RingBucket): void {
-    const { node, counts } = this.context.parts;
+    const { node } = this.context.parts;
     this.madeMs ||= this.context.wallMs();
-    if (!this.#isStamped) setStamp(this.#version, this.nextStamp(null), node.identity.nodeId);
+    if (!this.#isStamped) setStamp(this.#version, this.nextStamp(bucket, null), node.identity.nodeId);
     this.#isStamped = true;
-    this.merge(bucket, this.#version, ({ winningStamp, wasPresent }) => {
+    this.merge(bucket, this.#version, ({ rival, wasPresent }) => {
       this.#wasPresent ||= wasPresent;
-      // A version that wins a second time belongs to a concurrent write.
-      if (winningStamp === null || !this.#mayStampAgain) return this.finish(this.#result());
-      counts.restamps += 1;
-      this.#mayStampAgain = false;
-      this.#version = slabCopy(this.#version);
-      setStamp(this.#version, this.nextStamp(winningStamp), node.identity.nodeId);
-      this.start();
+      if (rival === null) this.finish(this.#result());
+      else this.#lostTo(bucket, rival);
     });
+  }
+
+  #lostTo(bucket: RingBucket, rival: Rival): void {
+    const { node, counts, replica } = this.context.parts;
+    const winningStamp = stampIn(rival.header);
+    // Unless its stamp lies in the future, the rival was by all appearances written after this write was stamped.
+    const seemsLater = stampMs(winningStamp) <= this.context.wallMs();
+    if (this.#isStampFixed)
+      return this.finish(seemsLater && !this.isVersioned ? this.#result() : { ...LOST, winningStamp });
+    if (this.noteLoss(rival) || (this.#hasLost && seemsLater)) return this.finish(this.#result());
+    counts.restamps += 1;
+    this.#hasLost = true;
+    // A client's stamp must not reach any clock, not even through the writes that overtake it.
+    const isOfClient = hasClientStamp(rival.header);
+    if (!isOfClient) replica.observe(bucket, winningStamp, this.madeMs);
+    this.#version = slabCopy(this.#version);
+    setStamp(this.#version, this.nextStamp(bucket, winningStamp), isOfClient ? 0 : node.identity.nodeId);
+    this.start();
   }
 
   protected override refusal(failure: ErrorResult): ErrorResult {
@@ -319,15 +369,17 @@ export class ExpiryChange extends KeyOperation {
   expiryMs = 0;
   isVersioned = false;
   #version: Uint8Array | null = null;
+  /** The owner whose version has won over the last attempt. */
+  #source: NodeId | null = null;
 
   protected attempt(bucket: RingBucket): void {
     const version = this.#version;
     // The version keeps the time of its read, because its value may have been deleted since.
-    if (version !== null) return this.merge(bucket, version, () => this.#answer(version));
+    if (version !== null) return this.merge(bucket, version, ({ rival }) => this.#merged(version, rival));
     this.madeMs ||= this.context.wallMs();
-    this.read(bucket, (found) => {
+    this.read(bucket, this.#readQuorum(bucket), (found) => {
       if (found === null || (this.expiryMs === 0 && expiryIn(found) === 0)) return this.finish(integerResult(0));
-      this.#version = withExpiry(found, this.nextStamp(changeStampIn(found)), this.expiryMs);
+      this.#version = withExpiry(found, this.nextStamp(bucket, changeStampIn(found)), this.expiryMs);
       this.start();
     });
   }
@@ -336,7 +388,20 @@ export class ExpiryChange extends KeyOperation {
     return this.writeRefusal(failure);
   }
 
-  #answer(version: Uint8Array): void {
+  /** The read decides the write's result, so it has at least the write's level. It must also include the source. */
+  #readQuorum(bucket: RingBucket): Quorum {
+    const level = STRENGTHS[this.readLevel] > STRENGTHS[this.writeLevel] ? this.readLevel : this.writeLevel;
+    const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), level);
+    const place = this.#source === null ? -1 : quorum.nodes.indexOf(this.#source);
+    return place < 0 ? quorum : { ...quorum, sets: [{ places: [place], neededCount: 1 }, ...quorum.sets] };
+  }
+
+  #merged(version: Uint8Array, rival: Rival | null): void {
+    if (rival !== null && !this.noteLoss(rival)) {
+      this.#source = rival.owner;
+      this.#version = null;
+      return this.start();
+    }
     this.finish(this.isVersioned ? writtenResult(stampIn(version), integerResult(1)) : integerResult(1));
   }
 }

@@ -18,7 +18,7 @@ import type { ShardGroup } from "../group/shard-group.ts";
 import type { ReadTerms } from "../reads/read-batch.ts";
 
 /** Buckets of the local shard that only this node uses. The catalog gives out no id from 17 to 63. */
-export const LocalBucket = { hints: 17 } as const;
+export const LocalBucket = { hints: 17, purgeMarks: 18 } as const;
 
 /** Omitted fields mean all keys with their values, in ascending order. */
 export type LocalScan = Partial<Omit<ScanRequest, "type" | "asOf">> &

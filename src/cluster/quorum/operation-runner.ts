@@ -132,6 +132,11 @@ export class OperationRunner implements PollContext {
     return this.parts.node.environment.clock.wallMs();
   }
 
+  /** The time by which keys expire, at this time of the node's wall clock. */
+  expiryTimeMs(wallMs: number = this.wallMs()): number {
+    return this.parts.replica.time.at(wallMs);
+  }
+
   nameOf(node: NodeId): string {
     return this.parts.node.members.nameOf(node) ?? `node ${node}`;
   }

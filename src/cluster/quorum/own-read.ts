@@ -44,8 +44,8 @@ export class OwnRead implements Waiter {
       result instanceof ValueInPlace
         ? { bytes: result.source, start: result.start, end: result.end }
         : rangeOf(result.value);
-    const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.wallMs();
-    this.#finish(isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, this.#request) : NIL);
+    const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.expiryTimeMs();
+    this.#finish(isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, this.#request, nowMs) : NIL);
   }
 
   #finish(result: Result): void {

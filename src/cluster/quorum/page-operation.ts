@@ -82,7 +82,7 @@ export class PageOperation extends Operation {
     };
     new ScanPoll(context, owners.quorum(scan.partition, this.#query.level), ask, (pages, failure) => {
       if (failure !== null) return this.fail(failure);
-      const { entries, lastKey } = merged(pages, this.#query.scan, madeMs);
+      const { entries, lastKey } = merged(pages, this.#query.scan, context.expiryTimeMs());
       const result = this.#query.resultOf(entries, lastKey);
       if (result !== null) return this.finish(result);
       const behind: KeyBound = { key: lastKey!, isInclusive: false };

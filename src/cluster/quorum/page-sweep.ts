@@ -18,10 +18,11 @@ import { ownedResult } from "../commit/read-results.ts";
 import type { HintParts } from "./hints.ts";
 import { digestOf, versionHash } from "./page-digest.ts";
 import { PURGE_DELAY_MS, SKEW_MS_MAX } from "./quorum-host.ts";
+import type { Replica } from "./replica.ts";
 import { type Ask, AskKind, COMPARISON, HASHES } from "./replica-frame-format.ts";
 import type { Ring, RingBucket } from "./ring.ts";
 
-export type SweepParts = Omit<HintParts, "needsSweep">;
+export type SweepParts = Omit<HintParts, "needsSweep"> & { readonly replica: Replica };
 
 interface SweptKey extends ScanEntry {
   readonly hash: number;
@@ -91,6 +92,7 @@ export class PageSweep {
       keys.map(({ key }) => ({ type: CommandType.delete, bucket: this.#bucket.id, key })),
     );
     if (results.some(isError)) this.missed.add(node.identity.nodeId);
+    if (keys.length > 0) this.#parts.replica.marks.raise();
     counts.cleanedKeys += keys.length;
   }
 

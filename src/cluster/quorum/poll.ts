@@ -53,7 +53,7 @@ export abstract class Poll implements Waiter {
   }
 
   /** An owner has answered. The result is valid during the call. `isLast`: the poll ends with this answer. */
-  protected abstract answered(result: Result, isLast: boolean): void;
+  protected abstract answered(result: Result, isLast: boolean, place: number): void;
   /** Called once, with null if the level was reached. */
   protected abstract ended(failure: ErrorResult | null): void;
   /** Called once after `ended`, when no owner is awaited any more. */
@@ -87,7 +87,7 @@ export abstract class Poll implements Waiter {
       this.#states[place] = State.answered;
       this.mayBeStored = true;
       const isLast = !this.isOver && this.#shortSet(State.answered) === null;
-      if (!this.isOver) this.answered(result, isLast);
+      if (!this.isOver) this.answered(result, isLast, place);
       if (isLast) this.#end(null);
     }
     this.#settle();

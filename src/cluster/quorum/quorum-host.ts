@@ -30,7 +30,7 @@ export const MESSAGE_AGE_MS_MAX = 3 * HOUR_MS;
 export const PURGE_DELAY_MS = 24 * HOUR_MS;
 
 export interface QuorumHost {
-  /** Quorum buckets use this node's own clock, because the cluster's time needs a leader. */
+  /** Stamps and purges use this node's own clock, because the cluster's time needs a leader. */
   readonly environment: Environment;
   readonly identity: Identity;
   readonly settings: ClusterSettings;

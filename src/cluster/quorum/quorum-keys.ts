@@ -173,7 +173,7 @@ export class QuorumKeys {
   }
 
   timeOf(): number {
-    return this.#operations.wallMs();
+    return this.#operations.expiryTimeMs();
   }
 
   /** Executes an operation that was routed before this node knew that its bucket is a quorum bucket. */

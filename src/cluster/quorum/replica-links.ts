@@ -31,6 +31,8 @@ class Link {
   readonly open = new OpenAsks();
   /** The epoch of the last ring that the peer has got over this connection. */
   toldEpoch = 0;
+  /** Since when its frames have been waiting for the comparison of purge marks; null if they are not waiting. */
+  heldSinceMs: number | null = null;
   /** The peer's process that `answers` are for, and the waiter that collects them. */
   asker: (Waiter & { readonly session: number }) | null = null;
 }
@@ -116,6 +118,7 @@ export class ReplicaLinks {
 
   tick(tickMs: number): void {
     this.#nowMs += tickMs;
+    this.#replica.tick();
     for (const node of this.#links.keys()) {
       if (this.#node.members.get(node) !== null) continue;
       this.lost(node);
@@ -142,8 +145,19 @@ export class ReplicaLinks {
   /** A frame that the transport refuses is lost, and its requests time out. */
   #flush(node: NodeId, link: Link): void {
     this.#tellRing(node, link);
+    if (!this.#replica.marks.maySendTo(node)) return this.#hold(link);
+    link.heldSinceMs = null;
     this.#send(node, FrameType.replicaAsks, link.asks);
     this.#send(node, FrameType.replicaAnswers, link.answers);
+  }
+
+  /** Frames are kept only as long as their requests wait. */
+  #hold(link: Link): void {
+    link.heldSinceMs ??= this.#nowMs;
+    if (this.#nowMs - link.heldSinceMs < this.#node.settings.requestTimeoutMs) return;
+    link.heldSinceMs = null;
+    link.asks.reset(FRAME_BYTES);
+    link.answers.reset(FRAME_BYTES);
   }
 
   #send(node: NodeId, type: FrameType, body: ByteWriter): void {

@@ -7,13 +7,22 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { SYNC } from "../../core/durability.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { HybridClock, type Stamp, stampMs } from "../../core/stamp.ts";
+import { type Stamp, stampMs } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { headerOf, isVersion, purgeTimeIn, stampIn, valueIn } from "../../record/quorum-version-format.ts";
+import {
+  hasClientStamp,
+  headerOf,
+  isVersion,
+  purgeTimeIn,
+  stampIn,
+  valueIn,
+} from "../../record/quorum-version-format.ts";
 import { type Done, errorResult, OK, type ScanEntry } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
+import { MedianTime } from "../peers/median-time.ts";
 import type { LocalShard } from "./local-shard.ts";
 import { digestOf, SWEEP_PAGE, versionHash } from "./page-digest.ts";
+import { PurgeMarks } from "./purge-marks.ts";
 import { isTimely, type QuorumHost, SKEW_MS_MAX } from "./quorum-host.ts";
 import { type Ask, AskKind, COMPARISON, HASHES, SCAN } from "./replica-frame-format.ts";
 import { ALL_PARTITIONS, type Ring, type RingBucket } from "./ring.ts";
@@ -31,19 +40,28 @@ const MALFORMED = errorResult("PROTOCOL", "the request is malformed");
 const COMPARED_PAGES_MAX = 4;
 
 export class Replica {
-  /** Stamps this node's writes. It stays above the stamps that the node has stored or read. */
-  readonly clock = new HybridClock();
+  readonly time: MedianTime;
+  readonly marks: PurgeMarks;
   readonly #node: QuorumHost;
   readonly #local: LocalShard;
 
   constructor(node: QuorumHost, local: LocalShard) {
     this.#node = node;
     this.#local = local;
+    this.time = new MedianTime(node, SKEW_MS_MAX);
+    this.marks = new PurgeMarks(node, local);
+  }
+
+  /** Keeps this node's view of its peers' clocks and marks up to date. */
+  tick(): void {
+    if (this.#node.ring.current === null) return;
+    this.time.tick();
+    this.marks.tick();
   }
 
   /** A stamp far ahead comes from a wrong clock, and must not spread to other keys. */
-  observe(stamp: Stamp, nowMs: number): void {
-    if (stampMs(stamp) <= nowMs + SKEW_MS_MAX) this.clock.observe(stamp.high, stamp.low);
+  observe({ clock }: RingBucket, stamp: Stamp, nowMs: number): void {
+    if (stampMs(stamp) <= nowMs + SKEW_MS_MAX) clock.observe(stamp.high, stamp.low);
   }
 
   /** The bytes of the request may change after the call. */
@@ -71,14 +89,16 @@ export class Replica {
     }
   }
 
-  #merge({ layout }: Ring, { id, name }: RingBucket, { key, body, madeMs }: Ask, waiter: Waiter, tag: number): void {
+  #merge({ layout }: Ring, bucket: RingBucket, { key, body, madeMs }: Ask, waiter: Waiter, tag: number): void {
+    const { id, name } = bucket;
     const nowMs = this.#node.environment.clock.wallMs();
     if (!isVersion(body)) return waiter.resolve(tag, MALFORMED);
     if (!isTimely(madeMs, nowMs)) return waiter.resolve(tag, OTHER_TIME);
-    this.observe(stampIn(body), nowMs);
+    if (!hasClientStamp(body)) this.observe(bucket, stampIn(body), nowMs);
     // Moves and purges rely on what other replicas have confirmed, so only a single node may answer before its sync.
     const durability = layout.holders.length === 1 ? this.#node.catalog.ref(name).settings.durability : SYNC;
     const expiryMs = purgeTimeIn(body);
+    if (expiryMs !== 0) this.marks.raise();
     this.#local.write({ type: CommandType.merge, bucket: id, key, value: body, expiryMs, durability }, waiter, tag);
   }
 

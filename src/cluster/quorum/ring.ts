@@ -5,6 +5,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import { DEFAULT_REPLICAS, type Level, PARTITION_COUNT } from "../../core/levels.ts";
+import { HybridClock } from "../../core/stamp.ts";
 import { TokenTable } from "../../core/token-table.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import { decodeBucketEntry } from "../../record/system/catalog-format.ts";
@@ -40,9 +41,12 @@ export class RingBucket {
   readonly name: string;
   readonly id: number;
   readonly owners: Owners;
+  /** Stamps this node's writes. Each bucket has its own, so that a stamp that is ahead affects no other bucket. */
+  readonly clock: HybridClock;
   readonly #place: { readonly seed: number; readonly shard: null };
 
-  constructor(name: string, id: number, seed: number, owners: Owners) {
+  constructor(name: string, id: number, seed: number, owners: Owners, clock: HybridClock) {
+    this.clock = clock;
     this.name = name;
     this.id = id;
     this.owners = owners;
@@ -152,7 +156,8 @@ export class Ring {
       const { id, seed, profile } = decodeBucketEntry(name, entry)!;
       const replicas = profile.replicas ?? DEFAULT_REPLICAS;
       const owners = this.#owners.getOrInsertComputed(replicas, () => new Owners(layout, replicas, self));
-      this.buckets.set(id, new RingBucket(name, id, seed, owners));
+      const clock = previous?.buckets.get(id)?.clock ?? new HybridClock();
+      this.buckets.set(id, new RingBucket(name, id, seed, owners, clock));
     }
   }
 }

@@ -5,6 +5,7 @@
 import { unreachable } from "../../core/assert.ts";
 import { bytesOfString, utf8 } from "../../core/bytes/bytes.ts";
 import { type ErrorCode, type Retry, retryOf } from "../../core/errors.ts";
+import { stampNumber } from "../../core/stamp.ts";
 import { isReadRow } from "../../keys/command-table.ts";
 import { WRONG_TYPE } from "../../keys/key-context.ts";
 import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
@@ -116,6 +117,8 @@ export function operationReply(form: ReplyForm, result: Result): OperationReply 
   if (form.shape === "check" && result.kind !== "error") return DONE.sync;
   switch (result.kind) {
     case "error":
+      if (result.winningStamp !== undefined)
+        return { ...failure(result.code, result.message), version: stampNumber(result.winningStamp) };
       return failure(result.code, result.message, form.isWrite ? retryOf(result.code) : readRetry(result.code));
     case "ok":
       return DONE[result.durability];

@@ -252,7 +252,11 @@ export class ReplyStream {
   #word(writer: RespWriter, shape: number, result: Result): void {
     const form = shape & SHAPE_MASK;
     writer.version = (shape & SHAPE_RESP3) === 0 ? 2 : 3;
-    writeResult(writer, form, result, form >= ReplyShape.ttlSeconds ? this.#coordinator.wallMs() : 0);
+    writeResult(writer, form, result, form >= ReplyShape.ttlSeconds ? this.#timeOf(result) : 0);
+  }
+
+  #timeOf(result: Result): number {
+    return (result.kind === "version" && result.nowMs) || this.#coordinator.wallMs();
   }
 
   #keep(tag: number, shape: number, result: Result): void {

@@ -1,5 +1,5 @@
 /** Import, export, backup, restore and bench with quorum buckets. */
-import { expect, spyOn, test } from "bun:test";
+import { expect, setSystemTime, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { SocketChannel } from "../../../src/client/transport/socket-channel.ts";
 import { contents, serve } from "../import/served-database.ts";
@@ -94,4 +94,29 @@ test("bench sends its level", async () => {
   expect((await bench("--level", "all")).out).toContain("cannot promise the level ALL");
   expect(await bench("--level", "all", "--scratch")).toMatchObject({ code: 0 });
   expect((await bench("--level", "two")).err).toContain("a level is one, quorum");
+});
+
+test("an import overwrites values and tombstones whose stamps are ahead, and the last line of a key wins", async () => {
+  using directory = temporaryDirectory();
+  await using served = await serve({ logLevel: "silent" });
+  await served.database.buckets.create("q", { consistency: "quorum" });
+  const bucket = served.database.bucket("q");
+  const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
+  const aheadBy = async (ms: number, write: () => Promise<unknown>) => {
+    setSystemTime(Date.now() + ms);
+    await write().finally(() => setSystemTime());
+  };
+  await aheadBy(600_000, () => bucket.putMany(keys.map((key) => [key, 0])).then(() => bucket.delete("k1")));
+  const file = join(directory.path, "q.jsonl");
+  const importAll = async (...values: string[]) => {
+    await Bun.write(file, values.flatMap((value) => keys.map((key) => JSON.stringify({ key, value }))).join("\n"));
+    return served.cli("import", file, "--bucket", "q");
+  };
+  expect(await importAll("2", "1")).toMatchObject({ code: 0 });
+  expect(new Set(await bucket.getMany(keys))).toEqual(new Set([1]));
+
+  await aheadBy(86_400_000, () => bucket.put("k0", 0));
+  const { code, out, err } = await importAll("3");
+  expect([code === 0, out + err]).toEqual([false, expect.stringContaining("CONFLICT")]);
+  expect(await bucket.getMany(keys)).toEqual(keys.map((key) => (key === "k0" ? 0 : 3)));
 });

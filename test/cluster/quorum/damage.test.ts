@@ -1,6 +1,6 @@
 /** A local shard with a damaged table, a missing directory or a full disk. */
 import { expect, test } from "bun:test";
-import { numbered, QuorumCluster } from "./quorum-cluster.ts";
+import { HOUR_MS, numbered, QuorumCluster } from "./quorum-cluster.ts";
 
 const LOCAL = "/data/local-0000";
 const LONG = "v".repeat(40);
@@ -152,4 +152,51 @@ test("a full disk refuses writes and serves reads, also after a restart", () => 
   disk.giveRoom();
   cluster.settle(1_000);
   expect(write()).toBe("ok");
+});
+
+/** Copies the local shard of n3. The result puts the copy back, and returns the failures of the node. */
+function copyLocalShard(cluster) {
+  const node = cluster.nodes.n3;
+  let files = [];
+  restart(cluster, "n3", (disk) => {
+    const paths = disk.files().filter((path) => path.startsWith(LOCAL));
+    files = paths.map((path) => [path, disk.readWhole(path).slice()]);
+  });
+  cluster.settle(1_500);
+  return () => {
+    const failures = [];
+    node.onFailure = (why) => failures.push(why);
+    Object.assign(node.logOf(2), { onReply() {}, onRequest() {} });
+    restart(cluster, "n3", (disk) => {
+      for (const path of disk.files()) if (path.startsWith(LOCAL)) disk.remove(path);
+      for (const [path, bytes] of files) {
+        const file = disk.open(path, "create");
+        file.write(bytes, 0);
+        file.close();
+      }
+    });
+    cluster.settle();
+    return failures;
+  };
+}
+
+test.each([
+  [1, []],
+  [26, [expect.stringContaining("from before the last purge")]],
+])("a copy from before a purge that is put back after %d hours brings no key back", (hours, failures) => {
+  const cluster = filled(3);
+  const putBack = copyLocalShard(cluster);
+  cluster.ask("n1", "del k0001", "all");
+  cluster.sweep();
+  cluster.skip(hours * HOUR_MS);
+  for (const name of ["n1", "n2"]) restart(cluster, name);
+  expect(putBack()).toEqual(failures);
+  for (const name of ["n1", "n2"]) expect(cluster.ask(name, "get k0001")).toBe("nil");
+
+  restart(cluster, "n3", (disk) => disk.removeTree(LOCAL));
+  cluster.until(() => isWhole(cluster, "n3"));
+  cluster.skip(26 * HOUR_MS);
+  restart(cluster, "n3");
+  cluster.settle(1_500);
+  expect(cluster.pipeline("n3", ["get k0001", "get k0002"], "all")).toEqual(["nil", LONG]);
 });

@@ -78,3 +78,25 @@ test.each(["set k w", "persist k"])(
     expect(cluster.ask("n1", request, "one")).toMatch(/^UNKNOWN_OUTCOME .*over three hours old/);
   },
 );
+
+test.each([
+  ["slow", -600_000, () => undefined],
+  ["slow and restarted", -600_000, (cluster) => [cluster.kill("n3"), cluster.start("n3")]],
+  ["slow and alone", -600_000, (cluster) => cluster.kill("n1", "n2")],
+  ["fast", 600_000, () => undefined],
+])("keys expire on time on a node that is %s", (_, errorMs, disturb) => {
+  const cluster = new QuorumCluster(3, { settings: { readLevel: "one", writeLevel: "one" } });
+  cluster.pipeline("n1", ["set brief v 2000", "set long v 60000"], "all");
+  cluster.settle(200);
+  cluster.nodes.n3.jumpClock(errorMs);
+  disturb(cluster);
+  cluster.settle(3_000);
+  expect(cluster.scan("n3")).toEqual(["long"]);
+  const requests = ["get brief", "persist brief", "expire brief 9000000", "get brief", "get long"];
+  expect(cluster.pipeline("n3", requests)).toEqual(["nil", 0, 0, "nil", "v"]);
+  cluster.ask("n3", "set own v 1000");
+  for (const value of ["v", "nil"]) {
+    cluster.settle(600);
+    for (const { name } of cluster.running) expect(cluster.ask(name, "get own")).toBe(value);
+  }
+});

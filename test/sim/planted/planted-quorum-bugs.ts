@@ -26,8 +26,8 @@ export const PLANTED_QUORUM_BUGS = {
   "a later write is hidden by a clock that is ahead": bug(
     "quorum",
     "key-operations",
-    "#mayStampAgain = true;",
-    "#mayStampAgain = false;",
+    "if (this.noteLoss(rival) ||",
+    "if (true ||",
   ),
   // A former owner deletes its keys when it has tried to send them, and not when the new ones have confirmed them.
   "a write is lost in a move": {
