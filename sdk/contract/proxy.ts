@@ -5,7 +5,17 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { decode, encode } from "@msgpack/msgpack";
 
-export const FRAME = { operation: 3, commit: 21, watch: 33, welcome: 129, topology: 141, document: 161 };
+export const FRAME = {
+  operation: 3,
+  scan: 5,
+  count: 56,
+  error: 255,
+  commit: 21,
+  watch: 33,
+  welcome: 129,
+  topology: 141,
+  document: 161,
+};
 const HEADER_BYTES = 16;
 const PREAMBLE_BYTES = 4;
 
@@ -22,6 +32,10 @@ export class ClusterProxy implements Disposable {
   readonly addresses: string[] = [];
   readonly requests: Request[] = [];
   onReply: (request: Request, type: number, body: unknown[]) => Fate = () => "pass";
+  /** Gives each node a rack of its own in topologies. */
+  hasSites = false;
+  /** A request for which this is true gets NO_QUORUM instead of its reply. */
+  refuses: (request: Request) => boolean = () => false;
   readonly #ports: readonly number[];
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
@@ -58,10 +72,16 @@ export class ClusterProxy implements Disposable {
     client.on("data", (data) => upstream.write(data));
     onFrames(upstream, 0, (id, type, body, frame) => {
       const request = asked.get(id);
+      if (request !== undefined && this.refuses(request)) {
+        const refusal = Buffer.from(frame).fill(FRAME.error, 8, 9);
+        return void client.write(withBody(refusal, ["NO_QUORUM", "too few replicas can answer", 1]));
+      }
       let fate = id === 0 || request === undefined ? "pass" : this.onReply(request, type, body);
       if (fate === "pass" && (type === FRAME.welcome || type === FRAME.topology)) {
-        for (const member of (type === FRAME.welcome ? body[5] : body)[3])
+        for (const member of (type === FRAME.welcome ? body[5] : body)[3]) {
           member[1] = this.addresses[this.#ports.indexOf(Number(member[1].split(":")[1]))] ?? "";
+          if (this.hasSites) member[2] = member[0];
+        }
         fate = body;
       }
       if (fate === "cut") cut();

@@ -20,8 +20,9 @@ const sorted = (numbers: number[]): number[] => numbers.toSorted((a, b) => a - b
 const textOf = (bytes: unknown): string => Buffer.from(bytes as Uint8Array).toString();
 
 /** Connects the test's client again, to one node behind a new proxy. */
-async function behindProxy(call: Call, stage: Stage): Promise<ClusterProxy> {
+async function behindProxy(call: Call, stage: Stage, hasSites = false): Promise<ClusterProxy> {
   const proxy = await ClusterProxy.open(stage.cluster.clientPorts);
+  proxy.hasSites = hasSites;
   await call("close");
   await call("connect", { nodes: proxy.addresses.slice(0, 1), trust: "$trust", timeoutMs: PATIENT_MS });
   return proxy;
@@ -138,6 +139,34 @@ export const SCENARIOS: readonly Scenario[] = [
       await call("put", { key: "k", value: 2, error: ["UNKNOWN_OUTCOME", "unknown"] });
       cutOnce(proxy, FRAME.operation);
       await call("get", { key: "k", ok: { value: 2 } });
+      await call("close");
+    },
+  },
+  {
+    name: "LOCAL_QUORUM becomes QUORUM outside the client's site",
+    settings: { consistency: "quorum", readLevel: "local_quorum", writeLevel: "one" },
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage, true);
+      // Calls that any node may answer make the client connect to the other sites.
+      const other = await stage.newBucket({});
+      const isAway = ({ node, type }) => node !== 0 && type === FRAME.operation;
+      for (let i = 0; i < 2_000 && !proxy.requests.some(isAway); i++)
+        await call("get", { bucket: other, key: `k${i}` });
+      const places = { [FRAME.operation]: 7, [FRAME.scan]: 10, [FRAME.count]: 5 };
+      proxy.refuses = ({ node, type }) => node === 0 && type in places;
+      const levelsOf = async (op: string, fields: Record<string, unknown>) => {
+        proxy.requests.length = 0;
+        await call(op, fields);
+        return proxy.requests.filter(({ type }) => type in places).map(({ type, body }) => body[places[type]!] ?? null);
+      };
+      assert.deepEqual(await levelsOf("put", { key: "k", value: 1, level: "local_quorum" }), [
+        "local_quorum",
+        "quorum",
+      ]);
+      assert.deepEqual(await levelsOf("put", { key: "k", value: 1 }), [null, null]);
+      assert.deepEqual(await levelsOf("get", { key: "k", level: "one" }), ["one", "one"]);
+      assert.deepEqual(await levelsOf("get", { key: "k" }), [null, "quorum"]);
+      for (const op of ["scan", "count"]) assert.deepEqual(await levelsOf(op, {}), [null, "quorum"]);
       await call("close");
     },
   },

@@ -244,7 +244,7 @@ func (p *nodes) near(hash uint32) string {
 	defer p.mu.Unlock()
 	near := make([]*node, 0, 16)
 	for _, n := range p.all {
-		if slices.ContainsFunc(p.all, func(seed *node) bool { return seed.isSeed && seed.name != "" && seed.rack == n.rack }) {
+		if p.isInSite(n) {
 			near = append(near, n)
 		}
 	}
@@ -254,4 +254,15 @@ func (p *nodes) near(hash uint32) string {
 		}
 	}
 	return ""
+}
+
+func (p *nodes) isNear(name string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.all, func(n *node) bool { return n.name == name && p.isInSite(n) })
+}
+
+// isInSite needs the lock.
+func (p *nodes) isInSite(n *node) bool {
+	return slices.ContainsFunc(p.all, func(seed *node) bool { return seed.isSeed && seed.name != "" && seed.rack == n.rack })
 }

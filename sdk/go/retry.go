@@ -74,6 +74,7 @@ func (db *DB) perform(ctx context.Context, r *request) (*wire.Reply, *Error) {
 func (db *DB) attempts(ctx context.Context, r *request, held *session) (*wire.Reply, *Error) {
 	var last, doubt *Error // The error of the last attempt, and of one that may have been executed.
 	var avoided []string
+	isLocal := db.isLocal(r)
 	for attempt := 0; ; attempt++ {
 		wanted := ""
 		if r.bucket != "" && (!r.isAnywhere || db.routes.isQuorum(r.bucket)) {
@@ -90,7 +91,14 @@ func (db *DB) attempts(ctx context.Context, r *request, held *session) (*wire.Re
 		if r.credits == 0 {
 			r.fields[0] = remainingMs(ctx)
 		}
+		// LocalQuorum means the rack of the node that gets the request, so in another site it becomes Quorum.
+		lastField := &r.fields[len(r.fields)-1]
+		given := *lastField
+		if isLocal && !db.nodes.isNear(c.Node) {
+			*lastField = string(Quorum)
+		}
 		reply, err := c.exchange(ctx, r)
+		*lastField = given
 		switch {
 		case err == nil:
 			return reply, nil
@@ -115,6 +123,15 @@ func (db *DB) attempts(ctx context.Context, r *request, held *session) (*wire.Re
 			return nil, r.verdict(explained(ended(ctx, RetrySafe), last), doubt)
 		}
 	}
+}
+
+// isLocal says whether a request is at LocalQuorum, by the level in its last field or by the bucket's default.
+func (db *DB) isLocal(r *request) bool {
+	if r.kind != wire.Operation && r.kind != wire.Batch && r.kind != wire.Scan && r.kind != wire.Count {
+		return false
+	}
+	level := r.fields[len(r.fields)-1]
+	return level == string(LocalQuorum) || level == nil && db.routes.isLocalByDefault(r.bucket, r.effect)
 }
 
 // isPassing says whether another attempt may succeed.

@@ -37,6 +37,8 @@ type routes struct {
 	places   map[string]place
 	epoch    int64
 	quorum   map[string]bool
+	// local has the buckets whose default level is LocalQuorum, for reads and for writes.
+	local map[effect][]string
 }
 
 func (r *routes) learn(t *wire.Topology) {
@@ -48,6 +50,7 @@ func (r *routes) learn(t *wire.Topology) {
 	r.topology = *t
 	if t.Epoch >= r.epoch {
 		r.epoch, r.quorum = t.Epoch, map[string]bool{}
+		r.local = map[effect][]string{reads: t.LocalReads, writes: t.LocalWrites}
 		for _, name := range t.QuorumBuckets {
 			r.quorum[name] = true
 		}
@@ -65,6 +68,12 @@ func ringOf(shards, points int64) (ring []point) {
 	}
 	slices.SortFunc(ring, func(a, b point) int { return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.shard, b.shard)) })
 	return ring
+}
+
+func (r *routes) isLocalByDefault(bucket string, effect effect) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Contains(r.local[effect], bucket)
 }
 
 func (r *routes) isQuorum(bucket string) bool {

@@ -165,12 +165,13 @@ export async function countKeys(calls: KeyCalls, pages: Pages, options: CountOpt
   checkOptions("count", options);
   const { bucket, prefix, lower, upper, level } = calls.scanRequest(options);
   const { caller } = calls;
-  if (prefix.length === 0 && lower === null && upper === null && level === undefined) {
+  if (prefix.length === 0 && lower === null && upper === null && level === undefined && !calls.isQuorum) {
     const call = plainCall("read", { type: "describeBucket", bucket, countKeys: true });
     return (await caller.perform(call, options, ["buckets"])).buckets[0]?.keyCount ?? 0;
   }
   try {
-    const call = plainCall("read", { type: "count", bucket, prefix, lower, upper, level });
+    const node = calls.isQuorum ? caller.nodes.nearNode() : null;
+    const call = plainCall("read", { type: "count", bucket, prefix, lower, upper, level }, node);
     return Number((await caller.perform({ ...call, isQuorum: calls.isQuorum }, options, ["integer"])).value);
   } catch (cause) {
     if (cause instanceof ProtocolError) return countByScan(pages, options);

@@ -94,7 +94,7 @@ class Walk {
       if (verdict.kind === "failed") throw verdict.error;
       last = verdict.error;
       avoided = stream.channel;
-      preferred = null;
+      preferred = isQuorum ? nodes.nearNode() : null;
       if (isQuorum && last.code === "NO_QUORUM") {
         preferred = await nodes.otherThan(refusers.add(avoided.node), patience);
         if (preferred === null) throw last;
@@ -119,7 +119,8 @@ class Walk {
       // A slot may have become free during the wait for a channel.
       const free = hasRoom(channel) ? channel : nodes.channelThat(hasRoom);
       if (free !== null) {
-        this.#stream = new PageStream(free, this.#request, patience.traceparent, queue);
+        const request = this.#caller.leveledFor(free, this.#request, false);
+        this.#stream = new PageStream(free, request, patience.traceparent, queue);
         return this.#stream;
       }
       await queue.wait(patience, settings.waitingMax);

@@ -269,8 +269,16 @@ const topology = struct({
   leaders: listOf(integer),
   /**
    * The quorum buckets in which the client has a right. Among the reports of several nodes, the highest epoch is right.
+   * `localReads` and `localWrites` are those whose default level is LOCAL_QUORUM. Both are absent if both are empty.
    */
-  ring: optional(struct({ epoch: count, buckets: listOf(words) })),
+  ring: optional(
+    struct({
+      epoch: count,
+      buckets: listOf(words),
+      localReads: optional(listOf(words)),
+      localWrites: optional(listOf(words)),
+    }),
+  ),
 });
 
 const TOPOLOGY: Packed<{ readonly type: "topology"; readonly topology: Topology }> = {

@@ -122,12 +122,16 @@ pub(crate) struct Target {
 }
 
 impl Target {
+    pub fn route<'a>(&'a self, key: Option<&'a [u8]>) -> Route<'a> {
+        Route { bucket: &self.name, key, level: self.level }
+    }
+
     pub async fn operate(&self, operation: &Operation) -> Result<Reply> {
         if let Some(transaction) = &self.transaction {
             return Box::pin(transaction.step(&self.name, operation)).await;
         }
         if operation.code != operation::GET {
-            let rest = body![operation.body(), operation.code == operation::PUT, self.level];
+            let rest = body![operation.body(), operation.code == operation::PUT];
             return self.write(request::OPERATION, &operation.key, rest).await;
         }
         let (mode, stale_ms) = match self.read {
@@ -137,24 +141,21 @@ impl Target {
             Read::Stale(most) => (4, milliseconds(bounded(most))),
         };
         let has_one_node = mode <= 2 || self.db.caller.nodes.is_quorum(&self.name);
-        let route = Route { bucket: &self.name, key: has_one_node.then_some(&operation.key.0) };
-        let mut fields = body![self.name, mode, stale_ms, None::<Body>, operation.body()];
-        if let Some(level) = self.level {
-            fields = fields.and(&false).and(&level);
-        }
+        let route = self.route(has_one_node.then_some(&operation.key.0));
+        let fields = body![self.name, mode, stale_ms, None::<Body>, operation.body(), false];
         let request = Request { kind: request::OPERATION, effect: Effect::Read, route, fields };
         self.db.caller.call(request, self.db.deadline()).await
     }
 
     /// Sends an operation or a batch exactly once. `rest` has the fields that follow `once`.
     pub async fn write(&self, kind: u8, key: &Key, rest: Body) -> Result<Reply> {
-        let (route, fields) = (Route { bucket: &self.name, key: Some(&key.0) }, body![self.name, 1_u8, 0_u8]);
+        let (route, fields) = (self.route(Some(&key.0)), body![self.name, 1_u8, 0_u8]);
         self.db.caller.call(Request { kind, effect: Effect::Write(rest), route, fields }, self.db.deadline()).await
     }
 
     /// Sends a request about the whole bucket. `more` has the fields that follow its name.
     pub async fn ask(&self, effect: Effect, kind: u8, more: Body) -> Result<Reply> {
-        let (route, fields) = (Route { bucket: &self.name, key: None }, body![self.name].then(&more));
+        let (route, fields) = (self.route(None), body![self.name].then(&more));
         self.db.caller.call(Request { kind, effect, route, fields }, self.db.deadline()).await
     }
 

@@ -75,7 +75,7 @@ impl Verifier {
         let (last, mut nonce) = (head(), Nonce::default());
         SystemRandom::new().fill(&mut nonce).map_err(|_| failed("the system has no random numbers for a nonce"))?;
         let fields = body![bucket, key, nonce[..], last.as_ref().map_or(0, |head| head.size)];
-        let route = Route { bucket, key: Some(key) };
+        let route = Route { bucket, key: Some(key), level: None };
         let request = Request { kind: request::PROVE, effect: Effect::Read, route, fields };
         let answer = db.caller.call(request, db.deadline()).await.map_err(|error| match error.code() {
             Code::NoKey => failed("the node says that the ledger lacks this key, and nothing can prove that"),

@@ -77,8 +77,8 @@ impl Range {
             let (is_cut, entries) = (fields.flag()?, fields.rows(Stored::read)?);
             (!is_cut || entries.is_empty(), entries)
         } else {
-            let fields = fields.then(&body![0_u8, CREDITS, target.level]);
-            let page = pages.next(&target.name, &fields, Some(target.db.timeout)).await?;
+            let fields = fields.then(&body![0_u8, CREDITS]);
+            let page = pages.next(target.route(None), &fields, Some(target.db.timeout)).await?;
             let mut fields = page.expect(reply::PAGE)?;
             (fields.flag()?, fields.rows(Stored::read)?)
         };
@@ -185,7 +185,7 @@ impl<C> Scan<C> {
     /// Returns the number of keys, which the node counts.
     pub async fn count(self) -> Result<u64> {
         let (target, range) = self.finish()?;
-        let counted = target.ask(Effect::Read, request::COUNT, range.bounds().and(&target.level)).await?;
+        let counted = target.ask(Effect::Read, request::COUNT, range.bounds()).await?;
         Ok(counted.expect(reply::INTEGER)?.int::<u64>()?.min(range.left.unwrap_or(u64::MAX)))
     }
 }

@@ -94,7 +94,7 @@ impl Feed {
     async fn next(&mut self, limit: Option<Duration>) -> Result<Page> {
         let key = self.key.as_ref().map_err(Error::clone)?.as_bytes();
         let rest = body![key, self.is_prefix, self.since, self.has_previous, CREDITS];
-        let page = self.pages.next(&self.target.name, &rest, limit).await?;
+        let page = self.pages.next(self.target.route(None), &rest, limit).await?;
         let mut fields = page.expect(reply::CHANGES)?;
         let (token, mut events) = (fields.text()?, fields.rows(Stored::read)?);
         // The node compares bytes, so it also sends ("a\0",) for the prefix ("a",).

@@ -243,7 +243,7 @@ impl Batch {
         flaw.check()?;
         let mut outcomes = Vec::new();
         if is_atomic && let Some(first) = operations.first() {
-            let rest = body![true, Body::of(operations.iter().map(Operation::body)), false, target.level];
+            let rest = body![true, Body::of(operations.iter().map(Operation::body)), false];
             let results = target.write(request::BATCH, &first.key, rest).await?.expect(reply::RESULTS)?.results()?;
             if results.len() != operations.len() {
                 return Err(Error::protocol("the node answers a batch with the wrong number of results"));

@@ -83,6 +83,10 @@ export class Nodes {
     return null;
   }
 
+  isNear(name: string): boolean {
+    return this.#near.some((pool) => pool.name === name);
+  }
+
   /** A connected node that has none of these names, if possible a near one. Null if there is none. */
   async otherThan(names: ReadonlySet<string>, patience: Patience): Promise<string | null> {
     for (const endMs = performance.now() + OPENING_WAIT_MS; ; await patience.sleep(OPENING_LOOK_MS)) {

@@ -143,6 +143,17 @@ export class RetryingCaller {
     return this.nodes.channelTo(leader, avoided) ?? (await this.#anyChannel(patience, null));
   }
 
+  /** LOCAL_QUORUM means the rack of the node that gets the request. Outside the client's own site it becomes QUORUM. */
+  leveledFor<Request extends { readonly bucket: string; readonly level?: string | undefined }>(
+    channel: Channel,
+    request: Request,
+    isWrite: boolean,
+  ): Request {
+    const { bucket, level } = request;
+    if (!this.routes.isQuorum(bucket) || this.nodes.isNear(channel.node)) return request;
+    return this.routes.isLocal(bucket, level, isWrite) ? { ...request, level: "quorum" } : request;
+  }
+
   /** Open calls may end within their timeout; then every channel is closed. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
@@ -181,7 +192,10 @@ export class RetryingCaller {
     for (let attempt = 0; ; attempt++) {
       const channel: Channel =
         this.nodes.channelTo(next ?? call.leader(), avoided) ?? (await this.#anyChannel(patience, doubt));
-      const outcome = await exchange(channel, call.request(patience.remainingMs, granted?.once ?? null), patience);
+      let request = call.request(patience.remainingMs, granted?.once ?? null);
+      if (request.type === "operation" || request.type === "batch" || request.type === "count")
+        request = this.leveledFor(channel, request, call.kind !== "read");
+      const outcome = await exchange(channel, request, patience);
       if (outcome.kind === "impatient") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
         throw impatienceError(patience, isLeftOpen, last);

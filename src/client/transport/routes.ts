@@ -2,6 +2,7 @@
  * Finds the node that leads the shard of a key, from the nodes' reports and the places of buckets. A wrong result is
  * harmless, because nodes forward requests for shards that they do not lead.
  */
+import { parseLevel } from "../../core/levels.ts";
 import { type BucketPlace, TokenTable } from "../../core/token-table.ts";
 import type { Topology } from "../../wire/binary-reply-format.ts";
 
@@ -23,6 +24,8 @@ export class Routes {
   #tokens: TokenTable | null = null;
   #ringEpoch = 0;
   #quorumBuckets: ReadonlySet<string> = new Set();
+  #localReads: ReadonlySet<string> = new Set();
+  #localWrites: ReadonlySet<string> = new Set();
 
   /** `ask` returns the place of a bucket; null if there is no such bucket, or it is unknown. */
   constructor(ask: (bucket: string) => Promise<BucketPlace | null>) {
@@ -35,6 +38,8 @@ export class Routes {
     if (ring !== undefined && ring.epoch >= this.#ringEpoch) {
       this.#ringEpoch = ring.epoch;
       this.#quorumBuckets = new Set(ring.buckets);
+      this.#localReads = new Set(ring.localReads);
+      this.#localWrites = new Set(ring.localWrites);
     }
     const isKnown = this.#tokens?.shardCount === shardCount && this.#tokens.pointsPerShard === pointsPerShard;
     if (isKnown) return;
@@ -45,6 +50,12 @@ export class Routes {
 
   isQuorum(bucket: string): boolean {
     return this.#quorumBuckets.size > 0 && this.#quorumBuckets.has(bucket);
+  }
+
+  /** Whether a request is at LOCAL_QUORUM, by its own level or by the bucket's default. */
+  isLocal(bucket: string, level: string | undefined, isWrite: boolean): boolean {
+    if (level !== undefined) return parseLevel(level) === "local_quorum";
+    return (isWrite ? this.#localWrites : this.#localReads).has(bucket);
   }
 
   /** Whether the last report came from a build without quorum buckets. */

@@ -90,6 +90,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.#copy.save();
     this.#damage.tick();
     this.retired.tick();
+    this.replica.tick();
     this.hints.tick();
     this.sweeps.tick(ring.current.layout);
   }
@@ -104,6 +105,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
   connected(): void {
     if (this.node.ring.current === null) return;
     this.links.tellRing();
+    this.replica.tick();
     this.sweeps.dueIn(SWEEP_DELAY_MS);
   }
 
@@ -111,6 +113,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
   lost(peer: NodeId): void {
     if (this.node.ring.current === null) return;
     this.links.lost(peer);
+    this.replica.marks.lost(peer);
     this.sweeps.dueIn(SWEEP_DELAY_MS);
   }
 

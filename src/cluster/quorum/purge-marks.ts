@@ -54,6 +54,11 @@ export class PurgeMarks {
     this.#mustRaise = true;
   }
 
+  /** An open question to this peer will not be answered, so the next one must not wait for it. */
+  lost(peer: NodeId): void {
+    this.#asked.delete(peer);
+  }
+
   /** Whether requests and answers may go to this peer. A shard that is still opening has only refusals to send. */
   maySendTo(peer: NodeId): boolean {
     if (this.#state === "outdated") return false;
@@ -89,13 +94,13 @@ export class PurgeMarks {
     if (this.#asked.has(peer)) return;
     this.#asked.add(peer);
     const isFirst = !this.#known.has(peer);
-    questions.ask(peer, MARK_TOPIC, [identity.nodeId, isFirst ? 0 : own], ({ report, problem }) => {
+    questions.ask(peer, MARK_TOPIC, [identity.nodeId, isFirst ? 0 : own], ({ report, roundTripMs }) => {
       this.#asked.delete(peer);
       if (this.#state === "outdated") return;
-      // An older build stores no marks.
-      if (problem === "outdated") this.#known.set(peer, own);
+      // An older build answers nil, and stores no marks.
+      if (report === null && roundTripMs > 0) this.#known.set(peer, own);
       if (isMark(report)) {
-        if (isFirst && !this.#isHarmless() && report > this.#startMark!) return this.#stopNode(peer);
+        if (!this.#known.has(peer) && !this.#isHarmless() && report > this.#startMark!) return this.#stopNode(peer);
         this.#known.set(peer, report);
         this.#note(identity.nodeId, report);
       }
@@ -142,6 +147,7 @@ export class PurgeMarks {
     this.#startMark = isIntact ? (this.#stored.get(this.#node.identity.nodeId) ?? 0) : null;
     this.#mustRaise ||= !isIntact;
     this.#state = "read";
+    this.tick();
     this.#node.turns.wake();
   }
 

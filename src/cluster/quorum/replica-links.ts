@@ -118,7 +118,6 @@ export class ReplicaLinks {
 
   tick(tickMs: number): void {
     this.#nowMs += tickMs;
-    this.#replica.tick();
     for (const node of this.#links.keys()) {
       if (this.#node.members.get(node) !== null) continue;
       this.lost(node);

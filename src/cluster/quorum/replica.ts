@@ -54,7 +54,6 @@ export class Replica {
 
   /** Keeps this node's view of its peers' clocks and marks up to date. */
   tick(): void {
-    if (this.#node.ring.current === null) return;
     this.time.tick();
     this.marks.tick();
   }

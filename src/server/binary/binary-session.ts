@@ -192,8 +192,11 @@ export class BinarySession {
   }
 
   #visible(topology: Topology): Topology {
-    const { epoch = 0, buckets = [] } = topology.ring ?? {};
-    return { ...topology, ring: { epoch, buckets: buckets.filter((name) => this.#guard.principal.sees(name)) } };
+    const { epoch = 0, buckets = [], localReads = [], localWrites = [] } = topology.ring ?? {};
+    const sees = (name: string): boolean => this.#guard.principal.sees(name);
+    const local = { localReads: localReads.filter(sees), localWrites: localWrites.filter(sees) };
+    const hasLocal = local.localReads.length + local.localWrites.length > 0;
+    return { ...topology, ring: { epoch, buckets: buckets.filter(sees), ...(hasLocal && local) } };
   }
 
   #carryOut(id: number, request: Exclude<BinaryRequest, Untimed>, deadlineMs: number): void {

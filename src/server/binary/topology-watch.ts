@@ -63,5 +63,12 @@ function seen(coordinator: Coordinator, version: number): Topology {
   }));
   const leaders = coordinator.status.shards().map(({ leader }) => members.findIndex(({ name }) => name === leader));
   const { shardCount, pointsPerShard } = coordinator.status;
-  return { version, shardCount, pointsPerShard, members, leaders, ring: coordinator.buckets.inRing() };
+  return { version, shardCount, pointsPerShard, members, leaders, ring: ringOf(coordinator) };
+}
+
+function ringOf({ buckets }: Coordinator): Topology["ring"] {
+  const ring = buckets.inRing();
+  const localIn = (level: "readLevel" | "writeLevel"): string[] =>
+    ring.buckets.filter((name) => buckets.ref(name).settings[level] === "local_quorum");
+  return { ...ring, localReads: localIn("readLevel"), localWrites: localIn("writeLevel") };
 }

@@ -85,3 +85,17 @@ test("a node with an older ring does not change what the client knows, and an ol
   await using other = await connect({ nodes: [old.node.address] });
   await expect(other.bucket("q").scan({ partition: 1 }).next()).rejects.toThrow("only a quorum bucket has partitions");
 });
+
+test("LOCAL_QUORUM becomes QUORUM outside the client's site, also as the default of a bucket", async () => {
+  const ring = { epoch: 3, buckets: ["q"], localReads: [], localWrites: ["q"] };
+  for (const node of nodes) node.topology = { ...node.topology, ring };
+  refuseOn(nodes[0], nodes[1]);
+  const bucket = db.bucket("q", { level: "local_quorum" });
+  await bucket.get("k");
+  await Array.fromAsync(bucket.scan());
+  await db.bucket("q").put("k", 1);
+  await db.bucket("q").get("k");
+  const levelsOn = ({ requests }: FakeNode) => requests.filter((one) => "bucket" in one).map(({ level }) => level);
+  expect(levelsOn(nodes[0])).toEqual(["local_quorum", "local_quorum", undefined, undefined]);
+  expect(levelsOn(nodes[2])).toEqual(["quorum", "quorum", "quorum", undefined]);
+});

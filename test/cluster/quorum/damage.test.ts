@@ -188,6 +188,7 @@ test.each([
   const putBack = copyLocalShard(cluster);
   cluster.ask("n1", "del k0001", "all");
   cluster.sweep();
+  cluster.settle(1_500);
   cluster.skip(hours * HOUR_MS);
   for (const name of ["n1", "n2"]) restart(cluster, name);
   expect(putBack()).toEqual(failures);

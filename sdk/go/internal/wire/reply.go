@@ -78,6 +78,8 @@ type Topology struct {
 	Members                           []Member
 	Leaders                           []int64
 	QuorumBuckets                     []string
+	// These quorum buckets have the default level LOCAL_QUORUM.
+	LocalReads, LocalWrites []string
 }
 
 // A Member is a node of the cluster.
@@ -165,7 +167,13 @@ func (d *decoder) topology() *Topology {
 	t.Members = recordsOf(d, func(m *Member) { m.Name, m.Address, m.Rack = d.text(), d.text(), d.text() })
 	t.Leaders = listOf(d, func(leader *int64) { *leader = d.int() })
 	if d.hasMore() && d.isPresent() {
-		d.record(func() { t.Epoch, t.QuorumBuckets = d.int(), listOf(d, func(name *string) { *name = d.text() }) })
+		names := func() []string { return listOf(d, func(name *string) { *name = d.text() }) }
+		d.record(func() {
+			t.Epoch, t.QuorumBuckets = d.int(), names()
+			if d.hasMore() {
+				t.LocalReads, t.LocalWrites = names(), names()
+			}
+		})
 	}
 	return t
 }

@@ -39,8 +39,13 @@ class Topology:
         epoch, buckets = fields[5][:2] if len(fields) > 5 else (0, [])
         self.epoch: int = epoch
         self.quorum_buckets: frozenset[str] = frozenset(buckets)
+        local_reads, local_writes = fields[5][2:4] if len(fields) > 5 and len(fields[5]) > 3 else ([], [])
+        # The buckets whose default level is LOCAL_QUORUM.
+        self.local_reads: frozenset[str] = frozenset(local_reads)
+        self.local_writes: frozenset[str] = frozenset(local_writes)
         if earlier is not None and earlier.epoch > epoch:
             self.epoch, self.quorum_buckets = earlier.epoch, earlier.quorum_buckets
+            self.local_reads, self.local_writes = earlier.local_reads, earlier.local_writes
 
     def leader_of(self, place: Place | None, key: bytes) -> str | None:
         if self.shard_count == 1:

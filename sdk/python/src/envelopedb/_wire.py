@@ -26,6 +26,8 @@ WATCH, SET_BUCKET, PROVE, FORCE_DROP_BUCKET, COUNT = 33, 42, 45, 50, 56
 CREATE_INDEX, DROP_INDEX, LIST_INDEXES, FIND, NEAREST = 57, 58, 59, 61, 63
 # The place of `once` in the body of an operation or a batch.
 ONCE_AT = 4
+# The requests whose last field is the level.
+LEVELED = (OPERATION, BATCH, SCAN, COUNT)
 
 # Operations on a key.
 GET, PUT, DELETE, INCREMENT, EXPIRE, PERSIST, CHECK, CALL = 1, 4, 5, 6, 9, 10, 11, 12

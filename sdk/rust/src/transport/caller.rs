@@ -27,10 +27,12 @@ const OWN_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Route<'a> {
     pub bucket: &'a str,
     pub key: Option<&'a [u8]>,
+    /// The level of the handle. The one that is sent depends on the node.
+    pub level: Option<&'static str>,
 }
 
 impl Route<'_> {
-    pub const ANY: Self = Self { bucket: "", key: None };
+    pub const ANY: Self = Self { bucket: "", key: None, level: None };
 }
 
 pub enum Effect {
@@ -163,6 +165,12 @@ impl Caller {
         }
     }
 
+    /// The last field of a request to this node. It is empty if the request has no level.
+    fn level_field(&self, node: &str, kind: u8, route: Route, is_read: bool) -> Body {
+        let has_level = matches!(kind, request::OPERATION | request::BATCH | request::SCAN | request::COUNT);
+        Body::of(if has_level { self.nodes.level_at(node, route, is_read) } else { None })
+    }
+
     pub async fn close(self: &Arc<Self>) {
         // The cluster ends a session by itself if this fails.
         let deadline = Instant::now() + OWN_TIMEOUT;
@@ -238,13 +246,18 @@ impl Call<'_> {
             }
             let ms = remaining_ms(deadline).ok_or_else(|| Error::too_late(false, self.attempts.last.as_ref()))?;
             self.is_sent = !is_read;
+            let level = caller.level_field(&connection.node, *kind, *route, is_read);
             let outcome = match effect {
                 Effect::Write(rest) => {
-                    connection.ask(*kind, &[&body![ms], fields, &body![grant.as_ref().map(Grant::once)], rest]).await
+                    connection
+                        .ask(*kind, &[&body![ms], fields, &body![grant.as_ref().map(Grant::once)], rest, &level])
+                        .await
                 }
                 // A get is cheaper for the node without a deadline. The timeout of the call cancels it instead.
-                Effect::Read if *kind == request::OPERATION => connection.ask(*kind, &[&body![0_u8], fields]).await,
-                Effect::Read | Effect::Admin => connection.ask(*kind, &[&body![ms], fields]).await,
+                Effect::Read if *kind == request::OPERATION => {
+                    connection.ask(*kind, &[&body![0_u8], fields, &level]).await
+                }
+                Effect::Read | Effect::Admin => connection.ask(*kind, &[&body![ms], fields, &level]).await,
             };
             self.is_sent = false;
             let Err(error) = outcome else { return outcome };
@@ -284,20 +297,21 @@ impl Pages {
     }
 
     /// `rest` has the fields that ask for the remaining pages. Without a limit, it also waits for a cluster that is down.
-    pub async fn next(&mut self, bucket: &str, rest: &Body, limit: Option<Duration>) -> Result<Reply> {
-        let Some(limit) = limit else { return self.receive(bucket, rest).await };
-        let outcome = timeout(limit, self.receive(bucket, rest)).await;
+    pub async fn next(&mut self, route: Route<'_>, rest: &Body, limit: Option<Duration>) -> Result<Reply> {
+        let Some(limit) = limit else { return self.receive(route, rest).await };
+        let outcome = timeout(limit, self.receive(route, rest)).await;
         outcome.unwrap_or_else(|_| Err(Error::too_late(false, self.attempts.last.as_ref())))
     }
 
-    async fn receive(&mut self, bucket: &str, rest: &Body) -> Result<Reply> {
+    async fn receive(&mut self, route: Route<'_>, rest: &Body) -> Result<Reply> {
+        let bucket = route.bucket;
         loop {
             let open = match &mut self.open {
                 Some(open) => open,
                 None => {
-                    let connection =
-                        self.caller.connection(Route { bucket, key: None }, &self.attempts.avoided).await?;
-                    match connection.clone().subscribe(self.kind, &[&body![0_u8, bucket], rest], self.credits) {
+                    let connection = self.caller.connection(route, &self.attempts.avoided).await?;
+                    let level = self.caller.level_field(&connection.node, self.kind, route, true);
+                    match connection.clone().subscribe(self.kind, &[&body![0_u8, bucket], rest, &level], self.credits) {
                         Ok(open) => self.open.insert(open),
                         Err(error) => {
                             self.attempts.back_off(error, &connection.node, &self.caller.nodes, bucket).await?;

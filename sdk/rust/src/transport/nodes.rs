@@ -91,15 +91,26 @@ impl Nodes {
         let mut choice = *turn;
         if is_quorum {
             // One node per key keeps the order of its requests. The racks of the seeds define LOCAL_QUORUM.
-            let seeds = || nodes.iter().filter(|node| self.dial.seeds.contains(&node.address));
-            let rack_of = |name: &str| topology.rack_of(name);
-            let is_near = |one: &Arc<Connection>| seeds().any(|seed| rack_of(&seed.name) == rack_of(&one.node));
+            let is_near = |one: &Arc<Connection>| self.is_near(nodes, topology, &one.node);
             if open.iter().any(is_near) {
                 open.retain(is_near);
             }
             choice = murmur3(route.key.unwrap_or_default(), 0) as usize;
         }
         Some(open.swap_remove(choice.checked_rem(open.len())?))
+    }
+
+    fn is_near(&self, nodes: &[Node], topology: &Topology, name: &str) -> bool {
+        let mut seeds = nodes.iter().filter(|node| self.dial.seeds.contains(&node.address));
+        seeds.any(|seed| topology.rack_of(&seed.name) == topology.rack_of(name))
+    }
+
+    /// LOCAL_QUORUM means the rack of the node that gets the request, so in another site it becomes QUORUM.
+    pub fn level_at(&self, node: &str, route: Route, is_read: bool) -> Option<&'static str> {
+        let State { nodes, topology, .. } = &*lock(&self.state);
+        let by_default = if is_read { &topology.local_reads } else { &topology.local_writes };
+        let is_local = route.level.map_or_else(|| by_default.contains(route.bucket), |level| level == "local_quorum");
+        if is_local && !self.is_near(nodes, topology, node) { Some("quorum") } else { route.level }
     }
 
     /// Waits for any connection. If an attempt to reach each node has failed, it returns the refusal of a login, or

@@ -27,6 +27,9 @@ pub struct Member {
 pub struct Topology {
     pub members: Vec<Member>,
     pub quorum_buckets: HashSet<String>,
+    /// The buckets whose default level is LOCAL_QUORUM.
+    pub local_reads: HashSet<String>,
+    pub local_writes: HashSet<String>,
     epoch: u64,
     /// The number of shards, and of points for each.
     shape: (usize, usize),
@@ -45,6 +48,10 @@ impl Topology {
         if let Some(mut quorum) = fields.optional(Fields::list)? {
             topology.epoch = quorum.int()?;
             topology.quorum_buckets = HashSet::from_iter(quorum.items(|list| Ok(list.text()?.into()))?);
+            for local in [&mut topology.local_reads, &mut topology.local_writes] {
+                let names: Option<Vec<String>> = quorum.optional(|rest| rest.items(|list| Ok(list.text()?.into())))?;
+                local.extend(names.unwrap_or_default());
+            }
         }
         Ok(topology)
     }
@@ -54,6 +61,7 @@ impl Topology {
         let earlier = std::mem::replace(self, report);
         if earlier.epoch > self.epoch {
             (self.epoch, self.quorum_buckets) = (earlier.epoch, earlier.quorum_buckets);
+            (self.local_reads, self.local_writes) = (earlier.local_reads, earlier.local_writes);
         }
         let (shards, points) = self.shape;
         if earlier.shape == self.shape {

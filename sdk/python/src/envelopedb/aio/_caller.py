@@ -195,6 +195,15 @@ class Attempts:
         leader = None if bucket is None or key is None else caller.leader_of(bucket, key)
         return caller.nodes.pick(leader, self._avoided) or caller.nodes.pick(None)
 
+    def _leveled(self, connection: Connection, kind: int, body: list[Any], is_write: bool) -> list[Any]:
+        """LOCAL_QUORUM means the rack of the node that gets the request, so in another site it becomes QUORUM."""
+        nodes = self._caller.nodes
+        if self._bucket not in nodes.topology.quorum_buckets or kind not in wire.LEVELED:
+            return body
+        by_default = nodes.topology.local_writes if is_write else nodes.topology.local_reads
+        is_local = self._bucket in by_default if body[-1] is None else body[-1] == "local_quorum"
+        return [*body[:-1], "quorum"] if is_local and not nodes.is_near(connection.node) else body
+
     async def _back_off(self, error: EnvelopeError, node: str, deadline: float) -> None:
         """Waits before the next attempt, or raises the error if there must be none."""
         if error.code in _FINAL or error.retry in ("never", "decide"):
@@ -307,7 +316,8 @@ class Call(Attempts):
         self._body[0] = remaining_ms(self._deadline)
         if self.effect is Effect.WRITE:
             self._body[wire.ONCE_AT] = self._grant and self._grant.once
-        self._sent = connection, connection.send(self._kind, self._body, self._inbox.put)
+        body = self._leveled(connection, self._kind, self._body, self.effect is Effect.WRITE)
+        self._sent = connection, connection.send(self._kind, body, self._inbox.put)
 
     async def _judge(self, error: EnvelopeError, node: str) -> None:
         grant = self._grant
@@ -345,7 +355,8 @@ class Pages(Attempts):
                 if monotonic() >= deadline:
                     raise too_late(False, self._last)
                 if connection is not None:
-                    self._sent = connection, connection.send(self._kind, [0, *self._fields()], self._inbox.put)
+                    body = self._leveled(connection, self._kind, [0, *self._fields()], False)
+                    self._sent = connection, connection.send(self._kind, body, self._inbox.put)
                 continue
             reply = await self._inbox.get(None if timeout is None else deadline)
             if reply is None:

@@ -58,9 +58,16 @@ class Nodes:
     def near(self, key: bytes) -> str | None:
         """The node for a key of a quorum bucket. It is in a rack that the settings name, which defines LOCAL_QUORUM."""
         nodes, racks = self._nodes, self.topology.racks
-        own = {racks.get(node.name or "") for node in nodes if node.address in self._settings.addresses}
+        own = self._own_racks()
         near = [node.name for node in nodes if racks.get(node.name or "") in own and self._connection_to(node)]
         return near[token_of(key, 0) % len(near)] if near else None
+
+    def is_near(self, name: str) -> bool:
+        return self.topology.racks.get(name) in self._own_racks()
+
+    def _own_racks(self) -> set[str | None]:
+        racks = self.topology.racks
+        return {racks.get(node.name or "") for node in self._nodes if node.address in self._settings.addresses}
 
     async def wait(self, deadline: float, is_hasty: bool = False) -> Connection | None:
         """Waits for any connection, and returns None at the deadline.
