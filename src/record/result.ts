@@ -45,7 +45,7 @@ export interface OkResult {
 /** An existing key. `value` is empty if only the metadata was requested. */
 export interface VersionResult {
   readonly kind: "version";
-  /** In metadata from a quorum bucket, the time from which the remaining life counts. Default: the node's wall clock. */
+  /** In metadata from a quorum bucket, the time from which the TTL counts. Default: the node's wall clock. */
   readonly nowMs?: number;
   /** Only for a collection. `valueBytes` is then the size of the whole, and `value` at most its head. */
   readonly type?: CollectionKind | undefined;

@@ -10,6 +10,8 @@ export const WORK = [
   "state proofs",
   "quorum writes",
   "quorum reads",
+  "quorum imports",
+  "quorum resets",
   "queries",
   "vector searches",
   "indexed hashes",

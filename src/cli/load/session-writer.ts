@@ -5,8 +5,8 @@
  * The keys of each shard go in atomic batches, one after the other, so the later of two writes to a key wins.
  *
  * A quorum bucket has neither sessions nor atomic batches. There each write gets its stamp here, and every copy of its
- * request carries the same stamp. So a late copy loses to every later write. A write that loses to an earlier one, whose
- * clock was ahead, is sent in a new request with a higher stamp.
+ * request carries the same stamp. So a late copy loses to every later write. A write that loses to an earlier one,
+ * whose clock was ahead, is sent in a new request with a higher stamp.
  *
  * A collection arrives by RESTORE. If it has several pieces, each is a write of its own, because the repetition of a
  * refused batch would append a piece twice.

@@ -94,7 +94,7 @@ export class MedianTime {
   }
 }
 
-/** A step forward of this node's clock is believed until the next reading, because the machine may have been suspended. */
+/** A step forward of this node's clock is believed until the next reading, because it may follow a suspension. */
 function presentAheadMs(reading: Reading, baseMs: number): number {
   const stepMs = baseMs - reading.baseMs;
   const aheadMs = Math.max(reading.aheadMs - stepMs, Math.min(reading.aheadMs, 0));

@@ -16,9 +16,8 @@ import { CommandType, KEY_BYTES_LIMIT } from "../../record/command-format.ts";
 import { type Done, isError, NIL, type Result, type ScanEntry } from "../../record/result.ts";
 import { waiterOf } from "../api/request.ts";
 import { LocalBucket, type LocalShard } from "./local-shard.ts";
-import { SWEEP_PAGE } from "./page-digest.ts";
 import { isTimely, MESSAGE_AGE_MS_MAX, type QuorumHost, pause, paceMs } from "./quorum-host.ts";
-import { type Ask, AskKind } from "./replica-frame-format.ts";
+import { type Ask, AskKind, SWEEP_PAGE } from "./replica-frame-format.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
 
 const KEY = record({ node: nodeField, bucket: u32, key: rest });

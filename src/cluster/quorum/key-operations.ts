@@ -3,8 +3,8 @@
  *
  * A read whose owners disagree stores the winner at its own level before it answers. So no later read at that level
  * returns an older version. A write that loses to a stored version is stamped above that version and sent again. So a
- * later write wins wherever the two levels overlap, whatever the clocks say. A change of the expiry that loses is applied
- * to the winner instead. Main thread only.
+ * later write wins wherever the two levels overlap, whatever the clocks say. A change of the expiry that loses is
+ * applied to the winner instead. Main thread only.
  */
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";

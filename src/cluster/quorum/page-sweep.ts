@@ -16,10 +16,9 @@ import { type Done, isError, type Result, type ScanEntry } from "../../record/re
 import { waiterOf } from "../api/request.ts";
 import { ownedResult } from "../commit/read-results.ts";
 import type { HintParts } from "./hints.ts";
-import { digestOf, versionHash } from "./page-digest.ts";
 import { PURGE_DELAY_MS, SKEW_MS_MAX } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
-import { type Ask, AskKind, COMPARISON, HASHES } from "./replica-frame-format.ts";
+import { type Ask, AskKind, COMPARISON, HASHES, digestOf, versionHash } from "./replica-frame-format.ts";
 import type { Ring, RingBucket } from "./ring.ts";
 
 export type SweepParts = Omit<HintParts, "needsSweep"> & { readonly replica: Replica };

@@ -2,8 +2,8 @@
  * Detects a local shard that was replaced by a copy from before a purge. Such a copy has values whose tombstones the
  * other owners have forgotten, so its sweeps would bring deleted keys back.
  *
- * A node raises its *mark* when it stores a purge time, or deletes keys that it no longer owns. It tells the mark to its
- * peers once that is durable, and they store it too. After a start, it asks each peer for the mark that the peer knows,
+ * A node raises its *mark* when it stores a purge time, or deletes keys that it no longer owns. Once the mark is
+ * durable, its peers store it too. After a start, it asks each peer for the mark that the peer knows,
  * and sends it no version until then. If the peer knows a later mark, the node stops. Main thread only.
  *
  *   key        u16 a member

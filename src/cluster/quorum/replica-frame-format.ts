@@ -21,6 +21,9 @@
 import type { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { blob, flag, list, nullable, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { headerBytesOf } from "../../record/quorum-version-format.ts";
+import type { ScanEntry } from "../../record/result.ts";
 
 export const AskKind = { merge: 1, get: 2, scan: 3, compare: 4, fill: 5 } as const;
 export type AskKind = (typeof AskKind)[keyof typeof AskKind];
@@ -69,4 +72,22 @@ export function readAsk(from: ByteReader): Ask {
   const kind = from.u8() as AskKind;
   if (kind < AskKind.merge || kind > AskKind.fill) throw from.invalid(`a request of unknown kind ${kind}`);
   return { kind, epoch: from.u32(), bucket: from.u32(), madeMs: from.u64(), key: from.blob(), body: from.blob() };
+}
+
+// Two replicas compare their versions by hashes. A hash has 52 bits, so the sum of two is an exact number. Each
+// comparison takes a new seed, so a collision does not repeat.
+
+const HASHES_END = 2 ** 52;
+
+/** The size of the pages of a sweep. */
+export const SWEEP_PAGE = { entriesMax: 1024, bytesMax: 512 * 1024 } as const;
+
+export function versionHash({ key, value }: ScanEntry, seed: number): number {
+  const high = murmur3(value, 0, value.length, murmur3(key, 0, key.length, seed));
+  const low = murmur3(value, 0, headerBytesOf(value), murmur3(key, 0, key.length, ~seed));
+  return high * 2 ** 20 + (low >>> 12);
+}
+
+export function digestOf(hashes: readonly number[]): number {
+  return hashes.reduce((sum, hash) => (sum + hash) % HASHES_END, 0);
 }

@@ -21,10 +21,18 @@ import { type Done, errorResult, OK, type ScanEntry } from "../../record/result.
 import type { Waiter } from "../api/request.ts";
 import { MedianTime } from "../peers/median-time.ts";
 import type { LocalShard } from "./local-shard.ts";
-import { digestOf, SWEEP_PAGE, versionHash } from "./page-digest.ts";
 import { PurgeMarks } from "./purge-marks.ts";
 import { isTimely, type QuorumHost, SKEW_MS_MAX } from "./quorum-host.ts";
-import { type Ask, AskKind, COMPARISON, HASHES, SCAN } from "./replica-frame-format.ts";
+import {
+  type Ask,
+  AskKind,
+  COMPARISON,
+  HASHES,
+  SCAN,
+  digestOf,
+  SWEEP_PAGE,
+  versionHash,
+} from "./replica-frame-format.ts";
 import { ALL_PARTITIONS, type Ring, type RingBucket } from "./ring.ts";
 
 /** The sender gets this node's ring before this answer, if that ring is the newer one. */

@@ -16,7 +16,7 @@ import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { Drop } from "../../record/system/ring-format.ts";
 import { encodeFence } from "../catalog/fence-set.ts";
 import type { LocalShard } from "./local-shard.ts";
-import { SWEEP_PAGE } from "./page-digest.ts";
+import { SWEEP_PAGE } from "./replica-frame-format.ts";
 import { pause, type QuorumHost } from "./quorum-host.ts";
 
 /** The argument is the id of a bucket. The answer is the node's `Drop`, or false. */

@@ -9,7 +9,7 @@ import type { EndedSweep, QuorumFigures } from "../../core/reports/quorum-report
 import { run, type Waiting } from "../../core/waiting.ts";
 import type { Result } from "../../record/result.ts";
 import type { Layout } from "../../record/system/ring-format.ts";
-import { SWEEP_PAGE } from "./page-digest.ts";
+import { SWEEP_PAGE } from "./replica-frame-format.ts";
 import { PageSweep, type SweepParts } from "./page-sweep.ts";
 import { paceMs, pause } from "./quorum-host.ts";
 

@@ -20,6 +20,7 @@ const OF_REQUESTS = {
   expiries: ["CONFLICT", "DEADLOCK", "ABORTED", "HISTORY_GONE"],
   chronicle: ["HISTORY_GONE"],
   quorum: ["BUCKET_EXISTS"],
+  "quorum resets": ["BUCKET_EXISTS", "NO_BUCKET"],
   indexes: ["BUCKET_EXISTS", "DUPLICATE", "NO_INDEX", "SESSION_GONE"],
   proofs: ["BUCKET_EXISTS", "APPEND_ONLY", "NO_KEY", "SESSION_GONE"],
   // The model judges whether a command had to be refused with INVALID_ARGUMENT, NO_KEY or WRONGTYPE.

@@ -6,7 +6,7 @@
 import { waiterOf } from "../../cluster/api/request.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Level } from "../../core/levels.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { firstStampAt, type Stamp, stampMs } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { stampIn } from "../../record/quorum-version-format.ts";
 import { type EntriesResult, OK, type Result } from "../../record/result.ts";
@@ -14,6 +14,7 @@ import { type Found, type QuorumCall, QuorumHistory, type StoredVersion } from "
 import { atNode, type Request, readStamped, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
+import { QuorumResets } from "./quorum-resets.ts";
 
 /** The replicas of the second bucket. The first has three. */
 const OTHER_REPLICAS = [1, 2, 2, 4, 5];
@@ -24,6 +25,9 @@ const OLD_KEY_CHANCE = 0.3;
 const OLD_DELETE_CHANCE = 0.2;
 /** A wait takes 20 ms on average. */
 const FOUNDING_WAITS = 26;
+const IMPORT_CHANCE = 0.1;
+/** The copy of an import's request is late, but does not outlast the purge of a tombstone. */
+const COPY_AGE_MS_MAX = 3_600_000;
 const PIPELINE_MAX = 6;
 const PADDING_BYTES = 3000;
 const LIFE_MS_MAX = 500;
@@ -82,6 +86,7 @@ export class QuorumClients {
       Array.from({ length: clientCount }, () => this.#work()),
       pace,
     );
+    tasks.start("quorum resets", [this.#reset()], pace);
   }
 
   get callCount(): number {
@@ -90,10 +95,19 @@ export class QuorumClients {
       .reduce((sum, { calls }) => sum + calls.filter(({ endedAt }) => endedAt < Infinity).length, 0);
   }
 
-  *#work(): Task {
-    const { random } = this.#tasks;
+  *#reset(): Task {
+    yield* this.#awaitFounding();
+    yield* new QuorumResets(this.#tasks, this.#nodes).work();
+  }
+
+  *#awaitFounding(): Task {
     // A ring that is made before the catalog has all racks begins with a move, which any absent node holds up.
     for (let i = 0; i < this.#foundingWaitCount; i++) yield (_, waiter) => waiter.resolve(0, OK);
+  }
+
+  *#work(): Task {
+    const { random } = this.#tasks;
+    yield* this.#awaitFounding();
     for (const { name, replicas } of this.buckets) {
       // A client may give up before the answer comes, so it looks for the bucket instead.
       const exists = (node: SimNode): boolean => (node.coordinator?.buckets.ref(name).id ?? 0) !== 0;
@@ -104,8 +118,38 @@ export class QuorumClients {
       const bucket = this.buckets[random.chance(0.7) ? 0 : 1]!;
       const level = random.weighted<Level>(LEVEL_SHARES);
       const count = random.chance(0.25) ? random.between(2, PIPELINE_MAX) : 1;
-      yield random.chance(0.08) ? this.#scan(bucket, level) : this.#pipeline(bucket, level, count);
+      if (random.chance(IMPORT_CHANCE)) yield* this.#import(bucket, level);
+      else yield random.chance(0.08) ? this.#scan(bucket, level) : this.#pipeline(bucket, level, count);
     }
+  }
+
+  /** A write with the client's own stamp, and after other requests a late copy of it. */
+  *#import(bucket: SimBucket, level: Level): Task {
+    const [history, kind] = this.#nextRequest(bucket);
+    if (kind !== "put" && kind !== "delete") return;
+    const call = { ...this.#newCall(kind, level), mayRemove: kind === "delete" };
+    const request = this.#requestOf(history, call);
+    history.calls.push(call);
+    let fixedStamp: Stamp | null = null;
+    const send: Request = (node, waiter, tag, ordering) => {
+      const isCopy = fixedStamp !== null;
+      const now = firstStampAt(node.wallMs());
+      fixedStamp ??= { high: now.high, low: now.low + (call.beganAt & 0xffff) };
+      if (Math.abs(node.wallMs() - stampMs(fixedStamp)) >= COPY_AGE_MS_MAX) return waiter.resolve(tag, OK);
+      node.clients.setQuorumTerms(ordering, { readLevel: level, writeLevel: level, fixedStamp });
+      const answered = waiterOf((result) => {
+        // After an error the outcome stays unknown, because the copy may still be stored.
+        if (result.kind !== "error" && !isCopy) {
+          this.#tasks.work["quorum imports"] += 1;
+          this.#report(this.#judge(bucket, history, call, result));
+        }
+        waiter.resolve(tag, result.kind === "error" && result.winningStamp !== undefined ? OK : result);
+      });
+      request(node, answered, 0, ordering);
+    };
+    yield send;
+    yield this.#pipeline(bucket, level, PIPELINE_MAX);
+    yield send;
   }
 
   #nextRequest({ name, histories, inUse }: SimBucket): [QuorumHistory, QuorumCall["kind"]] {
