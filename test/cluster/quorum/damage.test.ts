@@ -198,6 +198,6 @@ test.each([
   cluster.until(() => isWhole(cluster, "n3"));
   cluster.skip(26 * HOUR_MS);
   restart(cluster, "n3");
-  cluster.settle(1_500);
+  cluster.settle();
   expect(cluster.pipeline("n3", ["get k0001", "get k0002"], "all")).toEqual(["nil", LONG]);
 });

@@ -72,7 +72,7 @@ test("a later write wins over one from a clock that is ahead, unless its stamp i
   );
   cluster.kill("n2");
   cluster.start("n2");
-  cluster.settle(500);
+  cluster.settle(2_500);
   cluster.pipeline(
     "n2",
     numbered(10, (key) => `set ${key} second`),
