@@ -59,6 +59,10 @@ export class Tasks {
     return this.#nodes.some((node) => node.isRetired && (name === undefined || node.name === name));
   }
 
+  judge(kind: ClientKind, result: Result): void {
+    this.violations.push(...unexplainedErrors(kind, result, this.#nodes));
+  }
+
   start(kind: ClientKind, tasks: readonly Task[], pace = briskPace(this.random)): void {
     this.#workingCount += tasks.length;
     for (const task of tasks) this.#continue(kind, task, pace, NIL);
@@ -77,7 +81,7 @@ export class Tasks {
       isOpen = false;
       pace.deliver(result, (delivered) => this.#continue(kind, task, pace, delivered));
     };
-    const judge = (result: Result): void => void this.violations.push(...unexplainedErrors(kind, result, this.#nodes));
+    const judge = (result: Result): void => this.judge(kind, result);
     const answered = (result: Result): void => {
       judge(result);
       if (isAnswered) this.violations.push("a request was answered twice");

@@ -10,6 +10,7 @@ import { call } from "../clients/index-clients.ts";
 import { atNode, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { CommandSender } from "./calls.ts";
+import { REFUSED } from "./model.ts";
 
 const INDEX = "hashes";
 const DEFINITION = { on: "hash", prefix: "hash", fields: { color: "string", size: "number" } };
@@ -35,7 +36,8 @@ export function* changeHashes(tasks: Tasks, bucket: string): Task {
     const place = random.below(KEY_COUNT);
     const words = { K: `hash${place}`, L: `hash${(place + 1) % KEY_COUNT}`, N: random.below(9) };
     const command = random.pick(COMMANDS).replace(/[A-Z]/g, (letter) => String(words[letter as keyof typeof words]));
-    yield* sender.send(bucket, [command.split(" ")], PADDING);
+    const replies = yield* sender.send(bucket, [command.split(" ")], PADDING);
+    if (replies[0] === REFUSED) tasks.violations.push(`${command} was refused without a cause`);
     if (random.chance(0.9)) continue;
     const lifeMs = random.pick([random.between(1, 200), 86_400_000_000]);
     yield atNode((node) =>

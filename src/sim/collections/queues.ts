@@ -133,7 +133,8 @@ export class Queues {
       const waiter: Waiter = { args, started: call && { node, call }, result: null };
       const ended = (result: Result): void => {
         if (waiter.result !== null) this.#tasks.violations.push(`${args.join(" ")} has ended twice`);
-        answer.judge?.(result);
+        // No model judges a refused pop, so the errors of other commands on collections are not expected here.
+        this.#tasks.judge("plain", result);
         waiter.result = result;
         if (result.kind === "reply" && result.reply !== null) this.#tasks.work["blocking pops"] += 1;
       };

@@ -226,3 +226,16 @@ test("without crashes it agrees with a plain model under random operations", () 
     expect([...disk.files()]).toEqual([...model.keys()].sort());
   }
 });
+
+test("queued slow syncs end soon after the fault, once each and in their order", () => {
+  const scheduler = new Scheduler(1);
+  const disk = new SimDisk(1, { capacityBytes: 1 << 20, sync: { scheduler, delayMs: { min: 1, max: 1 } } });
+  disk.makeDirectory("/d");
+  const file = disk.open("/d/file", "create");
+  const ended = [];
+  disk.slowSyncs({ min: 1000, max: 1000 });
+  for (const name of "abc") file.beginSync(() => ended.push(`${name} ${scheduler.nowMs}`));
+  disk.endSlowSyncs();
+  while (scheduler.step(10_000));
+  expect(ended).toEqual(["a 1", "b 2", "c 3"]);
+});
