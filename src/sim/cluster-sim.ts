@@ -262,7 +262,7 @@ class ClusterSim {
         this.#thrown(thrown);
       }
       this.#watch.look(this.#scheduler.running);
-      this.#divergence.look(this.#nodes, this.#scheduler.nowMs);
+      this.#divergence.look(this.#scheduler.nowMs);
       this.#gatherViolations();
       eventCount = this.#scheduler.nowMs === instantMs ? eventCount + 1 : 0;
       instantMs = this.#scheduler.nowMs;

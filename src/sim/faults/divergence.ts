@@ -29,7 +29,7 @@ const POLYNOMIAL = [0x41, 0x06, 0x71, 0xdb, 0x01];
 const CHANGED_VALUE = utf8(VALUE).map((byte, place) => byte ^ (POLYNOMIAL[place] ?? 0));
 const LOOK_MS = 250;
 /** Refusals and alarms from before a repair may still arrive during this many looks. */
-const REPAIRED_LOOKS = 4;
+const REPAIRED_LOOKS = 8;
 
 export class Divergence {
   readonly violations: string[] = [];
@@ -51,13 +51,12 @@ export class Divergence {
   }
 
   /** Notices the repair. From then on the changed value excuses no alarm and no error. */
-  look(nodes: readonly SimNode[], nowMs: number): void {
+  look(nowMs: number): void {
     const victim = this.#victim;
-    if (victim === null || nowMs < this.#lookAtMs) return;
+    if (victim === null || !victim.isUp || nowMs < this.#lookAtMs) return;
     this.#lookAtMs = nowMs + LOOK_MS;
-    const isCalm = ({ coordinator, isRetired }: SimNode): boolean =>
-      coordinator?.status.shards().every((one) => one.quarantined + one.differing.length === 0) ?? isRetired;
-    const isRepaired = nodes.every(isCalm) && findInTables(victim, CHANGED_VALUE) === null;
+    const isCalm = victim.lanes.every(({ group }) => group.quarantinedCount === 0);
+    const isRepaired = isCalm && findInTables(victim, CHANGED_VALUE) === null;
     this.#repairedLooks = isRepaired ? this.#repairedLooks + 1 : 0;
     if (this.#repairedLooks <= REPAIRED_LOOKS) return;
     this.#trace.note(`${victim.name}: the changed value is gone`);
