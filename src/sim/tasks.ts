@@ -59,8 +59,8 @@ export class Tasks {
     return this.#nodes.some((node) => node.isRetired && (name === undefined || node.name === name));
   }
 
-  judge(kind: ClientKind, result: Result): void {
-    this.violations.push(...unexplainedErrors(kind, result, this.#nodes));
+  judge(kind: ClientKind, result: Result, wasFounding = false): void {
+    this.violations.push(...unexplainedErrors(kind, result, this.#nodes, wasFounding));
   }
 
   start(kind: ClientKind, tasks: readonly Task[], pace = briskPace(this.random)): void {
@@ -81,7 +81,8 @@ export class Tasks {
       isOpen = false;
       pace.deliver(result, (delivered) => this.#continue(kind, task, pace, delivered));
     };
-    const judge = (result: Result): void => this.judge(kind, result);
+    const wasFounding = this.isFounding;
+    const judge = (result: Result): void => this.judge(kind, result, wasFounding);
     const answered = (result: Result): void => {
       judge(result);
       if (isAnswered) this.violations.push("a request was answered twice");

@@ -42,14 +42,23 @@ const OF_REQUESTS = {
 
 export type ClientKind = keyof typeof OF_REQUESTS;
 
-/** Returns a violation for each unexplained error in the result, or in the results that it contains. */
-export function unexplainedErrors(kind: ClientKind, result: Result, nodes: readonly SimNode[]): string[] {
-  if (result.kind === "results") return result.results.flatMap((one) => unexplainedErrors(kind, one, nodes));
-  if (result.kind === "written") return unexplainedErrors(kind, result.result, nodes);
+/**
+ * Returns a violation for each unexplained error in the result, or in the results that it contains. `wasFounding`: a
+ * node lacked the features of the others when the request was made.
+ */
+export function unexplainedErrors(
+  kind: ClientKind,
+  result: Result,
+  nodes: readonly SimNode[],
+  wasFounding = false,
+): string[] {
+  if (result.kind === "results")
+    return result.results.flatMap((one) => unexplainedErrors(kind, one, nodes, wasFounding));
+  if (result.kind === "written") return unexplainedErrors(kind, result.result, nodes, wasFounding);
   if (result.kind !== "error") return [];
   const { code, message } = result;
   const expected: readonly ErrorCode[] = OF_REQUESTS[kind];
   if (OF_NETWORK.includes(code) || expected.includes(code) || nodes.some((node) => node.explains(code))) return [];
-  if (OF_FOUNDING.includes(code) && nodes.some((node) => node.isFounding)) return [];
+  if (OF_FOUNDING.includes(code) && (wasFounding || nodes.some((node) => node.isFounding))) return [];
   return [`no fault explains the error of a client (${kind}): ${code} ${message}`];
 }
