@@ -13,7 +13,7 @@ test("the vectors of a ledger", async () => {
   const after = await verifyHead(earlier, trust);
   const { head, value } = await verifyProof(record, trust, { after, key: "k2" });
   expect([after.size, head.size, text(value)]).toEqual([3, 7, "v2"]);
-  expect(await verifyHead(later, trust)).toEqual(head);
+  expect(await verifyHead(later, trust)).toEqual({ ...head, keyLists: JSON.parse(later).keyLists });
   await expect(verifyHead({ ...JSON.parse(later), keyLists: [] }, trust)).rejects.toThrow("too few");
 });
 
