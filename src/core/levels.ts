@@ -52,8 +52,3 @@ export function termsProblem({
 }
 
 export const NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
-
-/** The message for an operation that a quorum bucket cannot execute. */
-export function needsOneOrder(what: string, instead = "a bucket with the consistency raft"): string {
-  return `${what} needs one order of writes, which a quorum bucket does not have; use ${instead}`;
-}

@@ -5,7 +5,8 @@
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { slabBytes, slabCopy } from "../../core/bytes/slab-bytes.ts";
-import { type Level, needsOneOrder } from "../../core/levels.ts";
+import { whyRefused } from "../../core/bucket-kinds.ts";
+import type { Level } from "../../core/levels.ts";
 import { stampMs } from "../../core/stamp.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
@@ -47,13 +48,12 @@ const PORTION_KEYS = 512;
 const SAMPLE_KEYS = 1024;
 
 const NO_TRANSACTION = invalid(
-  needsOneOrder(
+  whyRefused("quorum", "transactions",
     "a transaction, an atomic batch, a condition or a command on several collections",
-    "plain reads and writes, or a bucket with the consistency raft",
   ),
 );
 const NO_PAST = invalid(
-  needsOneOrder("a snapshot, history or change feed", "a scan, or a bucket with the consistency raft"),
+  whyRefused("quorum", "past", "a snapshot, history or change feed"),
 );
 const STAMP_AHEAD = invalid("the stamp of the write is more than an hour ahead of this node's clock");
 const TOO_LARGE = errorResult("TOO_LARGE", "the value is longer than the cluster takes: see valueBytesMax");
@@ -130,7 +130,7 @@ export class QuorumKeys {
   }
 
   watch(_ordering: ConnectionOrdering, _ref: BucketRef, _key: Uint8Array, waiter: Waiter, tag: number): void {
-    waiter.resolve(tag, invalid(needsOneOrder("WATCH")));
+    waiter.resolve(tag, invalid(whyRefused("quorum", "transactions", "WATCH")));
   }
 
   page(ref: BucketRef, _shard: number, page: ShardPage, waiter: Waiter, tag: number): void {
@@ -273,8 +273,7 @@ function refusalOf({ type, value }: Write): Result {
   if (type === CommandType.transaction) return NO_TRANSACTION;
   const row = isCollectionWrite(type) ? rowOfCall(value) : writeRow(type)?.call;
   const name = UNNAMED_WRITES.get(type) ?? row?.syntax.split(/[ |]/)[0]?.toUpperCase() ?? "this command";
-  const instead = isCollectionWrite(type) ? "strings only" : "GET and SET if a concurrent write may be lost";
-  return invalid(needsOneOrder(name, `${instead}, or a bucket with the consistency raft`));
+  return invalid(whyRefused("quorum", isCollectionWrite(type) ? "collections" : "computedWrites", name));
 }
 
 const UNNAMED_WRITES: ReadonlyMap<number, string> = new Map([
