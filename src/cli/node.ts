@@ -4,6 +4,7 @@
  * SIGHUP does not stop it but makes it check its certificates. With `exitWithParent` it belongs to a `cluster`: it
  * stops when its standard input closes, and leaves SIGINT (which a terminal sends to the whole group) to the parent.
  */
+import { showCount } from "../core/text/quantities.ts";
 import { writeSync } from "node:fs";
 import type { Logger } from "../env/environment.ts";
 import { holdProcess } from "../env/disk/hold-process.ts";
@@ -73,7 +74,9 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const letGo = holdProcess();
   const node = await startWarm(settings, log);
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
-  tell(`${settings.id} ready on ${node.clientAddress}\n`, log);
+  const { shards, workers } = node.settings;
+  const shape = `each node runs ${showCount(shards, "shard")} and ${showCount(Math.min(workers, shards), "worker")}\n`;
+  tell(`${command.exitWithParent ? shape : ""}${settings.id} ready on ${node.clientAddress}\n`, log);
   const ended = endOf(node, stop);
   if (
     cleared !== null &&
@@ -117,7 +120,8 @@ async function startWarm(settings: NodeSettings, log: Logger): Promise<RunningNo
   // Test runners set this variable. Their nodes serve few requests, so an early start matters more. A bundler would
   // replace `process.env.NODE_ENV` by its value at the time of the build.
   const { NODE_ENV } = process.env;
-  return await startNode(settings, environment, NODE_ENV === "test" ? undefined : prepare).finally(endSpareThreads);
+  const warmsUp = settings.warmUp ?? NODE_ENV !== "test";
+  return await startNode(settings, environment, warmsUp ? prepare : undefined).finally(endSpareThreads);
 }
 
 /** Resolves with the node's failure, or with the reason to stop it. */

@@ -81,8 +81,8 @@ export function defaultShards(request: ResourceRequest, memtableBytesMin: number
 }
 
 export function planResources(request: ResourceRequest, shards: number): ThreadPlan & Partial<MemoryPlan> {
-  // Two cores get a worker too. Without one writes are a little faster, but all readers wait for every sync.
-  const workers = request.workers ?? Math.min(shards, request.cores - 1);
+  // One or two cores get a worker too. Without one writes are a little faster, but all readers wait for every sync.
+  const workers = request.workers ?? Math.min(shards, Math.max(1, request.cores - 1));
   const threads = { shards, workers, compactors: request.compactors ?? defaultCompactors(request.cores) };
   return request.memory === null ? threads : { ...threads, ...planMemory(request.memory, threads) };
 }

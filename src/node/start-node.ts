@@ -15,6 +15,8 @@ import { openNetworks } from "./node-tls.ts";
 import type { NodeStatus } from "../server/http/http-node.ts";
 
 export interface RunningNode {
+  /** With the sizes that follow from the directory. */
+  readonly settings: NodeSettings;
   readonly clientAddress: string;
   readonly httpAddress: string;
   readonly peerAddress: string;
@@ -74,6 +76,7 @@ export async function startNode(
     core.fail("CONFIG", reason),
   );
   return {
+    settings,
     clientAddress: ports.addresses.client,
     peerAddress: peer,
     httpAddress: ports.addresses.http ?? "",

@@ -56,7 +56,7 @@ describe("settings", () => {
   });
 
   test("a single node has shards as far as its cores and memory go, and a cluster has one", () => {
-    expect(resolveSettings({ ...NOTHING, cores: 1 })).toMatchObject({ shards: 1, workers: 0 });
+    expect(resolveSettings({ ...NOTHING, cores: 1 })).toMatchObject({ shards: 1, workers: 1 });
     expect(resolveSettings({ ...NOTHING, cores: 2 })).toMatchObject({ shards: 1, workers: 1 });
     expect(resolveSettings({ ...NOTHING, cores: 64 })).toMatchObject({ shards: 4, workers: 4, compactors: 4 });
     const shardsWith = (flags) => resolveSettings({ ...NOTHING, cores: 64, flags }).shards;
@@ -149,7 +149,7 @@ describe("settings", () => {
       shards: 4,
       workers: 2,
     });
-    expect(resolveSettings({ ...NOTHING, flags: { cores: "1" } })).toMatchObject({ workers: 0 });
+    expect(resolveSettings({ ...NOTHING, flags: { cores: "1" } })).toMatchObject({ workers: 1 });
   });
 
   test("workers follow the shards that were asked for, and 0 workers is a choice", () => {

@@ -38,14 +38,16 @@ function onPorts(line: string, base: number): string {
 }
 
 function start(command: readonly string[], cwd: string) {
-  const env = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
+  const env = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500", ENVELOPEDB_WARM_UP: "true" };
   const child = Bun.spawn([...command], { cwd, env, stderr: "ignore" });
   running.push(child);
   return follow(child.stdout);
 }
 
 async function takeReadme(cwd: string, base: number): Promise<void> {
-  await start([process.execPath, "run", "cluster", "--base-port", String(base)], cwd).until(/leaders: shard 0 n\d/);
+  await start([process.execPath, "run", "cluster", "--base-port", String(base)], cwd).until(
+    /each node runs 1 shard and 1 worker\n.*leaders: shard 0 n\d/s,
+  );
   for (const [, command] of textOf("README.md").matchAll(/^\$ npx bun (run .*)/gm)) {
     succeed(["sh", "-c", `"${process.execPath}" ${command} --target 127.0.0.1:${base}`], cwd);
   }

@@ -33,7 +33,7 @@ test.each([0, 2])("with %d workers all commands are answered, without disk, netw
 });
 
 test("a warm node has the files, keys, counters and log of a cold one", async () => {
-  const [cold, warm] = await Promise.all([traces("test"), traces("production")]);
+  const [cold, warm] = await Promise.all([traces("false"), traces("true")]);
   expect(warm).toEqual(cold);
   expect(warm).toMatchObject({ keys: "0", code: 0, filled: [], starts: ["shard recovered", "serving"] });
 });
@@ -51,11 +51,11 @@ test("a node can read its settings from an inherited descriptor", async () => {
   expect(id).toBe("piped");
 });
 
-async function traces(NODE_ENV: string) {
+async function traces(warmUp: string) {
   using folder = temporaryDirectory();
   await using node = spawnMain(
     ["node", "--data", join(folder.path, "data"), "--workers", "1", "--shards", "1", ...ANY_PORTS],
-    { NODE_ENV },
+    { ENVELOPEDB_WARM_UP: warmUp },
   );
   const log = new Response(node.stderr).text();
   const [, address] = await follow(node.stdout).until(/ready on (\S+)\n/);

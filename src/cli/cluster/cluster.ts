@@ -118,6 +118,8 @@ class NodeProcess {
   readonly #ready: Promise<void>;
   readonly #output: Promise<unknown>;
   isStopping = false;
+  /** The node's line about its shards and workers. */
+  shape = "";
 
   constructor(place: NodePlace, all: readonly NodePlace[], options: ClusterOptions, certificates: string | null) {
     this.place = place;
@@ -184,6 +186,7 @@ class NodeProcess {
   async #followOutput(ready: () => void): Promise<void> {
     for await (const line of streamLines(this.#child.stdout)) {
       if (line.startsWith(`${this.place.id} ready on `)) ready();
+      else if (line.startsWith("each node runs ")) this.shape = line;
       else if (line !== "") process.stdout.write(`${this.place.id} | ${line}\n`);
     }
   }
@@ -258,6 +261,7 @@ function table(
   const port = first?.client.split(":").at(-1) ?? "9001";
   const ca = certificates === null ? null : authorityFile(certificates);
   return `EnvelopeDB: ${places.length} nodes, data in ${data}${ca === null ? "" : ", TLS on all ports"}
+${children[0]?.shape}
 
 ${textTable(rows)}
 

@@ -89,7 +89,9 @@ export const SETTINGS = {
     help: "number of shards, fixed when the cluster is created (default: for a single node one below the cores, 1 " +
       "to 4; else 1)" },
   workers: { type: count(0, 256).optional(), topic: "machine", live: null, option: "open",
-    help: "threads that host shards; 0: on the main thread (default: shards, but below the cores)" },
+    help: "threads that host shards; 0: on the main thread (default: shards, but below the cores; at least 1)" },
+  warmUp: { type: flag.optional(), topic: "machine", live: null, option: null,
+    help: "compile the hot paths before serving (default: true, unless NODE_ENV is test)" },
   compactors: { type: count(0, 64).optional(), topic: "machine", live: null, option: "open",
     help: "threads that flush and compact; 0: the shards' threads do (default: none on two cores, else a quarter " +
       "of them, 1 to 4)" },
