@@ -58,3 +58,18 @@ test("a directory from before collections keeps its strings, and takes collectio
   expect(await reopened.ask("MGET", "table:a", "table:b", "log:a", "log:b")).toEqual([head, "2", head, "2"]);
   expect(await reopened.ask("LINDEX", "list", "99")).toBe("e".repeat(100));
 }, 30_000);
+
+// Its index `n` is on numbers. The keys a, b and c have n = 2, 1 and "x".
+test("an index from before stray entries keeps working, and gets them when it is created again", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-f2535a4.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path });
+  const bucket = server.database.bucket("0");
+  const sorted = async (scan) => (await bucket.find({ orderBy: "n", scan })).entries.map(({ key }) => key).join("");
+  await bucket.indexes.create("n", { fields: { n: "number" } });
+  expect([await sorted(false), await sorted(true)]).toEqual(["ba", "bac"]);
+  await bucket.indexes.drop("n");
+  await bucket.indexes.create("n", { fields: { n: "number" } });
+  expect(await sorted(false)).toBe("bac");
+}, 30_000);
