@@ -5,6 +5,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
+import { outdatedCopies } from "../packaging/version.ts";
 import { rowsIn, sectionOf } from "./docs/pages.ts";
 import { PLANTED_REPAIR_BUGS } from "./shard/repair/repair-planted-bugs.ts";
 import { PLANTED_ENGINE_BUGS } from "./sim/planted/engine-planted-bugs.ts";
@@ -275,6 +276,10 @@ test("only src/env touches clock, chance, timers, files and sockets", () => {
 
 test("every file of the source opens with a comment", () => {
   expect(production.filter((path) => !/^(#!.*\n)?\/\*\*/.test(sourceOf(path)))).toEqual([]);
+});
+
+test("the client, the drivers and the images have the version of the package", () => {
+  expect(outdatedCopies().map(({ path }) => path)).toEqual([]);
 });
 
 test("the linter minds any, default exports and functions longer than 70 lines", () => {

@@ -1,4 +1,4 @@
-# From the root of the repository: docker build -f deploy/docker/Dockerfile -t envelopedb:0.1.0 .
+# From the root of the repository: docker build -f deploy/docker/Dockerfile -t envelopedb:0.2.0 .
 FROM oven/bun:1.4.4 AS build
 WORKDIR /build
 COPY package.json bun.lock ./
