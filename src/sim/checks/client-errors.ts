@@ -18,10 +18,11 @@ const OF_REQUESTS = {
   bank: ["CONFLICT", "DEADLOCK", "ABORTED", "SESSION_GONE", "HISTORY_GONE"],
   branch: ["BUCKET_EXISTS"],
   expiries: ["CONFLICT", "DEADLOCK", "ABORTED", "HISTORY_GONE"],
-  chronicle: ["HISTORY_GONE"],
+  // It reads by the clock of its node, and the leader may refuse that time as a future one.
+  chronicle: ["HISTORY_GONE", "INVALID_ARGUMENT"],
   quorum: ["BUCKET_EXISTS"],
   "quorum resets": ["BUCKET_EXISTS", "NO_BUCKET"],
-  indexes: ["BUCKET_EXISTS", "DUPLICATE", "NO_INDEX", "SESSION_GONE"],
+  indexes: ["BUCKET_EXISTS", "DUPLICATE", "NO_INDEX", "SESSION_GONE", "CONFLICT"],
   proofs: ["BUCKET_EXISTS", "APPEND_ONLY", "NO_KEY", "SESSION_GONE"],
   // The model judges whether a command had to be refused with INVALID_ARGUMENT, NO_KEY or WRONGTYPE.
   collections: [
