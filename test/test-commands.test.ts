@@ -3,10 +3,10 @@ import { expect, test } from "bun:test";
 import quick from "../bunfig.toml";
 import manifest from "../package.json" with { type: "json" };
 
-/** The arguments of a script's `bun test` that select files. */
+/** The arguments of a script that select files. */
 const filtersOf = (script) =>
   manifest.scripts[script]
-    .split(" test ")[1]
+    .split(" test:full ")[1]
     .split(" ")
     .filter((word) => word[0] !== "-");
 

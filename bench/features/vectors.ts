@@ -87,7 +87,7 @@ function recallOf(found: readonly number[][], truth: readonly number[][]): numbe
   return found.flatMap((hits, i) => hits.filter((hit) => truth[i]!.includes(hit))).length / (found.length * K);
 }
 
-/** A flat set is exact, which test/vectors/vector-set.test.ts checks. */
+/** A flat set is exact, which test/vectors/vector-set.long.test.ts checks. */
 async function truthOf(vectors: readonly Float32Array[], among?: (key: Uint8Array) => boolean): Promise<number[][]> {
   return (await passOver(filled(0, vectors), vectors, among)(0)).found;
 }

@@ -1,4 +1,4 @@
-/** A command that stops slowly and reports the requests to end that it has received. Run by stop-signals.test.ts. */
+/** A command that stops slowly and reports the requests to end that it has received. Run by stop-signals.long.test.ts. */
 import { stopSignals, whenAborted } from "../../src/cli/stop-signals.ts";
 
 const FOR_EVER_MS = 60_000;

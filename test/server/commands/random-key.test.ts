@@ -1,4 +1,4 @@
-/** RANDOMKEY over several shards; test/shard/reads/sample.test.ts covers the choice within one. */
+/** RANDOMKEY over several shards; test/shard/reads/sample.long.test.ts covers the choice within one. */
 import { expect, test } from "bun:test";
 import { open } from "../../../src/embedded.ts";
 import { exchange } from "../started-port.ts";

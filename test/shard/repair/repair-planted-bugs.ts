@@ -36,6 +36,6 @@ export const PLANTED_REPAIR_BUGS: Readonly<Record<string, PlantedRepairBug>> = {
         replacement: "return joined(ranges);",
       },
     ],
-    foundBy: "range-repair.test.ts",
+    foundBy: "range-repair.long.test.ts",
   },
 };
