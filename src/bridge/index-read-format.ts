@@ -13,12 +13,6 @@ import { type ErrorResult, errorResult, type Result } from "../record/result.ts"
 const ENCODER = new Encoder();
 const DECODER = new Decoder();
 
-export interface IndexRead {
-  readonly type: "index";
-  readonly bucket: number;
-  readonly query: IndexQuery;
-}
-
 /** Queries and answers come from members, so they are trusted to have their types. */
 export const INDEX_QUERY: Field<IndexQuery> = {
   write: (query, into) => into.text(JSON.stringify(query)),

@@ -36,12 +36,6 @@ export const INTEGRITY_QUERY = variants(
 
 export type IntegrityQuery = ValueOf<typeof INTEGRITY_QUERY>;
 
-export interface IntegrityRead {
-  readonly type: "integrity";
-  readonly bucket: number;
-  readonly query: IntegrityQuery;
-}
-
 export interface LedgerTop {
   readonly size: number;
   readonly root: Uint8Array;

@@ -21,7 +21,7 @@ import { keyTypeIn, TYPE_BITS, typeBits, withKeyType } from "../core/key-types.t
 const bound = nullable(record({ key: blob, isInclusive: flag }));
 /** `isPinned`: the stamp is that of a pinned moment; otherwise the history of the bucket has to cover it. */
 const POINT = { stamp: stampField, isPinned: flag };
-const RANGE = { prefix: blob, lower: bound, upper: bound };
+export const RANGE = { prefix: blob, lower: bound, upper: bound };
 
 export const PAST_QUERY = variants(
   "kind",

@@ -1,225 +1,251 @@
 /**
- * A read of one shard as bytes, in the rings and on the peer link if it is forwarded. Numbers are on the wire: never
- * reuse one.
+ * The kinds of read of one shard. Each is a row of READS, from which its type, its bytes and its treatment on main
+ * follow. shard/reads/reads.ts answers them. A read is encoded in the rings, and on the peer link if it is forwarded:
  *
- *   u8 type   1 get     u32 bucket, blob key, u8 metadata only
- *             2 page    u32 bucket, optional blob after, u32 examine max, u32 bytes max, optional blob pattern,
- *                       u8 mode: 0 keys, 1 count, 2 expiries (Feature.keyCounts); from 3 on the keys of one type,
- *                       in the order of PAGE_TYPES (Feature.collections)
- *             3 sample  u32 bucket, u32 random
- *             4 scan    u32 bucket, blob prefix, bound lower, bound upper, u8 reverse, u8 keys only, u32 entries max,
- *                       u32 bytes max, u8 as of a stamp: then u32 high, u32 low
- *                       bound: optional blob, and when it is there u8 inclusive
- *             5 stamped u32 bucket, blob key, u8 metadata only
- *             6 stamped, watched: the same (Feature.watchedKeys)
- *             7 get with a query: u32 bucket, blob key, blob query (Feature.queries)
- *             8 estimate  the fields of ESTIMATE (Feature.keyCounts)
- *             9 pages   the fields of PAGES (Feature.collections)
- *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
- *            30 feed    the fields of FEED (Feature.changes)
- *            40 backup  backup-read-format.ts (Feature.backups)
- *            50 hashes  u32 bucket, a query of integrity-read-format.ts (Feature.integrity)
- *            60 index   u32 bucket, a query of index-read-format.ts (Feature.indexes)
- *            70 garbage record/collections/garbage-format.ts; only from a leader to its own shard
+ *   u8 code, u32 bucket, the fields of its row
+ *
+ * Codes are on the wire: never reuse one. Any thread.
  */
-import { COLLECTION_TYPES } from "../core/key-types.ts";
-import { unreachable } from "../core/assert.ts";
+import { assert } from "../core/assert.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { decodeBackupRead, encodeBackupRead } from "./backup-read-format.ts";
+import {
+  blob,
+  type Field,
+  type Fields,
+  flag,
+  list,
+  nullable,
+  record,
+  u32,
+  u64,
+  type Values,
+} from "../core/bytes/message-fields.ts";
+import { COLLECTION_TYPES } from "../core/key-types.ts";
+import { ROW_PLACE } from "../core/reports/backup-row-format.ts";
+import { stampField } from "../core/stamp.ts";
+import { GARBAGE_PLACE } from "../record/collections/garbage-format.ts";
+import type { TypeName } from "../record/version.ts";
 import { INDEX_QUERY } from "./index-read-format.ts";
 import { INTEGRITY_QUERY } from "./integrity-read-format.ts";
-import { PAST_QUERY } from "./past-read-format.ts";
-import { blob, flag, list, nullable, record, u32, u64 } from "../core/bytes/message-fields.ts";
-import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
-import { GARBAGE_READ } from "../record/collections/garbage-format.ts";
+import { PAST_QUERY, RANGE } from "./past-read-format.ts";
 
-const READ = {
-  get: 1,
-  page: 2,
-  sample: 3,
-  scan: 4,
-  stamped: 5,
-  estimate: 8,
-  pages: 9,
-  past: 20,
-  feed: 30,
-  backup: 40,
-  integrity: 50,
-  index: 60,
-  garbage: 70,
-} as const satisfies Record<ReadRequest["type"], number>;
-const READ_WATCHED = 6;
-const READ_QUERY = 7;
+type Read<Type extends string, Body> = { readonly type: Type; readonly bucket: number } & Readonly<Body>;
+
+interface ReadFacts<Of> {
+  /** The user's key that the read concerns. Without one, it concerns the bucket's whole part of the shard. */
+  keyOf?(read: Of): Uint8Array | null;
+  /** The leader admits the read although its bucket is fenced, because a pinned moment outlives a fence. */
+  readonly outlivesFence?: boolean;
+}
+
+interface ReadKind<Of> extends ReadFacts<Of> {
+  readonly type: string;
+  readonly codes: readonly number[];
+  encode(read: Of, into: ByteWriter): void;
+  /** Reads the bytes after the code. */
+  decode(from: ByteReader, code: number): Of;
+}
+
+/** A row whose codec follows from its fields. */
+function kind<Type extends string, Table extends Fields>(
+  type: Type,
+  code: number,
+  fields: Table,
+  facts: ReadFacts<Values<Table>> = {},
+): ReadKind<Read<Type, Values<Table>>> {
+  const body = record(fields);
+  return {
+    type,
+    codes: [code],
+    encode(read, into) {
+      into.u8(code);
+      into.u32(read.bucket);
+      body.write(read, into);
+    },
+    decode: (from) => ({ type, bucket: from.u32(), ...body.read(from) }),
+    ...facts,
+  };
+}
+
+/** The codes of the frequent reads, whose codecs are written by hand. */
+const CODE = { get: 1, page: 2, stamped: 5, watched: 6, query: 7 } as const;
 const PAGE_MODES = ["keys", "count", "expiries"] as const;
 const PAGE_TYPES = ["string", ...COLLECTION_TYPES] as const;
-const ESTIMATE = record({ bucket: u32, buckets: list(u32, 4) });
-const PAGES = record({ bucket: u32, key: blob, id: blob, number: u64, aheadCount: u32, call: blob });
-const FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
+const ownedBlob: Field<Uint8Array> = { write: blob.write, read: (from) => new Uint8Array(from.blob()) };
 
-export function encodeRead(read: ReadRequest, into: ByteWriter): void {
-  if (read.type === "get" && read.query !== undefined) {
-    into.u8(READ_QUERY);
+/**
+ * Result: version or nil. With `metadataOnly` the value is not read, and `value` is empty. With a `query` the result
+ * may be that of the query instead (keys/query.ts, Feature.queries).
+ */
+const GET: ReadKind<Read<"get", { key: Uint8Array; metadataOnly: boolean; query?: Uint8Array | undefined }>> = {
+  type: "get",
+  codes: [CODE.get, CODE.query],
+  encode({ bucket, key, metadataOnly, query }, into) {
+    into.u8(query === undefined ? CODE.get : CODE.query);
+    into.u32(bucket);
+    into.blob(key);
+    if (query === undefined) flag.write(metadataOnly, into);
+    else into.blob(query);
+  },
+  decode: (from, code) =>
+    code === CODE.get
+      ? { type: "get", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag() }
+      : { type: "get", bucket: from.u32(), key: from.blob(), metadataOnly: false, query: ownedBlob.read(from) },
+  keyOf: ({ key }) => key,
+};
+
+/**
+ * Result: stamped or nil, like `get` with the version's stamp. With `isWatched` the shard's leader answers an integer
+ * instead of nil: the mark of the absent key (cluster/writes/watched-keys.ts, Feature.watchedKeys).
+ */
+const STAMPED: ReadKind<Read<"stamped", { key: Uint8Array; metadataOnly: boolean; isWatched: boolean }>> = {
+  type: "stamped",
+  codes: [CODE.stamped, CODE.watched],
+  encode({ bucket, key, metadataOnly, isWatched }, into) {
+    into.u8(isWatched ? CODE.watched : CODE.stamped);
+    into.u32(bucket);
+    into.blob(key);
+    flag.write(metadataOnly, into);
+  },
+  decode(from, code) {
+    const isWatched = code === CODE.watched;
+    return { type: "stamped", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag(), isWatched };
+  },
+  keyOf: ({ key }) => key,
+};
+
+interface PageFields {
+  after: Uint8Array | null;
+  examineMax: number;
+  bytesMax: number;
+  pattern: Uint8Array | null;
+  /** `expiries` is `count` with the field `expiries` in its result (Feature.keyCounts). */
+  mode: (typeof PAGE_MODES)[number];
+  /** With the mode `keys`: only keys of this type (Feature.collections). */
+  only?: TypeName | undefined;
+}
+
+/**
+ * Result: page, with the visible keys of a bucket after `after` (null: from the start). Visits at most `examineMax`
+ * keys and returns at most `bytesMax` bytes of keys, but at least one. `pattern` is a Redis glob, or null for all.
+ */
+const PAGE: ReadKind<Read<"page", PageFields>> = {
+  type: "page",
+  codes: [CODE.page],
+  encode(read, into) {
+    into.u8(CODE.page);
     into.u32(read.bucket);
-    into.blob(read.key);
-    into.blob(read.query);
-    return;
-  }
-  into.u8(read.type === "stamped" && read.isWatched ? READ_WATCHED : READ[read.type]);
-  switch (read.type) {
-    case "get":
-    case "stamped":
-      into.u32(read.bucket);
-      into.blob(read.key);
-      into.u8(read.metadataOnly ? 1 : 0);
-      break;
-    case "page":
-      into.u32(read.bucket);
-      into.optionalBlob(read.after);
-      into.u32(read.examineMax);
-      into.u32(read.bytesMax);
-      into.optionalBlob(read.pattern);
-      into.u8(read.only ? PAGE_MODES.length + PAGE_TYPES.indexOf(read.only) : PAGE_MODES.indexOf(read.mode));
-      break;
-    case "estimate":
-      ESTIMATE.write(read, into);
-      break;
-    case "pages":
-      PAGES.write(read, into);
-      break;
-    case "past":
-      into.u32(read.bucket);
-      PAST_QUERY.write(read.query, into);
-      break;
-    case "integrity":
-      into.u32(read.bucket);
-      INTEGRITY_QUERY.write(read.query, into);
-      break;
-    case "index":
-      into.u32(read.bucket);
-      INDEX_QUERY.write(read.query, into);
-      break;
-    case "garbage":
-      GARBAGE_READ.write(read, into);
-      break;
-    case "feed":
-      FEED.write(read, into);
-      break;
-    case "sample":
-      into.u32(read.bucket);
-      into.u32(read.random);
-      break;
-    case "backup":
-      encodeBackupRead(read, into);
-      break;
-    case "scan":
-      encodeScan(read, into);
-      break;
-    default:
-      unreachable(read);
-  }
-}
+    into.optionalBlob(read.after);
+    into.u32(read.examineMax);
+    into.u32(read.bytesMax);
+    into.optionalBlob(read.pattern);
+    into.u8(read.only ? PAGE_MODES.length + PAGE_TYPES.indexOf(read.only) : PAGE_MODES.indexOf(read.mode));
+  },
+  decode: (from) => ({
+    type: "page",
+    bucket: from.u32(),
+    after: from.optionalBlob(),
+    examineMax: from.u32(),
+    bytesMax: from.u32(),
+    pattern: from.optionalBlob(),
+    ...decodePageMode(from),
+  }),
+};
 
-/** Throws the reader's error if the bytes are invalid; `key`, `after` and `pattern` are views. */
-export function decodeRead(from: ByteReader): ReadRequest {
-  const type = from.u8();
-  switch (type) {
-    case READ.get:
-      return { type: "get", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag() };
-    case READ_QUERY:
-      return {
-        type: "get",
-        bucket: from.u32(),
-        key: from.blob(),
-        metadataOnly: false,
-        query: new Uint8Array(from.blob()),
-      };
-    case READ.stamped:
-    case READ_WATCHED: {
-      const isWatched = type === READ_WATCHED;
-      return { type: "stamped", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag(), isWatched };
-    }
-    case READ.page:
-      return {
-        type: "page",
-        bucket: from.u32(),
-        after: from.optionalBlob(),
-        examineMax: from.u32(),
-        bytesMax: from.u32(),
-        pattern: from.optionalBlob(),
-        ...decodePageMode(from),
-      };
-    case READ.estimate:
-      return { type: "estimate", ...ESTIMATE.read(from) };
-    case READ.pages: {
-      const { key, id, call, ...rest } = PAGES.read(from);
-      return { type: "pages", key: new Uint8Array(key), id: new Uint8Array(id), call: new Uint8Array(call), ...rest };
-    }
-    case READ.past:
-      return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
-    case READ.integrity:
-      return { type: "integrity", bucket: from.u32(), query: INTEGRITY_QUERY.read(from) };
-    case READ.index:
-      return { type: "index", bucket: from.u32(), query: INDEX_QUERY.read(from) };
-    case READ.garbage:
-      return { type: "garbage", ...GARBAGE_READ.read(from) };
-    case READ.feed:
-      return { type: "feed", ...FEED.read(from) };
-    case READ.sample:
-      return { type: "sample", bucket: from.u32(), random: from.u32() };
-    case READ.backup:
-      return decodeBackupRead(from);
-    case READ.scan:
-      return decodeScan(from);
-    default:
-      throw from.invalid(`a read of unknown type ${type}`);
-  }
-}
-
-function decodePageMode(from: ByteReader): Pick<Extract<ReadRequest, { type: "page" }>, "mode" | "only"> {
+function decodePageMode(from: ByteReader): Pick<PageFields, "mode" | "only"> {
   const code = from.u8();
-  const [mode, only] = [PAGE_MODES[code], PAGE_TYPES[code - PAGE_MODES.length]];
+  const only = PAGE_TYPES[code - PAGE_MODES.length];
   if (only !== undefined) return { mode: "keys", only };
+  const mode = PAGE_MODES[code];
   if (mode === undefined) throw from.invalid("a page of unknown mode");
   return { mode };
 }
 
-function encodeScan(scan: ScanRequest, into: ByteWriter): void {
-  into.u32(scan.bucket);
-  into.blob(scan.prefix);
-  encodeBound(scan.lower, into);
-  encodeBound(scan.upper, into);
-  into.u8(scan.isReverse ? 1 : 0);
-  into.u8(scan.keysOnly ? 1 : 0);
-  into.u32(scan.entriesMax);
-  into.u32(scan.bytesMax);
-  into.u8(scan.asOf === null ? 0 : 1);
-  if (scan.asOf === null) return;
-  into.u32(scan.asOf.high);
-  into.u32(scan.asOf.low);
+const READS = [
+  GET,
+  STAMPED,
+  PAGE,
+  // Result: bytes (a visible key of the bucket, selected by `random`), or nil if there is none.
+  kind("sample", 3, { random: u32 }),
+  // Result: entries, with the visible keys of a bucket that begin with `prefix` and are within both bounds (null: no
+  // bound), in key order or reversed, with their values unless `keysOnly`. Returns at most `entriesMax` of them and
+  // about `bytesMax` bytes, but at least one. The next page begins after (or before) the last key of this one. With
+  // `asOf` it reads the state at that stamp, or fails with HISTORY_GONE if it is not kept any more.
+  kind("scan", 4, {
+    ...RANGE,
+    isReverse: flag,
+    keysOnly: flag,
+    entriesMax: u32,
+    bytesMax: u32,
+    asOf: nullable(stampField),
+  }),
+  // Feature.keyCounts. Result: bytes, the KEY_COUNTS of `buckets` (record/key-count.ts). `bucket` is the system bucket.
+  kind("estimate", 8, { buckets: list(u32, 4) }),
+  // Feature.collections. Result: entries, the pages that an encoded `call` needs. `bucket` is the companion space.
+  kind("pages", 9, { key: ownedBlob, id: ownedBlob, number: u64, aheadCount: u32, call: ownedBlob }),
+  // Feature.moments. A read at a pinned moment, or in the history of the bucket.
+  kind(
+    "past",
+    20,
+    { query: PAST_QUERY },
+    { outlivesFence: true, keyOf: ({ query }) => ("key" in query ? query.key : null) },
+  ),
+  // Feature.changes. Result: bytes, a page of the change feed (record/feed-format.ts) with the matching changes after a
+  // sequence (null: after the last one). HISTORY_GONE if they are not kept; INVALID_ARGUMENT if the bucket has no feed.
+  kind("feed", 30, { after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag }),
+  // Feature.backups. Result: bytes, a page of rows at a pinned moment; or HISTORY_GONE. The rows are the visible keys,
+  // or with `since` the versions above that stamp, deletions included. The page ends with the row that exceeds
+  // `bytesMax`. If that is 0, the result is nil without rows, ok if there may be some, and an integer with HAS_PAGES if
+  // there may also be pages of collections.
+  kind(
+    "backup",
+    40,
+    { stamp: stampField, since: nullable(stampField), place: ROW_PLACE, bytesMax: u32 },
+    { outlivesFence: true },
+  ),
+  // Feature.integrity. Result: bytes, the answer to the query.
+  kind("integrity", 50, { query: INTEGRITY_QUERY }),
+  // Feature.indexes. Result: bytes, the answer to the query.
+  kind("index", 60, { query: INDEX_QUERY }),
+  // A leader sends this only to its own shard. Result: bytes, a GARBAGE_STEP. `bucket` is the system bucket, and expiry
+  // is judged by `settledMs`.
+  kind("garbage", 70, { settledMs: u64, from: GARBAGE_PLACE }),
+] as const;
+
+/** A read of one shard. Each is answered by a Result. */
+export type ReadRequest = ReturnType<(typeof READS)[number]["decode"]>;
+export type ReadOf<Type extends ReadRequest["type"]> = Extract<ReadRequest, { type: Type }>;
+
+const BY_TYPE: Record<string, ReadKind<ReadRequest>> = {};
+const BY_CODE: ReadKind<ReadRequest>[] = [];
+for (const row of READS) {
+  BY_TYPE[row.type] = row;
+  for (const code of row.codes) {
+    assert(BY_CODE[code] === undefined, "each kind of read has its own codes");
+    BY_CODE[code] = row;
+  }
 }
 
-function decodeScan(from: ByteReader): ScanRequest {
-  return {
-    type: "scan",
-    bucket: from.u32(),
-    prefix: from.blob(),
-    lower: decodeBound(from),
-    upper: decodeBound(from),
-    isReverse: from.flag(),
-    keysOnly: from.flag(),
-    entriesMax: from.u32(),
-    bytesMax: from.u32(),
-    asOf: from.flag() ? { high: from.u32(), low: from.u32() } : null,
-  };
+export function encodeRead(read: ReadRequest, into: ByteWriter): void {
+  // Most reads are gets, and a direct call can be inlined.
+  if (read.type === "get") GET.encode(read, into);
+  else BY_TYPE[read.type]!.encode(read, into);
 }
 
-function encodeBound(bound: KeyBound | null, into: ByteWriter): void {
-  into.optionalBlob(bound === null ? null : bound.key);
-  if (bound !== null) into.u8(bound.isInclusive ? 1 : 0);
+/** Throws the reader's error if the bytes are invalid. Byte strings are views, except for an `ownedBlob`. */
+export function decodeRead(from: ByteReader): ReadRequest {
+  const code = from.u8();
+  if (code === CODE.get) return GET.decode(from, code);
+  const row = BY_CODE[code];
+  if (row === undefined) throw from.invalid(`a read of unknown type ${code}`);
+  return row.decode(from, code);
 }
 
-function decodeBound(from: ByteReader): KeyBound | null {
-  const key = from.optionalBlob();
-  return key === null ? null : { key, isInclusive: from.flag() };
+export function keyOfRead(read: ReadRequest): Uint8Array | null {
+  return BY_TYPE[read.type]!.keyOf?.(read) ?? null;
+}
+
+export function outlivesFence(read: ReadRequest): boolean {
+  return BY_TYPE[read.type]!.outlivesFence === true;
 }

@@ -4,13 +4,8 @@
  */
 import type { LogIndex, NodeId, Term } from "../core/ids.ts";
 import type { ValueOf } from "../core/bytes/message-fields.ts";
-import type { Stamp } from "../core/stamp.ts";
 import type { Result } from "../record/result.ts";
-import type { BackupRead } from "./backup-read-format.ts";
-import type { IndexRead } from "./index-read-format.ts";
-import type { TypeName } from "../record/version.ts";
-import type { IntegrityRead } from "./integrity-read-format.ts";
-import type { PastQuery } from "./past-read-format.ts";
+import type { ReadOf, ReadRequest } from "./read-request-format.ts";
 import type {
   BOOT,
   INSTALL_FILE,
@@ -20,110 +15,14 @@ import type {
   STATS,
   SYSTEM_CHANGE,
 } from "./shard-messages.ts";
-import type { GarbageRead } from "../record/collections/garbage-format.ts";
 
-/** A read of one shard. Each is answered by a Result. */
-export type ReadRequest =
-  /**
-   * Result: version or nil. With `metadataOnly` the value is not read, and `value` is empty. With a `query` the result
-   * may be that of the query instead (keys/query.ts).
-   */
-  | {
-      readonly type: "get";
-      readonly bucket: number;
-      readonly key: Uint8Array;
-      readonly metadataOnly: boolean;
-      readonly query?: Uint8Array | undefined;
-    }
-  /**
-   * Result: stamped or nil, like `get` with the version's stamp. With `isWatched` the shard's leader answers an integer
-   * instead of nil: the mark of the absent key (cluster/writes/watched-keys.ts).
-   */
-  | {
-      readonly type: "stamped";
-      readonly bucket: number;
-      readonly key: Uint8Array;
-      readonly metadataOnly: boolean;
-      readonly isWatched: boolean;
-    }
-  /**
-   * Result: entries, the pages of a collection that an encoded `call` needs (shard/reads/page-reads.ts). `bucket` is
-   * the companion space.
-   */
-  | {
-      readonly type: "pages";
-      readonly bucket: number;
-      readonly key: Uint8Array;
-      readonly id: Uint8Array;
-      readonly number: number;
-      readonly aheadCount: number;
-      readonly call: Uint8Array;
-    }
-  /**
-   * Result: page, with the visible keys of a bucket after `after` (null: from the start). Visits at most `examineMax`
-   * keys and returns at most `bytesMax` bytes of keys, but at least one. `pattern` is a Redis glob, or null for all.
-   */
-  | {
-      readonly type: "page";
-      readonly bucket: number;
-      readonly after: Uint8Array | null;
-      readonly examineMax: number;
-      readonly bytesMax: number;
-      readonly pattern: Uint8Array | null;
-      /** `expiries` is `count` with the field `expiries` in its result (Feature.keyCounts). */
-      readonly mode: "keys" | "count" | "expiries";
-      /** With the mode `keys`: only keys of this type (Feature.collections). */
-      readonly only?: TypeName | undefined;
-    }
-  /** Result: bytes, the KEY_COUNTS of `buckets` (record/key-count.ts). `bucket` is the system bucket. */
-  | { readonly type: "estimate"; readonly bucket: number; readonly buckets: readonly number[] }
-  /** A read at a pinned moment, or in the history of the bucket. */
-  | { readonly type: "past"; readonly bucket: number; readonly query: PastQuery }
-  /** Result: bytes (a visible key of the bucket, selected by `random`, a u32), or nil if there is none. */
-  | { readonly type: "sample"; readonly bucket: number; readonly random: number }
-  | FeedRequest
-  | BackupRead
-  | GarbageRead
-  | IntegrityRead
-  | IndexRead
-  | ScanRequest;
-
-/**
- * Result: bytes, a page of the bucket's change feed (record/feed-format.ts) with the matching changes after a sequence
- * (null: after the last one). HISTORY_GONE if they are not kept; INVALID_ARGUMENT if the bucket has no feed.
- */
-export interface FeedRequest {
-  readonly type: "feed";
-  readonly bucket: number;
-  readonly after: number | null;
-  readonly prefix: Uint8Array;
-  readonly isExact: boolean;
-  readonly withPrevious: boolean;
-}
+export type { ReadRequest };
+export type ScanRequest = ReadOf<"scan">;
 
 /** An end of a range of keys. */
 export interface KeyBound {
   readonly key: Uint8Array;
   readonly isInclusive: boolean;
-}
-
-/**
- * Result: entries, with the visible keys of a bucket that begin with `prefix` and are within both bounds (null: no
- * bound), in key order or reversed, with their values unless `keysOnly`. Returns at most `entriesMax` of them and about
- * `bytesMax` bytes, but at least one. The next page begins after (or before) the last key of this one. With `asOf` it
- * reads the state at that stamp, or fails with HISTORY_GONE if it is not kept any more.
- */
-export interface ScanRequest {
-  readonly type: "scan";
-  readonly bucket: number;
-  readonly prefix: Uint8Array;
-  readonly lower: KeyBound | null;
-  readonly upper: KeyBound | null;
-  readonly isReverse: boolean;
-  readonly keysOnly: boolean;
-  readonly entriesMax: number;
-  readonly bytesMax: number;
-  readonly asOf: Stamp | null;
 }
 
 export type ShardRequest =

@@ -2,7 +2,7 @@
  * An operation that cannot be executed at once, because it waits for a leader or is forwarded to one. It owns its
  * bytes. Requests on the fast path (router.ts) never become operations. Main thread only.
  */
-import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { keyOfRead, type ReadRequest } from "../../bridge/read-request-format.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
 import type { Stamp } from "../../core/stamp.ts";
@@ -175,9 +175,8 @@ export function workBytes(work: Work): number {
   if (work.kind === "index") return 128;
   if (work.kind === "call") return work.body.length + 128;
   const { read } = work;
-  if (read.type === "past" && "key" in read.query) return read.query.key.length + 128;
-  if (read.type === "get") return read.key.length + (read.query?.length ?? 0) + 128;
-  return (read.type === "stamped" ? read.key.length : 64) + 128;
+  const queryBytes = read.type === "get" ? (read.query?.length ?? 0) : 0;
+  return (keyOfRead(read)?.length ?? 64) + queryBytes + 128;
 }
 
 /** The id of the bucket that the work concerns. */
@@ -196,8 +195,8 @@ export function withBucket(work: Work, bucket: number): Work {
 /** The user's key; null for work on a whole shard. */
 export function keyOf(work: Work): ByteRange | null {
   if (work.kind !== "read") return work.kind === "write" ? work.key : null;
-  if (work.read.type === "past") return "key" in work.read.query ? rangeOf(work.read.query.key) : null;
-  return work.read.type === "get" || work.read.type === "stamped" ? rangeOf(work.read.key) : null;
+  const key = keyOfRead(work.read);
+  return key === null ? null : rangeOf(key);
 }
 
 // The types of leader calls (leader-calls.ts). They are on the wire: never reuse one. Each belongs to a feature.

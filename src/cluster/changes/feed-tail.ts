@@ -3,7 +3,7 @@
  * at a time, which bounds their memory. Waiting reads at nearby positions share one page of all keys, so a thousand
  * watches that are behind do not read the feed a thousand times. Main thread only.
  */
-import type { FeedRequest } from "../../bridge/shard-protocol.ts";
+import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
@@ -21,7 +21,7 @@ const NEARBY = 1024;
 const ATTEMPTS_MAX = 4;
 const RETRY_MS = 100;
 
-type Query = Omit<FeedRequest, "type" | "bucket">;
+type Query = Omit<ReadOf<"feed">, "type" | "bucket">;
 
 export const HEAD_QUERY: Query = { after: null, prefix: EMPTY_BYTES, isExact: false, withPrevious: false };
 export const SWITCHED_OFF = "`changes` was switched off meanwhile; read the keys again and watch from now";

@@ -9,7 +9,7 @@
  *
  * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
  */
-import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { outlivesFence, type ReadRequest } from "../../bridge/read-request-format.ts";
 import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
@@ -164,8 +164,7 @@ export class Admission implements UsageGroup, CollectingLeader {
         tag,
       );
     }
-    // A pinned moment outlives a fence, so the shard decides about reads of the past.
-    const isPast = work.kind === "read" && (work.read.type === "past" || work.read.type === "backup");
+    const isPast = work.kind === "read" && outlivesFence(work.read);
     const refusal = isPast ? null : this.#refusal(bucketOf(work), null);
     if (refusal !== null) return refusal;
     const { reader, proposer } = this.#core;

@@ -20,8 +20,8 @@ export interface Field<Value> {
 
 export type ValueOf<Of> = Of extends Field<infer Value> ? Value : never;
 
-type Fields = Readonly<Record<string, Field<unknown>>>;
-type Values<Table extends Fields> = { readonly [Name in keyof Table]: ValueOf<Table[Name]> };
+export type Fields = Readonly<Record<string, Field<unknown>>>;
+export type Values<Table extends Fields> = { readonly [Name in keyof Table]: ValueOf<Table[Name]> };
 type Variants = Readonly<Record<string, readonly [code: number, fields: Fields]>>;
 type Variant<Tag extends string, Common extends Fields, Table extends Variants> = {
   [Name in keyof Table]: { readonly [Key in Tag]: Name } & Values<Common> & Values<Table[Name][1]>;
@@ -79,7 +79,11 @@ export function record<Table extends Fields>(fields: Table): Field<Values<Table>
     write(value, into) {
       for (const [name, field] of entries) field.write(value[name], into);
     },
-    read: (from) => Object.fromEntries(entries.map(([name, field]) => [name, field.read(from)])) as Values<Table>,
+    read(from) {
+      const values: Record<string, unknown> = {};
+      for (const [name, field] of entries) values[name] = field.read(from);
+      return values as Values<Table>;
+    },
   };
 }
 

@@ -7,6 +7,7 @@
  *   page   rows as a blob, then a flag and, if it is 1, the place of the next page
  *   place  blob key, u64 time: the versions of this key before that time come next; 0: the following key
  */
+import { blob, type Field, nullable, record, u64 } from "../bytes/message-fields.ts";
 import { ByteReader } from "../bytes/byte-reader.ts";
 import { ByteWriter } from "../bytes/byte-writer.ts";
 import { type CollectionType, keyTypeIn, typeBits, withKeyType } from "../key-types.ts";
@@ -39,6 +40,8 @@ export interface RowPlace {
   readonly key: Uint8Array;
   readonly beforeMs: number;
 }
+
+export const ROW_PLACE: Field<RowPlace | null> = nullable(record({ key: blob, beforeMs: u64 }));
 
 /** In the log a deletion with an expiry marks that the key's earlier versions in the segment were not kept. */
 export function isCutRow({ value, expiryMs }: RowFields): boolean {
@@ -82,22 +85,12 @@ export function beginPage(): ByteWriter {
 
 export function endPage(page: ByteWriter, next: RowPlace | null): Uint8Array {
   page.patchU32(0, page.length - LENGTH_BYTES);
-  encodePlace(next, page);
+  ROW_PLACE.write(next, page);
   return page.written();
 }
 
 /** Throws PROTOCOL. */
 export function decodePage(bytes: Uint8Array): { readonly rows: Uint8Array; readonly next: RowPlace | null } {
   const from = new ByteReader("PROTOCOL", "a page of a backup").over(bytes);
-  return { rows: from.blob(), next: decodePlace(from) };
-}
-
-export function encodePlace(place: RowPlace | null, into: ByteWriter): void {
-  into.optionalBlob(place?.key ?? null);
-  if (place !== null) into.u64(place.beforeMs);
-}
-
-export function decodePlace(from: ByteReader): RowPlace | null {
-  const key = from.optionalBlob();
-  return key === null ? null : { key, beforeMs: from.u64() };
+  return { rows: from.blob(), next: ROW_PLACE.read(from) };
 }

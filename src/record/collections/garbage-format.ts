@@ -4,7 +4,6 @@
  *
  *   page       u32 space, blob key (page-format.ts)
  *   place      a page, u8 whether the earlier pages of its collection have been deleted
- *   read       u32 0, u64 time by which expiry is judged, flag and then a place
  *   answer     u32 count, pages; flag and then the next place; u64 earliest expiry of a collection, 0: none
  *   dropPages  u32 count, pages
  */
@@ -12,14 +11,10 @@ import { blob, flag, list, nullable, record, u32, u64, type ValueOf } from "../.
 
 const PAGE = { space: u32, key: blob };
 const PAGE_BYTES_MIN = 8;
-const PLACE = nullable(record({ ...PAGE, isDeleting: flag }));
+export const GARBAGE_PLACE = nullable(record({ ...PAGE, isDeleting: flag }));
 
 /** The value of the command `dropPages`. */
 export const DROPPED_PAGES = list(record(PAGE), PAGE_BYTES_MIN);
 
-export const GARBAGE_READ = record({ bucket: u32, settledMs: u64, from: PLACE });
-/** Result: bytes, a GARBAGE_STEP. `bucket` is the system bucket. */
-export type GarbageRead = ValueOf<typeof GARBAGE_READ> & { readonly type: "garbage" };
-
-export const GARBAGE_STEP = record({ pages: DROPPED_PAGES, next: PLACE, dueMs: u64 });
+export const GARBAGE_STEP = record({ pages: DROPPED_PAGES, next: GARBAGE_PLACE, dueMs: u64 });
 export type GarbageStep = ValueOf<typeof GARBAGE_STEP>;

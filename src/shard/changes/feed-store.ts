@@ -1,4 +1,5 @@
 /** Reads the feeds of a shard (record/feed-format.ts). Damage throws CORRUPTION. Shard thread. */
+import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
 import type { Stamp } from "../../core/stamp.ts";
@@ -12,7 +13,6 @@ import {
 } from "../../record/feed-format.ts";
 import { isVisible } from "../../record/version.ts";
 import type { VersionStore } from "../store/version-store.ts";
-import type { FeedRequest } from "../../bridge/shard-protocol.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { hasPrefix } from "../../core/prefix-index.ts";
 import { errorResult, type Result } from "../../record/result.ts";
@@ -45,7 +45,7 @@ const NO_FEED = errorResult("INVALID_ARGUMENT", "the bucket cannot be watched: i
 const GONE = errorResult("HISTORY_GONE", "the next changes are no longer kept; read the keys again and watch from now");
 
 /** Throws CORRUPTION. */
-export function readFeed(store: VersionStore, read: FeedRequest, nowMs: number): Result {
+export function readFeed(store: VersionStore, read: ReadOf<"feed">, nowMs: number): Result {
   const setting = store.settings.of(read.bucket);
   if (setting === undefined || setting.changesMs === 0) return NO_FEED;
   const { bucket, prefix, isExact, withPrevious } = read;

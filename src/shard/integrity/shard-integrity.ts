@@ -1,5 +1,6 @@
 /** Joins the parts of a shard that hash its data, and answers the reads of them. Shard thread. */
-import { encodeAnswer, type IntegrityRead } from "../../bridge/integrity-read-format.ts";
+import type { ReadOf } from "../../bridge/read-request-format.ts";
+import { encodeAnswer } from "../../bridge/integrity-read-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { KeyRange } from "../../storage/table/key-ranges.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -20,7 +21,7 @@ export class ShardIntegrity {
   }
 
   /** Throws CORRUPTION. */
-  answer({ bucket, query }: IntegrityRead): Result {
+  answer({ bucket, query }: ReadOf<"integrity">): Result {
     if (query.kind === "stateHead") return encodeAnswer({ head: this.states.headAt(bucket, query.stamp) });
     if (query.kind === "stateStatus") return encodeAnswer(this.states.statuses(bucket));
     if (query.kind === "hashedPage") return encodeAnswer(this.pages.find(query.index, query.id));

@@ -3,8 +3,8 @@
  * each millisecond, which is all that a point in time can select. Of the system bucket only buckets, schemas, users and
  * roles are read: the keys that sign tokens never leave the cluster. Shard thread.
  */
+import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
-import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { companionKindOf, pageSpaceOf } from "../../core/companions.ts";
 import {
   beginPage,
@@ -43,7 +43,7 @@ const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
 const NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");
 
 /** Throws CORRUPTION. */
-export function answerBackupRead(store: VersionStore, read: BackupRead, nowMs: number): Result {
+export function answerBackupRead(store: VersionStore, read: ReadOf<"backup">, nowMs: number): Result {
   const { bucket, stamp, since } = read;
   const { pins } = store;
   if (!pins.has(stamp, nowMs) || (since !== null && !pins.keepsFrom(since, nowMs))) return PIN_GONE;
@@ -71,13 +71,13 @@ function mayHaveRows(store: VersionStore, bucket: number, since: Stamp | null): 
 
 class PageWalk {
   readonly #cursor: VersionCursor;
-  readonly #read: BackupRead;
+  readonly #read: ReadOf<"backup">;
   readonly #page: ByteWriter;
   #key: Uint8Array = EMPTY_BYTES;
   #isOnKey = false;
   #moveCount = 0;
 
-  constructor(cursor: VersionCursor, read: BackupRead, page: ByteWriter) {
+  constructor(cursor: VersionCursor, read: ReadOf<"backup">, page: ByteWriter) {
     this.#cursor = cursor;
     this.#read = read;
     this.#page = page;

@@ -8,10 +8,11 @@
  *
  * A page that is unreachable stays so, because ids and page numbers are never reused. Shard thread.
  */
+import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { COMPANIONS, isPageSpace, owningBucket } from "../../core/companions.ts";
-import { GARBAGE_STEP, type GarbageRead, type GarbageStep } from "../../record/collections/garbage-format.ts";
+import { GARBAGE_STEP, type GarbageStep } from "../../record/collections/garbage-format.ts";
 import { idOf } from "../../record/collections/head-format.ts";
 import {
   childrenIn,
@@ -37,7 +38,7 @@ const COLLECTION_COST = 32;
 const ABOVE_NUMBERS = "\xff";
 
 /** Throws CORRUPTION. */
-export function findGarbage(context: CommandContext, read: GarbageRead): Result {
+export function findGarbage(context: CommandContext, read: ReadOf<"garbage">): Result {
   using cursor = context.store.cursor();
   return { kind: "bytes", bytes: encodeWhole(GARBAGE_STEP, new GarbageWalk(context, cursor, read).run()) };
 }
@@ -45,7 +46,7 @@ export function findGarbage(context: CommandContext, read: GarbageRead): Result 
 class GarbageWalk {
   readonly #context: CommandContext;
   readonly #cursor: VersionCursor;
-  readonly #read: GarbageRead;
+  readonly #read: ReadOf<"garbage">;
   readonly #pages: GarbageStep["pages"][number][] = [];
   /** A memtable has room for a transaction of `valueBytesMax`, and so for these deletions. */
   readonly #pagesMax: number;
@@ -54,7 +55,7 @@ class GarbageWalk {
   #space = 0;
   #id = "";
 
-  constructor(context: CommandContext, cursor: VersionCursor, read: GarbageRead) {
+  constructor(context: CommandContext, cursor: VersionCursor, read: ReadOf<"garbage">) {
     this.#context = context;
     this.#cursor = cursor;
     this.#read = read;

@@ -5,7 +5,7 @@
  * A record belongs to a moment by the stamp of its value. A two-phase commit from before the moment may be numbered
  * after a write that followed it, so the numbers of the last rows can have gaps. Shard thread.
  */
-import type { BackupRead } from "../../bridge/backup-read-format.ts";
+import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { beginPage, encodeRow, endPage } from "../../core/reports/backup-row-format.ts";
 import { isAbove, MAX_STAMP, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
@@ -15,7 +15,7 @@ import type { LedgerReader } from "../integrity/ledger-reader.ts";
 const RECORDS_PER_PAGE = 1024;
 
 /** Throws CORRUPTION. */
-export function ledgerPage(ledger: LedgerReader, { stamp, since, place, bytesMax }: BackupRead): Uint8Array {
+export function ledgerPage(ledger: LedgerReader, { stamp, since, place, bytesMax }: ReadOf<"backup">): Uint8Array {
   // The first page fixes the end. It has waited for all commits that were under way at the moment.
   const saved = place === null ? null : decodeSaved(place.key);
   const end = saved?.timeMs ?? ledger.sizeAt(MAX_STAMP);

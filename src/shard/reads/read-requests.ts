@@ -2,25 +2,18 @@
  * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry,
  * so that it sees no later write. Reads that need several steps take turns in the background. Shard thread.
  */
-import { encodeIndexAnswer, type IndexRead } from "../../bridge/index-read-format.ts";
-import type { ReadRequest, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
+import type { ReadOf } from "../../bridge/read-request-format.ts";
+import { encodeIndexAnswer } from "../../bridge/index-read-format.ts";
+import type { ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { stampMilliseconds, stampOf } from "../../core/stamp.ts";
+import { stampMilliseconds } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { NearestQuery } from "../../indexing/index-reads.ts";
 import type { ShardIndex } from "../../indexing/upkeep-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { Gets } from "./gets.ts";
-import { answerPast } from "../past/past-reads.ts";
-import { answerRead } from "./reads.ts";
+import { answerRead, type Walk } from "./reads.ts";
 import type { Recovered } from "../recovery.ts";
-import { estimateKeys } from "./key-estimate.ts";
-import { findGarbage } from "./garbage-walk.ts";
-
-/** A read that needs several steps. Each returns the answer, a walk that replaces this one, or null for more. */
-interface Walk {
-  step(): Result | Walk | null;
-}
 
 type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
 
@@ -85,7 +78,7 @@ export class ReadRequests {
       const { read } = request;
       return read.type === "index"
         ? this.#readIndex(requestId, read, nowMs)
-        : this.#run(requestId, () => this.#read(read, nowMs));
+        : this.#run(requestId, () => answerRead(this.#parts, read, nowMs));
     }
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
     this.#gets.answer(store, request.keys, nowMs, (bytes, tail, isLast) =>
@@ -93,7 +86,7 @@ export class ReadRequests {
     );
   }
 
-  #readIndex(requestId: number, { bucket, query }: IndexRead, nowMs: number): void {
+  #readIndex(requestId: number, { bucket, query }: ReadOf<"index">, nowMs: number): void {
     if (query.kind === "graph" || query.kind === "walk")
       return this.#vectors.search(bucket, query, nowMs, (result) =>
         this.#reply({ type: "readResult", requestId, result }),
@@ -106,20 +99,6 @@ export class ReadRequests {
       });
       return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
     });
-  }
-
-  #read(read: Exclude<ReadRequest, IndexRead>, nowMs: number): Result | Walk {
-    const { store, context, applier } = this.#parts;
-    if (read.type === "integrity") return applier.integrity.answer(read);
-    if (read.type === "garbage") return findGarbage(context, read);
-    if (read.type === "estimate") {
-      const steps = estimateKeys(store, read.buckets, nowMs);
-      const walk: Walk = { step: () => steps.next().value ?? null };
-      return walk.step() ?? walk;
-    }
-    if (read.type !== "past") return answerRead(store, read, nowMs, context.valueBytesMax);
-    const { fences, valueBytesMax } = context;
-    return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }
 
   #run(requestId: number, read: () => Result | Walk): void {

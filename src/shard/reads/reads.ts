@@ -1,5 +1,5 @@
 /**
- * The reads of a shard: one key, a page of a bucket in key order, a random key. They see everything applied, in
+ * Answers each kind of read (bridge/read-request-format.ts). Reads of the present see everything applied, in
  * memtables and tables, at the given wall-clock time. Results own their bytes, because main may keep them while a
  * quorum confirms the read. A read that meets many removed keys continues later as a scan-walk.ts. Shard thread.
  */
@@ -7,9 +7,10 @@ import { unreachable } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { Random } from "../../core/random.ts";
-import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { stampOf } from "../../core/stamp.ts";
+import type { ReadOf, ReadRequest } from "../../bridge/read-request-format.ts";
 import { readCollection } from "../../keys/collections/reading.ts";
-import { ANY_VALUE_BYTES, answerQuery } from "../../keys/query.ts";
+import { answerQuery } from "../../keys/query.ts";
 import { meanMs } from "../../record/key-count.ts";
 import { NIL, type PageResult, type Result, stampedResult } from "../../record/result.ts";
 import { isCollection, isVisible, typeName, type VersionCursor } from "../../record/version.ts";
@@ -17,6 +18,10 @@ import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
 import { pageReader } from "../collection-versions.ts";
 import { answerBackupRead } from "./backup-reads.ts";
+import { answerPast } from "../past/past-reads.ts";
+import type { Recovered } from "../recovery.ts";
+import { findGarbage } from "./garbage-walk.ts";
+import { estimateKeys } from "./key-estimate.ts";
 import { readPages } from "./page-reads.ts";
 import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -29,15 +34,22 @@ const SAMPLE_BYTES_MAX = 1024 * 1024;
 /** Bytes of a key that are chosen at random for a sample. */
 const SAMPLE_DEPTH_MAX = 48;
 
-type GetRequest = Omit<Extract<ReadRequest, { type: "get" }>, "type"> & { readonly isStamped: boolean };
-type PageRequest = Extract<ReadRequest, { type: "page" }>;
+type GetRequest = Omit<ReadOf<"get">, "type"> & { readonly isStamped: boolean };
+type PageRequest = ReadOf<"page">;
 
+/** A read that needs several steps. Each returns the answer, a walk that replaces this one, or null for more. */
+export interface Walk {
+  step(): Result | Walk | null;
+}
+
+/** Reads of indexes may wait for another thread, so read-requests.ts answers those. */
 export function answerRead(
-  store: VersionStore,
-  read: Exclude<ReadRequest, { type: "past" | "integrity" | "index" | "estimate" | "garbage" }>,
+  parts: Recovered,
+  read: Exclude<ReadRequest, ReadOf<"index">>,
   nowMs: number,
-  valueBytesMax = ANY_VALUE_BYTES,
-): Result | ScanWalk {
+): Result | Walk {
+  const { store, context, applier } = parts;
+  const { fences, valueBytesMax } = context;
   switch (read.type) {
     case "get":
     case "stamped":
@@ -59,6 +71,17 @@ export function answerRead(
       return answerBackupRead(store, read, nowMs);
     case "scan":
       return beginScan(store, read, nowMs);
+    case "past":
+      return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
+    case "integrity":
+      return applier.integrity.answer(read);
+    case "garbage":
+      return findGarbage(context, read);
+    case "estimate": {
+      const steps = estimateKeys(store, read.buckets, nowMs);
+      const walk: Walk = { step: () => steps.next().value ?? null };
+      return walk.step() ?? walk;
+    }
     default:
       return unreachable(read);
   }

@@ -31,16 +31,7 @@ export function judgeRead(
       if (result.kind !== "bytes") return `a sample came as ${result.kind}`;
       return keys.includes(textOf(result.bytes)) ? null : `the sample ${textOf(result.bytes)} is no visible key`;
     }
-    case "scan":
-    case "past":
-    case "backup":
-    case "integrity":
-    case "index":
-    case "feed":
-    case "estimate":
-    case "pages":
-    case "garbage":
-    case "stamped":
+    default:
       return `a ${read.type} was answered, and nobody here asks for one`;
   }
 }
