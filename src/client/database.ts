@@ -5,9 +5,6 @@
  * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call
  * may be repeated. A key is text, which is sent as UTF-8, bytes or a tuple. A missing value is `undefined`, never
  * `null`, which is a JSON value. `K` is the type of the keys in results. Runs on Bun, Node and Deno.
- *
- * Length: the types of buckets, transactions and the past refer to each other. Collections, queries, schemas and
- * integrity have their types in their own folders.
  */
 import type { SettingOptions, ShownSettings } from "../core/bucket-settings.ts";
 import type { Level } from "../core/levels.ts";

@@ -1,8 +1,6 @@
 /**
  * The settings of a bucket, one row each. The catalog, the shards' logs, every protocol, the client, the console and
  * restores derive their lists from this table. Any thread, and the portable client.
- *
- * Length: every setting is a row of this file.
  */
 import { isQuorum, kindRefusal } from "./bucket-kinds.ts";
 import { durabilityText, parseDurability, SYNC } from "./durability.ts";

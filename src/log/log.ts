@@ -12,8 +12,6 @@
  * only a new `open` can continue. A write that finds no room is no such failure. Copy-on-write file systems (btrfs,
  * ZFS, one with a snapshot) need space to overwrite a segment's zeros. The write is repeated at the same place. The
  * shard's thread only.
- *
- * Length: reading, upkeep, syncs and recovery have their own files; this one contains the path of a group to the disk.
  */
 import { assert, at } from "../core/assert.ts";
 import { EnvelopeError, isDiskFull } from "../core/errors.ts";

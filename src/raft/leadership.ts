@@ -6,9 +6,6 @@
  *
  * Proposals only append to the log. `prepare`, called once per Ready, creates the messages, so everything of one turn
  * is sent together.
- *
- * Length: these methods share the same few counters. Independent parts are in roster, progress, read-rounds and
- * transfer.
  */
 import { assert } from "../core/assert.ts";
 import { type LogIndex, NO_NODE, type NodeId, type Term } from "../core/ids.ts";

@@ -14,8 +14,6 @@
  *
  * This class filters messages and delegates: elections to `elections.ts`, the work of a leader to `leadership.ts`, that
  * of a follower to `following.ts`.
- *
- * Length: one method for each call of the driver; they delegate.
  */
 import { assert, unreachable } from "../core/assert.ts";
 import { type LogIndex, NO_NODE, type NodeId, type Term } from "../core/ids.ts";

@@ -17,8 +17,6 @@
  *
  * The leader stamps a command when it proposes it; only then is the checksum final. The meaning of `value` depends
  * on the type, and is described below or at the type's row in keys/. Numbers here are persisted: never reuse one.
- *
- * Length: every command of the system is described here.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { copyBytes, EMPTY_BYTES, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";

@@ -6,8 +6,6 @@
  * One flush runs at a time, in the order of the memtables, and any number of compactions without conflicts
  * (compaction-claims.ts). Stamps grow with every flush, because they come from one log. So a flush during a compaction
  * is newer than all of its input. One thread.
- *
- * Length: this class is the interface to the set of tables; the work is done in other files.
  */
 import { assert } from "../core/assert.ts";
 import { companionIdsOf } from "../core/companions.ts";

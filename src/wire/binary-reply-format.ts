@@ -13,8 +13,6 @@
  *   bucket   [name str, id, seed, durability str, keyCount, historyMs?, changesMs?, more?, shard?]
  *   more     [[name str, value str]…], the other settings that are set
  *   figure   [name str, number]
- *
- * Length: every reply of the protocol is a row here.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { isErrorCode, retryOf } from "../core/errors.ts";

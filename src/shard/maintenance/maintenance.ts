@@ -8,8 +8,6 @@
  *
  * A full disk aborts a job, which is tried again later. Only a flush without room stops writes. A damaged table aborts
  * the compaction that reads it, and later ones skip it. Any other failure ends the shard. Shard thread.
- *
- * Length: the order of all jobs is decided in one place; the jobs have their own files.
  */
 import { isDiskFull } from "../../core/errors.ts";
 import type { LogPosition } from "../../core/ids.ts";

@@ -6,8 +6,6 @@
  * Calls are counted in total and by kind. The n-th can be made to fail, to find the disk full, to crash the process, or
  * to stop in the middle of a write. The disk survives its node: `crash` or `kill` closes all files and locks, and the
  * next process finds what is left.
- *
- * Length: one method for each call of a disk.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { Random } from "../../core/random.ts";
