@@ -1143,9 +1143,13 @@ interface Buckets {
     create(name: string, options?: CreateOptions): Promise<void>;
     /** Changes the given settings. Rejects with NO_BUCKET if the bucket does not exist. */
     alter(name: string, options: AlterOptions): Promise<void>;
-    /** Deletes a bucket with all its keys. Rejects with NO_BUCKET if it does not exist. A ledger needs `force`. */
+    /**
+     * Deletes a bucket with all its keys. Rejects with NO_BUCKET if it does not exist. A ledger needs `force`. With
+     * `confirmed`, it rejects with UNKNOWN_OUTCOME if a node may still serve the dropped quorum bucket.
+     */
     drop(name: string, options?: CallOptions & {
         readonly force?: boolean;
+        readonly confirmed?: boolean;
     }): Promise<void>;
     /** Removes all keys. */
     empty(name: string, options?: CallOptions): Promise<void>;

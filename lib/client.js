@@ -1,36 +1,3 @@
-var __create = Object.create;
-var __getProtoOf = Object.getPrototypeOf;
-var __defProp = Object.defineProperty;
-var __getOwnPropNames = Object.getOwnPropertyNames;
-var __hasOwnProp = Object.prototype.hasOwnProperty;
-function __accessProp(key) {
-  return this[key];
-}
-var __toESMCache_node;
-var __toESMCache_esm;
-var __toESM = (mod, isNodeMode, target) => {
-  var canCache = mod != null && typeof mod === "object";
-  if (canCache) {
-    var cache = isNodeMode ? __toESMCache_node ??= new WeakMap : __toESMCache_esm ??= new WeakMap;
-    var cached = cache.get(mod);
-    if (cached)
-      return cached;
-  }
-  target = mod != null ? __create(__getProtoOf(mod)) : {};
-  const to = isNodeMode || !mod || !mod.__esModule || !__hasOwnProp.call(mod, "default") ? __defProp(target, "default", { value: mod, enumerable: true }) : target;
-  if (mod && typeof mod === "object" || typeof mod === "function") {
-    for (let key of __getOwnPropNames(mod))
-      if (!__hasOwnProp.call(to, key))
-        __defProp(to, key, {
-          get: __accessProp.bind(mod, key),
-          enumerable: true
-        });
-  }
-  if (canCache)
-    cache.set(mod, to);
-  return to;
-};
-var __commonJS = (cb, mod) => () => (mod || cb((mod = { exports: {} }).exports, mod), mod.exports);
 var __esm = (fn, res, err) => () => {
   if (fn)
     try {
@@ -672,7 +639,7 @@ function packNil(into) {
 function packBoolean(into, value) {
   into.u8(value ? TRUE : FALSE);
 }
-function packInteger2(into, value) {
+function packInteger(into, value) {
   if (value >= 0 && value < 128)
     into.u8(value);
   else if (value >= -32 && value < 0)
@@ -688,7 +655,7 @@ function packWide(into, value) {
     return;
   }
   if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
-    packInteger2(into, Number(value));
+    packInteger(into, Number(value));
     return;
   }
   into.u8(value < 0n ? INT64 : UINT64);
@@ -1000,7 +967,7 @@ class PackReader {
   }
   #decoded(bytes) {
     try {
-      return DECODER4.decode(bytes);
+      return DECODER3.decode(bytes);
     } catch (cause) {
       if (cause instanceof TypeError)
         throw this.invalid("a text that is not UTF-8");
@@ -1008,7 +975,7 @@ class PackReader {
     }
   }
 }
-var NIL = 192, FALSE = 194, TRUE = 195, BIN8 = 196, EXT8 = 199, EXT32 = 201, FLOAT32 = 202, FLOAT64 = 203, UINT8 = 204, UINT64 = 207, INT8 = 208, INT64 = 211, FIXEXT1 = 212, FIXEXT16 = 216, STR8 = 217, STR32 = 219, ARRAY16 = 220, ARRAY32 = 221, MAP16 = 222, FIXARRAY = 144, FIXSTR = 160, TWO_322 = 4294967296, U64_LIMIT, I64_LIMIT, SKIP_DEPTH_MAX = 16, WIDE_SAFE_MIN, WIDE_SAFE_MAX, SHORT_ASCII, ENCODER2, DECODER4;
+var NIL = 192, FALSE = 194, TRUE = 195, BIN8 = 196, EXT8 = 199, EXT32 = 201, FLOAT32 = 202, FLOAT64 = 203, UINT8 = 204, UINT64 = 207, INT8 = 208, INT64 = 211, FIXEXT1 = 212, FIXEXT16 = 216, STR8 = 217, STR32 = 219, ARRAY16 = 220, ARRAY32 = 221, MAP16 = 222, FIXARRAY = 144, FIXSTR = 160, TWO_322 = 4294967296, U64_LIMIT, I64_LIMIT, SKIP_DEPTH_MAX = 16, WIDE_SAFE_MIN, WIDE_SAFE_MAX, SHORT_ASCII, ENCODER2, DECODER3;
 var init_message_pack = __esm(() => {
   init_bytes();
   init_errors();
@@ -1018,7 +985,7 @@ var init_message_pack = __esm(() => {
   WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
   SHORT_ASCII = /^[ -~]{0,127}$/;
   ENCODER2 = new TextEncoder;
-  DECODER4 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  DECODER3 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 });
 
 // src/wire/pack-fields.ts
@@ -1027,7 +994,7 @@ function text3(bytesMax) {
 }
 function oneOf(values) {
   return {
-    write: (into, value) => packInteger2(into, values.indexOf(value) + 1),
+    write: (into, value) => packInteger(into, values.indexOf(value) + 1),
     read(from) {
       const place = from.integer();
       const value = values[place - 1];
@@ -1043,14 +1010,14 @@ function orNil(field) {
     read: (from) => from.nil() ? null : field.read(from)
   };
 }
-function optional2(field) {
+function optional(field) {
   return {
     isOptional: true,
     write: (into, value) => value === undefined ? packNil(into) : field.write(into, value),
     read: (from) => from.nil() ? undefined : field.read(from)
   };
 }
-function listOf2(field, ownMax) {
+function listOf(field, ownMax) {
   return {
     write(into, values) {
       packArray(into, values.length);
@@ -1122,160 +1089,24 @@ function messages(table) {
 function isByHand(body) {
   return typeof body.read === "function";
 }
-var FIELDS_MAX = 64, U32_MAX = 4294967295, bool, bytes2, float, integer2, count, count32, unsigned64;
+var FIELDS_MAX = 64, U32_MAX = 4294967295, bool, bytes2, float, integer, count, count32, unsigned64;
 var init_pack_fields = __esm(() => {
   init_assert();
   init_message_pack();
   bool = { write: packBoolean, read: (from) => from.boolean() };
   bytes2 = { write: packBytes, read: (from) => from.bytes() };
   float = { write: packFloat, read: (from) => from.float() };
-  integer2 = { write: packInteger2, read: (from) => from.integer() };
-  count = { write: packInteger2, read: (from) => from.count() };
-  count32 = { write: packInteger2, read: (from) => from.count(U32_MAX) };
+  integer = { write: packInteger, read: (from) => from.integer() };
+  count = { write: packInteger, read: (from) => from.count() };
+  count32 = { write: packInteger, read: (from) => from.count(U32_MAX) };
   unsigned64 = { write: packWide, read: (from) => from.unsigned() };
 });
-
-// src/wire/find-request-format.ts
-function packVector(vector) {
-  return new Uint8Array(new Float32Array(vector).buffer);
-}
-var deadlineMs, name, bucket, OPTIONS2, FIND_REQUESTS;
-var init_find_request_format = __esm(() => {
-  init_errors();
-  init_pack_fields();
-  deadlineMs = count;
-  name = text3(1024);
-  bucket = name;
-  OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf2(bytes2, FIELDS_MAX) };
-  FIND_REQUESTS = {
-    createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS2 }],
-    dropIndex: [58, { deadlineMs, bucket, name }],
-    listIndexes: [59, { deadlineMs, bucket }],
-    verifyIndex: [60, { deadlineMs, bucket, name }],
-    find: [61, { deadlineMs, bucket, ...OPTIONS2 }],
-    countFound: [62, { deadlineMs, bucket, ...OPTIONS2 }],
-    nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS2 }]
-  };
-});
-
-// src/core/key-types.ts
-function withKeyType(entry, keyType) {
-  return keyType === undefined ? entry : { ...entry, keyType };
-}
-var COLLECTION_TYPES;
-var init_key_types = __esm(() => {
-  COLLECTION_TYPES = ["hash", "list", "set", "zset", "stream"];
-});
-
-// src/core/bytes/byte-writer.ts
-class ByteWriter {
-  bytes;
-  length = 0;
-  view;
-  constructor(initialBytes = 256) {
-    assert(initialBytes > 0, "a writer starts with room");
-    this.bytes = new Uint8Array(initialBytes);
-    this.view = new DataView(this.bytes.buffer);
-  }
-  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
-    this.length = 0;
-    if (this.bytes.length > keepBytesMax)
-      this.#replace(new Uint8Array(keepBytesMax));
-  }
-  reserve(byteCount) {
-    const start = this.length;
-    const end = start + byteCount;
-    if (end > this.bytes.length)
-      this.#grow(end);
-    this.length = end;
-    return start;
-  }
-  u8(value) {
-    const offset = this.reserve(1);
-    this.bytes[offset] = value;
-  }
-  u16(value) {
-    const offset = this.reserve(2);
-    this.view.setUint16(offset, value, true);
-  }
-  u32(value) {
-    const offset = this.reserve(4);
-    this.view.setUint32(offset, value, true);
-  }
-  u64(value) {
-    const offset = this.reserve(8);
-    setU64(this.view, offset, value);
-  }
-  i64(value) {
-    const offset = this.reserve(8);
-    this.view.setBigInt64(offset, value, true);
-  }
-  raw(bytes) {
-    const offset = this.reserve(bytes.length);
-    this.bytes.set(bytes, offset);
-  }
-  ascii(value) {
-    const offset = this.reserve(value.length);
-    for (let i = 0;i < value.length; i++)
-      this.bytes[offset + i] = value.charCodeAt(i);
-  }
-  blob(bytes) {
-    const offset = this.reserve(4 + bytes.length);
-    this.view.setUint32(offset, bytes.length, true);
-    this.bytes.set(bytes, offset + 4);
-  }
-  latin1(value) {
-    const offset = this.reserve(4 + value.length);
-    this.view.setUint32(offset, value.length, true);
-    writeLatin1(value, this.bytes, offset + 4);
-  }
-  blobs(items) {
-    this.u32(items.length);
-    for (const item of items)
-      this.blob(item);
-  }
-  optionalBlob(bytes) {
-    this.u8(bytes === null ? 0 : 1);
-    if (bytes !== null)
-      this.blob(bytes);
-  }
-  text(value) {
-    this.blob(utf8(value));
-  }
-  patchU32(offset, value) {
-    assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.view.setUint32(offset, value, true);
-  }
-  written() {
-    return this.bytes.subarray(0, this.length);
-  }
-  copy() {
-    return this.bytes.slice(0, this.length);
-  }
-  #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
-  }
-  #replace(bytes) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer);
-  }
-}
-var init_byte_writer = __esm(() => {
-  init_assert();
-  init_bytes();
-});
-
-// src/core/reports/trace-context.ts
-var TRACE_TEXT_LENGTH_MAX = 512;
-var init_trace_context = () => {};
 
 // src/wire/binary-operation-format.ts
 function encodeOperation(into, operation) {
   const begin = (fields) => {
     packArray(into, fields + 2);
-    packInteger2(into, OperationCode[operation.type]);
+    packInteger(into, OperationCode[operation.type]);
     packBytes(into, operation.key);
   };
   switch (operation.type) {
@@ -1401,8 +1232,8 @@ function encodeOnce(into, once) {
     return;
   }
   packArray(into, 2);
-  packInteger2(into, once.session);
-  packInteger2(into, once.sequence);
+  packInteger(into, once.session);
+  packInteger(into, once.sequence);
 }
 function decodeOnce(from) {
   if (from.nil())
@@ -1422,13 +1253,13 @@ function encodeExpiry(expiry, into) {
       return;
     case "keep":
       packArray(into, 1);
-      packInteger2(into, 1);
+      packInteger(into, 1);
       return;
     case "ttl":
     case "at":
       packArray(into, 2);
-      packInteger2(into, expiry.kind === "ttl" ? 2 : 3);
-      packInteger2(into, expiry.ms);
+      packInteger(into, expiry.kind === "ttl" ? 2 : 3);
+      packInteger(into, expiry.ms);
       return;
     default:
       unreachable(expiry);
@@ -1436,7 +1267,7 @@ function encodeExpiry(expiry, into) {
 }
 function decodeExpiry(from) {
   if (from.nil())
-    return NO_EXPIRY2;
+    return NO_EXPIRY;
   const fields = from.array(FIELDS_MAX);
   const code = fields === 0 ? 0 : from.integer();
   if (code === 1) {
@@ -1457,16 +1288,16 @@ function encodeCondition(condition, into) {
     case "absent":
     case "present":
       packArray(into, 1);
-      packInteger2(into, condition.kind === "absent" ? 1 : 2);
+      packInteger(into, condition.kind === "absent" ? 1 : 2);
       return;
     case "version":
       packArray(into, 2);
-      packInteger2(into, 3);
+      packInteger(into, 3);
       packWide(into, condition.version);
       return;
     case "value":
       packArray(into, 2);
-      packInteger2(into, 4);
+      packInteger(into, 4);
       packBytes(into, condition.value);
       return;
     default:
@@ -1475,7 +1306,7 @@ function encodeCondition(condition, into) {
 }
 function decodeCondition(from) {
   if (from.nil())
-    return ALWAYS2;
+    return ALWAYS;
   const fields = from.array(FIELDS_MAX);
   const code = fields === 0 ? 0 : from.integer();
   if (code === 1 || code === 2) {
@@ -1488,7 +1319,7 @@ function decodeCondition(from) {
   closeFields(from, fields - 2);
   return condition;
 }
-var OperationCode, PATH_BYTES_MAX, NAME_BYTES_MAX = 1024, ARGUMENTS_MAX = 65536, SEQUENCE_MAX = 4294967295, ARGUMENTS, ONLY, NO_EXPIRY2, KEEP_EXPIRY, ALWAYS2, ABSENT, PRESENT;
+var OperationCode, PATH_BYTES_MAX, NAME_BYTES_MAX = 1024, ARGUMENTS_MAX = 65536, SEQUENCE_MAX = 4294967295, ARGUMENTS, ONLY, NO_EXPIRY, KEEP_EXPIRY, ALWAYS, ABSENT, PRESENT;
 var init_binary_operation_format = __esm(() => {
   init_assert();
   init_message_pack();
@@ -1508,13 +1339,36 @@ var init_binary_operation_format = __esm(() => {
     call: 12
   };
   PATH_BYTES_MAX = 64 * 1024;
-  ARGUMENTS = listOf2(bytes2, ARGUMENTS_MAX);
+  ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
   ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
-  NO_EXPIRY2 = { kind: "none" };
+  NO_EXPIRY = { kind: "none" };
   KEEP_EXPIRY = { kind: "keep" };
-  ALWAYS2 = { kind: "always" };
+  ALWAYS = { kind: "always" };
   ABSENT = { kind: "absent" };
   PRESENT = { kind: "present" };
+});
+
+// src/wire/find-request-format.ts
+function packVector(vector) {
+  return new Uint8Array(new Float32Array(vector).buffer);
+}
+var deadlineMs, name, bucket, OPTIONS, FIND_REQUESTS;
+var init_find_request_format = __esm(() => {
+  init_errors();
+  init_pack_fields();
+  deadlineMs = count;
+  name = text3(1024);
+  bucket = name;
+  OPTIONS = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
+  FIND_REQUESTS = {
+    createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS }],
+    dropIndex: [58, { deadlineMs, bucket, name }],
+    listIndexes: [59, { deadlineMs, bucket }],
+    verifyIndex: [60, { deadlineMs, bucket, name }],
+    find: [61, { deadlineMs, bucket, ...OPTIONS }],
+    countFound: [62, { deadlineMs, bucket, ...OPTIONS }],
+    nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS }]
+  };
 });
 
 // src/wire/binary-request-format.ts
@@ -1529,10 +1383,10 @@ function readBatch(from, countMax = 0) {
 }
 function packHead(into, fieldCount, request) {
   packArray(into, fieldCount + tailCount(request));
-  packInteger2(into, request.deadlineMs);
+  packInteger(into, request.deadlineMs);
   packText(into, request.bucket);
   mode.write(into, request.mode);
-  packInteger2(into, request.staleMs);
+  packInteger(into, request.staleMs);
   encodeOnce(into, request.once);
 }
 function tailCount(tail) {
@@ -1569,7 +1423,12 @@ function encodeRequest(request, into) {
   else
     CODEC.write(into, request);
 }
-var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
+function dropRequest(bucket, { force = false, confirmed = false }) {
+  if (confirmed === true)
+    return { type: "confirmedDropBucket", bucket, isForced: force === true };
+  return { type: force === true ? "forceDropBucket" : "dropBucket", bucket };
+}
+var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE, SCAN, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
 var init_binary_request_format = __esm(() => {
   init_errors();
   init_binary_format();
@@ -1588,16 +1447,16 @@ var init_binary_request_format = __esm(() => {
   bucket2 = name2;
   schemaText = text3(4 * 1024 * 1024);
   mode = oneOf(["linearizable", "lease", "follower", "stale"]);
-  level = optional2(name2);
-  stamp = optional2(unsigned64);
+  level = optional(name2);
+  stamp = optional(unsigned64);
   once = { write: encodeOnce, read: decodeOnce };
   operation = { write: encodeOperation, read: decodeOperation };
-  operations = listOf2(operation);
+  operations = listOf(operation);
   settingText = text3(SETTING_BYTES_MAX);
   bound = struct({ key: bytes2, isInclusive: bool });
   point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
-  RANGE2 = { prefix: bytes2, lower: orNil(bound), upper: orNil(bound) };
-  SCAN2 = { ...RANGE2, isReverse: bool, keysOnly: bool, limit: count };
+  RANGE = { prefix: bytes2, lower: orNil(bound), upper: orNil(bound) };
+  SCAN = { ...RANGE, isReverse: bool, keysOnly: bool, limit: count };
   PAGES = { pageEntries: count32, credits };
   requiredOnce = {
     write: encodeOnce,
@@ -1612,7 +1471,7 @@ var init_binary_request_format = __esm(() => {
     write(into, value) {
       const texts = value.kind === "password" ? [value.user, value.password] : [value.token];
       packArray(into, 1 + texts.length);
-      packInteger2(into, value.kind === "password" ? 1 : 2);
+      packInteger(into, value.kind === "password" ? 1 : 2);
       for (const one of texts)
         packText(into, one);
     },
@@ -1627,20 +1486,20 @@ var init_binary_request_format = __esm(() => {
       return value;
     }
   };
-  names = listOf2(name2, FIELDS_MAX);
+  names = listOf(name2, FIELDS_MAX);
   compressions = {
     write: names.write,
     read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate")
   };
   setting = {
-    write: listOf2(settingText).write,
+    write: listOf(settingText).write,
     read(from) {
       if (from.array(2) !== 2)
         throw from.invalid("a setting without a name and a value");
       return [settingText.read(from), settingText.read(from)];
     }
   };
-  settingTexts2 = listOf2(setting, FIELDS_MAX);
+  settingTexts2 = listOf(setting, FIELDS_MAX);
   OPERATION = {
     write(into, request) {
       packHead(into, 6, request);
@@ -1683,9 +1542,9 @@ var init_binary_request_format = __esm(() => {
   };
   TRANSACTION_REQUESTS = {
     begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count }],
-    step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf2(operation, STEP_OPERATIONS_MAX) }],
-    range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
-    lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf2(bytes2) }],
+    step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+    range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN }],
+    lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
     commit: [21, { deadlineMs: deadlineMs2, transaction, once }],
     rollback: [22, { deadlineMs: deadlineMs2, transaction }],
     settle: [23, { deadlineMs: deadlineMs2, once: requiredOnce }]
@@ -1694,13 +1553,14 @@ var init_binary_request_format = __esm(() => {
     takeSnapshot: [26, { deadlineMs: deadlineMs2, leaseMs: count }],
     renewSnapshot: [27, { deadlineMs: deadlineMs2, version: unsigned64, id: count, leaseMs: count }],
     releaseSnapshot: [28, { deadlineMs: deadlineMs2, version: unsigned64, id: count }],
-    countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE2 }],
+    countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE }],
     versions: [32, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, before: unsigned64, limit: count }]
   };
   BUCKET_REQUESTS = {
     createBucket: [8, { deadlineMs: deadlineMs2, bucket: bucket2, durability: settingText }],
     dropBucket: [9, { deadlineMs: deadlineMs2, bucket: bucket2 }],
     forceDropBucket: [50, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    confirmedDropBucket: [64, { deadlineMs: deadlineMs2, bucket: bucket2, isForced: bool }],
     emptyBucket: [10, { deadlineMs: deadlineMs2, bucket: bucket2 }],
     listBuckets: [11, { deadlineMs: deadlineMs2 }],
     describeBucket: [12, { deadlineMs: deadlineMs2, bucket: bucket2, countKeys: bool }],
@@ -1741,8 +1601,8 @@ var init_binary_request_format = __esm(() => {
     ping: [2, { deadlineMs: deadlineMs2 }],
     operation: [3, OPERATION],
     batch: [4, BATCH2],
-    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional2(count) }],
-    count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE2, level }],
+    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN, ...PAGES, level, partition: optional(count) }],
+    count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE, level }],
     credit: [6, { target, credits }],
     cancel: [7, { target }],
     openSession: [13, { deadlineMs: deadlineMs2, ttlMs: count32 }],
@@ -1750,7 +1610,7 @@ var init_binary_request_format = __esm(() => {
     topology: [15, { deadlineMs: deadlineMs2 }],
     status: [16, { deadlineMs: deadlineMs2 }],
     readAt: [29, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, operations }],
-    scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
+    scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN, ...PAGES, since: orNil(point) }],
     watch: [
       33,
       {
@@ -1774,6 +1634,119 @@ var init_binary_request_format = __esm(() => {
   RequestType = CODEC.numbers;
 });
 
+// src/core/key-types.ts
+function withKeyType(entry, keyType) {
+  return keyType === undefined ? entry : { ...entry, keyType };
+}
+var COLLECTION_TYPES;
+var init_key_types = __esm(() => {
+  COLLECTION_TYPES = ["hash", "list", "set", "zset", "stream"];
+});
+
+// src/core/bytes/byte-writer.ts
+class ByteWriter {
+  bytes;
+  length = 0;
+  view;
+  constructor(initialBytes = 256) {
+    assert(initialBytes > 0, "a writer starts with room");
+    this.bytes = new Uint8Array(initialBytes);
+    this.view = new DataView(this.bytes.buffer);
+  }
+  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
+    this.length = 0;
+    if (this.bytes.length > keepBytesMax)
+      this.#replace(new Uint8Array(keepBytesMax));
+  }
+  reserve(byteCount) {
+    const start = this.length;
+    const end = start + byteCount;
+    if (end > this.bytes.length)
+      this.#grow(end);
+    this.length = end;
+    return start;
+  }
+  u8(value) {
+    const offset = this.reserve(1);
+    this.bytes[offset] = value;
+  }
+  u16(value) {
+    const offset = this.reserve(2);
+    this.view.setUint16(offset, value, true);
+  }
+  u32(value) {
+    const offset = this.reserve(4);
+    this.view.setUint32(offset, value, true);
+  }
+  u64(value) {
+    const offset = this.reserve(8);
+    setU64(this.view, offset, value);
+  }
+  i64(value) {
+    const offset = this.reserve(8);
+    this.view.setBigInt64(offset, value, true);
+  }
+  raw(bytes) {
+    const offset = this.reserve(bytes.length);
+    this.bytes.set(bytes, offset);
+  }
+  ascii(value) {
+    const offset = this.reserve(value.length);
+    for (let i = 0;i < value.length; i++)
+      this.bytes[offset + i] = value.charCodeAt(i);
+  }
+  blob(bytes) {
+    const offset = this.reserve(4 + bytes.length);
+    this.view.setUint32(offset, bytes.length, true);
+    this.bytes.set(bytes, offset + 4);
+  }
+  latin1(value) {
+    const offset = this.reserve(4 + value.length);
+    this.view.setUint32(offset, value.length, true);
+    writeLatin1(value, this.bytes, offset + 4);
+  }
+  blobs(items) {
+    this.u32(items.length);
+    for (const item of items)
+      this.blob(item);
+  }
+  optionalBlob(bytes) {
+    this.u8(bytes === null ? 0 : 1);
+    if (bytes !== null)
+      this.blob(bytes);
+  }
+  text(value) {
+    this.blob(utf8(value));
+  }
+  patchU32(offset, value) {
+    assert(offset + 4 <= this.length, "a patch lies inside what was written");
+    this.view.setUint32(offset, value, true);
+  }
+  written() {
+    return this.bytes.subarray(0, this.length);
+  }
+  copy() {
+    return this.bytes.slice(0, this.length);
+  }
+  #grow(needed) {
+    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
+    larger.set(this.bytes.subarray(0, this.length));
+    this.#replace(larger);
+  }
+  #replace(bytes) {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
+}
+var init_byte_writer = __esm(() => {
+  init_assert();
+  init_bytes();
+});
+
+// src/core/reports/trace-context.ts
+var TRACE_TEXT_LENGTH_MAX = 512;
+var init_trace_context = () => {};
+
 // src/wire/binary-reply-format.ts
 function closeVersioned(from, extra, reply) {
   const version = extra > 0 ? from.optionalUnsigned() : null;
@@ -1781,7 +1754,7 @@ function closeVersioned(from, extra, reply) {
   return version === null ? reply : { ...reply, version };
 }
 function operationReplies(depth) {
-  const items = depth < LIST_DEPTH_MAX ? listOf2(resultAt(depth + 1)) : TOO_DEEP;
+  const items = depth < LIST_DEPTH_MAX ? listOf(resultAt(depth + 1)) : TOO_DEEP;
   return {
     done: [131, DONE],
     absent: [132, {}],
@@ -1798,7 +1771,7 @@ function resultAt(depth) {
   return {
     write(into, reply) {
       packArray(into, 2);
-      packInteger2(into, ReplyType[reply.type]);
+      packInteger(into, ReplyType[reply.type]);
       encodeReply(reply, into);
     },
     read(from) {
@@ -1867,7 +1840,7 @@ var init_binary_reply_format = __esm(() => {
     write(into, reply) {
       packArray(into, 3);
       packBytes(into, reply.value);
-      packInteger2(into, reply.expiryMs);
+      packInteger(into, reply.expiryMs);
       packWide(into, reply.version);
     },
     read(from) {
@@ -1877,19 +1850,26 @@ var init_binary_reply_format = __esm(() => {
       return reply;
     }
   };
-  errorFields = struct({ code: words, message: words, retry: retries });
+  errorFields = struct({ code: words, message: words, retry: retries, version: optional(unsigned64) });
   ERROR = {
-    write: (into, { code, message, retry }) => errorFields.write(into, {
+    write: (into, { code, message, retry, version }) => errorFields.write(into, {
       code,
       message,
-      retry: retry !== "decide" ? retry : code === "DUPLICATE" ? "never" : "safe"
+      retry: retry !== "decide" ? retry : code === "DUPLICATE" ? "never" : "safe",
+      version
     }),
     read(from) {
-      const { code, message, retry } = errorFields.read(from);
+      const { code, message, retry, version } = errorFields.read(from);
       if (!isErrorCode(code))
         return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
       const isDecide = retryOf(code) === "decide" && retry === (code === "DUPLICATE" ? "never" : "safe");
-      return { type: "error", code, message, retry: isDecide ? "decide" : retry };
+      return {
+        type: "error",
+        code,
+        message,
+        retry: isDecide ? "decide" : retry,
+        ...version !== undefined && { version }
+      };
     }
   };
   TOO_DEEP = {
@@ -1898,17 +1878,17 @@ var init_binary_reply_format = __esm(() => {
       throw from.invalid(`lists that are nested more than ${LIST_DEPTH_MAX} deep`);
     }
   };
-  results = listOf2(resultAt(0));
-  entries = listOf2({
+  results = listOf(resultAt(0));
+  entries = listOf({
     write(into, { key, expiryMs, value, version, change = null, keyType }) {
       packArray(into, keyType !== undefined ? 6 : version === undefined ? 3 : 5);
       packBytes(into, key);
-      packInteger2(into, expiryMs);
+      packInteger(into, expiryMs);
       packBytes(into, value);
       if (version === undefined && keyType === undefined)
         return;
       packWide(into, version ?? 0n);
-      packInteger2(into, CHANGES.indexOf(change));
+      packInteger(into, CHANGES.indexOf(change));
       if (keyType !== undefined)
         collectionType.write(into, keyType);
     },
@@ -1916,7 +1896,7 @@ var init_binary_reply_format = __esm(() => {
       const extra = openFields(from, 3);
       const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
       const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
-      const keyType = extra >= 3 ? optional2(collectionType).read(from) : undefined;
+      const keyType = extra >= 3 ? optional(collectionType).read(from) : undefined;
       closeFields(from, past === null ? extra : Math.max(0, extra - 3));
       return past === null ? entry : withKeyType({ ...entry, ...past }, keyType);
     }
@@ -1926,16 +1906,16 @@ var init_binary_reply_format = __esm(() => {
       const times = historyMs === undefined && more === undefined ? [] : [historyMs ?? 0, changesMs];
       packArray(into, more === undefined ? 5 + times.length : shard === undefined ? 8 : 9);
       packText(into, name);
-      packInteger2(into, id);
-      packInteger2(into, seed);
+      packInteger(into, id);
+      packInteger(into, seed);
       packText(into, durability);
       for (const number of [keyCount, ...times])
-        packInteger2(into, number);
+        packInteger(into, number);
       if (more === undefined)
         return;
       settingTexts2.write(into, more);
       if (shard !== undefined)
-        packInteger2(into, shard);
+        packInteger(into, shard);
     },
     read(from) {
       const extra = openFields(from, 5);
@@ -1968,7 +1948,7 @@ var init_binary_reply_format = __esm(() => {
     }
   };
   shardCount = {
-    write: packInteger2,
+    write: packInteger,
     read(from) {
       const value = from.count(SHARDS_MAX);
       if (value === 0)
@@ -1981,9 +1961,14 @@ var init_binary_reply_format = __esm(() => {
     version: count,
     shardCount,
     pointsPerShard: count32,
-    members: listOf2(member),
-    leaders: listOf2(integer2),
-    ring: optional2(struct({ epoch: count, buckets: listOf2(words) }))
+    members: listOf(member),
+    leaders: listOf(integer),
+    ring: optional(struct({
+      epoch: count,
+      buckets: listOf(words),
+      localReads: optional(listOf(words)),
+      localWrites: optional(listOf(words))
+    }))
   });
   TOPOLOGY = {
     write: (into, reply) => topology.write(into, reply.topology),
@@ -2004,7 +1989,7 @@ var init_binary_reply_format = __esm(() => {
     expiryMs: count,
     version: unsigned64,
     token: words,
-    keyType: optional2(collectionType)
+    keyType: optional(collectionType)
   });
   record = struct({ number: count, timeMs: count, key: bytes2, value: bytes2, valueHash: bytes2 });
   block = struct({ number: count, first: count, count, timeMs: count, previous: bytes2, root: bytes2, hash: bytes2 });
@@ -2012,16 +1997,16 @@ var init_binary_reply_format = __esm(() => {
     document: [161, { json: bytes2 }],
     ledger: [
       162,
-      { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf2(words) }
+      { records: count, blocks: count, batch: count, root: bytes2, lastBlockHash: orNil(bytes2), origins: listOf(words) }
     ],
-    records: [163, { size: count, records: listOf2(record), bucketId: count }],
-    blocks: [164, { size: count, batch: count, blocks: listOf2(block), bucketId: count }]
+    records: [163, { size: count, records: listOf(record), bucketId: count }],
+    blocks: [164, { size: count, batch: count, blocks: listOf(block), bucketId: count }]
   };
   violation = struct({ key: bytes2, path: words, rule: words, schemaPath: words, message: words });
   index = struct({
     name: words,
     definition: words,
-    prefixes: listOf2(bytes2),
+    prefixes: listOf(bytes2),
     state: oneOf(["building", "ready", "failed"]),
     keysRead: count,
     shardsReady: count,
@@ -2029,7 +2014,7 @@ var init_binary_reply_format = __esm(() => {
     error: orNil(words)
   });
   FIND_REPLIES = {
-    indexes: [168, { indexes: listOf2(index) }],
+    indexes: [168, { indexes: listOf(index) }],
     indexReport: [
       169,
       {
@@ -2041,7 +2026,7 @@ var init_binary_reply_format = __esm(() => {
     counted: [171, { count, index: orNil(words) }],
     neighbours: [
       172,
-      { hits: listOf2(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
+      { hits: listOf(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
     ]
   };
   REPLIES2 = {
@@ -2052,16 +2037,16 @@ var init_binary_reply_format = __esm(() => {
     pong: [130, {}],
     results: [137, { results }],
     page: [138, { isLast: bool, entries }],
-    buckets: [139, { buckets: listOf2(bucket3) }],
+    buckets: [139, { buckets: listOf(bucket3) }],
     session: [140, { session: count }],
     topology: [141, TOPOLOGY],
-    status: [142, { node: words, figures: listOf2(figure) }],
+    status: [142, { node: words, figures: listOf(figure) }],
     entries: [143, { isCut: bool, entries }],
     snapshot: [148, { version: unsigned64, id: count, node: words }],
     versions: [149, { isLast: bool, entries }],
-    changes: [153, { token: words, changes: listOf2(change) }],
-    schemas: [165, { versions: listOf2(struct({ version: count, json: words, isEnforced: bool })) }],
-    violations: [166, { violations: listOf2(violation), checked: count, cursor: words }],
+    changes: [153, { token: words, changes: listOf(change) }],
+    schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
+    violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
     ...INTEGRITY_REPLIES,
     ...FIND_REPLIES,
     ...operationReplies(0)
@@ -2107,111 +2092,9 @@ var init_body_compression = __esm(() => {
   COMPRESSIONS = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
 });
 
-// node_modules/crc-32/crc32.js
-var require_crc32 = __commonJS(function(exports) {
-  /*! crc32.js (C) 2014-present SheetJS -- http://sheetjs.com */
-  var CRC32;
-  (function(factory) {
-    if (typeof DO_NOT_EXPORT_CRC === "undefined") {
-      if (typeof exports === "object") {
-        factory(exports);
-      } else if (typeof define === "function" && define.amd) {
-        define(function() {
-          var module2 = {};
-          factory(module2);
-          return module2;
-        });
-      } else {
-        factory(CRC32 = {});
-      }
-    } else {
-      factory(CRC32 = {});
-    }
-  })(function(CRC32) {
-    CRC32.version = "1.2.2";
-    function signed_crc_table() {
-      var c = 0, table = new Array(256);
-      for (var n = 0;n != 256; ++n) {
-        c = n;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        c = c & 1 ? -306674912 ^ c >>> 1 : c >>> 1;
-        table[n] = c;
-      }
-      return typeof Int32Array !== "undefined" ? new Int32Array(table) : table;
-    }
-    var T0 = signed_crc_table();
-    function slice_by_16_tables(T) {
-      var c = 0, v = 0, n = 0, table = typeof Int32Array !== "undefined" ? new Int32Array(4096) : new Array(4096);
-      for (n = 0;n != 256; ++n)
-        table[n] = T[n];
-      for (n = 0;n != 256; ++n) {
-        v = T[n];
-        for (c = 256 + n;c < 4096; c += 256)
-          v = table[c] = v >>> 8 ^ T[v & 255];
-      }
-      var out = [];
-      for (n = 1;n != 16; ++n)
-        out[n - 1] = typeof Int32Array !== "undefined" ? table.subarray(n * 256, n * 256 + 256) : table.slice(n * 256, n * 256 + 256);
-      return out;
-    }
-    var TT = slice_by_16_tables(T0);
-    var T1 = TT[0], T2 = TT[1], T3 = TT[2], T4 = TT[3], T5 = TT[4];
-    var T6 = TT[5], T7 = TT[6], T8 = TT[7], T9 = TT[8], Ta = TT[9];
-    var Tb = TT[10], Tc = TT[11], Td = TT[12], Te = TT[13], Tf = TT[14];
-    function crc32_bstr(bstr, seed) {
-      var C = seed ^ -1;
-      for (var i = 0, L = bstr.length;i < L; )
-        C = C >>> 8 ^ T0[(C ^ bstr.charCodeAt(i++)) & 255];
-      return ~C;
-    }
-    function crc32_buf(B, seed) {
-      var C = seed ^ -1, L = B.length - 15, i = 0;
-      for (;i < L; )
-        C = Tf[B[i++] ^ C & 255] ^ Te[B[i++] ^ C >> 8 & 255] ^ Td[B[i++] ^ C >> 16 & 255] ^ Tc[B[i++] ^ C >>> 24] ^ Tb[B[i++]] ^ Ta[B[i++]] ^ T9[B[i++]] ^ T8[B[i++]] ^ T7[B[i++]] ^ T6[B[i++]] ^ T5[B[i++]] ^ T4[B[i++]] ^ T3[B[i++]] ^ T2[B[i++]] ^ T1[B[i++]] ^ T0[B[i++]];
-      L += 15;
-      while (i < L)
-        C = C >>> 8 ^ T0[(C ^ B[i++]) & 255];
-      return ~C;
-    }
-    function crc32_str(str, seed) {
-      var C = seed ^ -1;
-      for (var i = 0, L = str.length, c = 0, d = 0;i < L; ) {
-        c = str.charCodeAt(i++);
-        if (c < 128) {
-          C = C >>> 8 ^ T0[(C ^ c) & 255];
-        } else if (c < 2048) {
-          C = C >>> 8 ^ T0[(C ^ (192 | c >> 6 & 31)) & 255];
-          C = C >>> 8 ^ T0[(C ^ (128 | c & 63)) & 255];
-        } else if (c >= 55296 && c < 57344) {
-          c = (c & 1023) + 64;
-          d = str.charCodeAt(i++) & 1023;
-          C = C >>> 8 ^ T0[(C ^ (240 | c >> 8 & 7)) & 255];
-          C = C >>> 8 ^ T0[(C ^ (128 | c >> 2 & 63)) & 255];
-          C = C >>> 8 ^ T0[(C ^ (128 | d >> 6 & 15 | (c & 3) << 4)) & 255];
-          C = C >>> 8 ^ T0[(C ^ (128 | d & 63)) & 255];
-        } else {
-          C = C >>> 8 ^ T0[(C ^ (224 | c >> 12 & 15)) & 255];
-          C = C >>> 8 ^ T0[(C ^ (128 | c >> 6 & 63)) & 255];
-          C = C >>> 8 ^ T0[(C ^ (128 | c & 63)) & 255];
-        }
-      }
-      return ~C;
-    }
-    CRC32.table = T0;
-    CRC32.bstr = crc32_bstr;
-    CRC32.buf = crc32_buf;
-    CRC32.str = crc32_str;
-  });
-});
-
 // src/client/transport/socket-channel.ts
 import * as zlib2 from "node:zlib";
+import crc322 from "crc-32";
 
 class SocketChannel {
   #address;
@@ -2459,7 +2342,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var import_crc_32, native, portableChecksum = (bytes, start, end) => import_crc_32.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.1.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.2.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
 var init_socket_channel = __esm(() => {
   init_byte_writer();
   init_errors();
@@ -2471,7 +2354,6 @@ var init_socket_channel = __esm(() => {
   init_message_pack();
   init_errors2();
   init_retry_policy();
-  import_crc_32 = __toESM(require_crc32(), 1);
   native = zlib2.crc32;
   checksum = native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));
   REPLY_BYTES_MAX = 256 * 1024 * 1024;
@@ -2565,1649 +2447,6 @@ var init_open_socket = __esm(() => {
   init_errors2();
   init_socket_channel();
   init_target();
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/utils/utf8.cjs
-var require_utf8 = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.utf8Count = utf8Count;
-  exports.utf8EncodeJs = utf8EncodeJs;
-  exports.utf8EncodeTE = utf8EncodeTE;
-  exports.utf8Encode = utf8Encode;
-  exports.utf8DecodeJs = utf8DecodeJs;
-  exports.utf8DecodeTD = utf8DecodeTD;
-  exports.utf8Decode = utf8Decode;
-  function utf8Count(str) {
-    const strLength = str.length;
-    let byteLength = 0;
-    let pos = 0;
-    while (pos < strLength) {
-      let value = str.charCodeAt(pos++);
-      if ((value & 4294967168) === 0) {
-        byteLength++;
-        continue;
-      } else if ((value & 4294965248) === 0) {
-        byteLength += 2;
-      } else {
-        if (value >= 55296 && value <= 56319) {
-          if (pos < strLength) {
-            const extra = str.charCodeAt(pos);
-            if ((extra & 64512) === 56320) {
-              ++pos;
-              value = ((value & 1023) << 10) + (extra & 1023) + 65536;
-            }
-          }
-        }
-        if ((value & 4294901760) === 0) {
-          byteLength += 3;
-        } else {
-          byteLength += 4;
-        }
-      }
-    }
-    return byteLength;
-  }
-  function utf8EncodeJs(str, output, outputOffset) {
-    const strLength = str.length;
-    let offset = outputOffset;
-    let pos = 0;
-    while (pos < strLength) {
-      let value = str.charCodeAt(pos++);
-      if ((value & 4294967168) === 0) {
-        output[offset++] = value;
-        continue;
-      } else if ((value & 4294965248) === 0) {
-        output[offset++] = value >> 6 & 31 | 192;
-      } else {
-        if (value >= 55296 && value <= 56319) {
-          if (pos < strLength) {
-            const extra = str.charCodeAt(pos);
-            if ((extra & 64512) === 56320) {
-              ++pos;
-              value = ((value & 1023) << 10) + (extra & 1023) + 65536;
-            }
-          }
-        }
-        if ((value & 4294901760) === 0) {
-          output[offset++] = value >> 12 & 15 | 224;
-          output[offset++] = value >> 6 & 63 | 128;
-        } else {
-          output[offset++] = value >> 18 & 7 | 240;
-          output[offset++] = value >> 12 & 63 | 128;
-          output[offset++] = value >> 6 & 63 | 128;
-        }
-      }
-      output[offset++] = value & 63 | 128;
-    }
-  }
-  var sharedTextEncoder = new TextEncoder;
-  var TEXT_ENCODER_THRESHOLD = 50;
-  function utf8EncodeTE(str, output, outputOffset) {
-    sharedTextEncoder.encodeInto(str, output.subarray(outputOffset));
-  }
-  function utf8Encode(str, output, outputOffset) {
-    if (str.length > TEXT_ENCODER_THRESHOLD) {
-      utf8EncodeTE(str, output, outputOffset);
-    } else {
-      utf8EncodeJs(str, output, outputOffset);
-    }
-  }
-  var CHUNK_SIZE = 4096;
-  function utf8DecodeJs(bytes, inputOffset, byteLength) {
-    let offset = inputOffset;
-    const end = offset + byteLength;
-    const units = [];
-    let result = "";
-    while (offset < end) {
-      const byte1 = bytes[offset++];
-      if ((byte1 & 128) === 0) {
-        units.push(byte1);
-      } else if ((byte1 & 224) === 192) {
-        const byte2 = bytes[offset++] & 63;
-        units.push((byte1 & 31) << 6 | byte2);
-      } else if ((byte1 & 240) === 224) {
-        const byte2 = bytes[offset++] & 63;
-        const byte3 = bytes[offset++] & 63;
-        units.push((byte1 & 31) << 12 | byte2 << 6 | byte3);
-      } else if ((byte1 & 248) === 240) {
-        const byte2 = bytes[offset++] & 63;
-        const byte3 = bytes[offset++] & 63;
-        const byte4 = bytes[offset++] & 63;
-        let unit = (byte1 & 7) << 18 | byte2 << 12 | byte3 << 6 | byte4;
-        if (unit > 65535) {
-          unit -= 65536;
-          units.push(unit >>> 10 & 1023 | 55296);
-          unit = 56320 | unit & 1023;
-        }
-        units.push(unit);
-      } else {
-        units.push(byte1);
-      }
-      if (units.length >= CHUNK_SIZE) {
-        result += String.fromCharCode(...units);
-        units.length = 0;
-      }
-    }
-    if (units.length > 0) {
-      result += String.fromCharCode(...units);
-    }
-    return result;
-  }
-  var sharedTextDecoder = new TextDecoder;
-  var TEXT_DECODER_THRESHOLD = 200;
-  function utf8DecodeTD(bytes, inputOffset, byteLength) {
-    const stringBytes = bytes.subarray(inputOffset, inputOffset + byteLength);
-    return sharedTextDecoder.decode(stringBytes);
-  }
-  function utf8Decode(bytes, inputOffset, byteLength) {
-    if (byteLength > TEXT_DECODER_THRESHOLD) {
-      return utf8DecodeTD(bytes, inputOffset, byteLength);
-    } else {
-      return utf8DecodeJs(bytes, inputOffset, byteLength);
-    }
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/ExtData.cjs
-var require_ExtData = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.ExtData = undefined;
-
-  class ExtData {
-    type;
-    data;
-    constructor(type, data) {
-      this.type = type;
-      this.data = data;
-    }
-  }
-  exports.ExtData = ExtData;
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/DecodeError.cjs
-var require_DecodeError = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.DecodeError = undefined;
-
-  class DecodeError extends Error {
-    constructor(message) {
-      super(message);
-      const proto = Object.create(DecodeError.prototype);
-      Object.setPrototypeOf(this, proto);
-      Object.defineProperty(this, "name", {
-        configurable: true,
-        enumerable: false,
-        value: DecodeError.name
-      });
-    }
-  }
-  exports.DecodeError = DecodeError;
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/utils/int.cjs
-var require_int = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.UINT32_MAX = undefined;
-  exports.setUint64 = setUint64;
-  exports.setInt64 = setInt64;
-  exports.getInt64 = getInt64;
-  exports.getUint64 = getUint64;
-  exports.UINT32_MAX = 4294967295;
-  function setUint64(view, offset, value) {
-    const high = value / 4294967296;
-    const low = value;
-    view.setUint32(offset, high);
-    view.setUint32(offset + 4, low);
-  }
-  function setInt64(view, offset, value) {
-    const high = Math.floor(value / 4294967296);
-    const low = value;
-    view.setUint32(offset, high);
-    view.setUint32(offset + 4, low);
-  }
-  function getInt64(view, offset) {
-    const high = view.getInt32(offset);
-    const low = view.getUint32(offset + 4);
-    return high * 4294967296 + low;
-  }
-  function getUint64(view, offset) {
-    const high = view.getUint32(offset);
-    const low = view.getUint32(offset + 4);
-    return high * 4294967296 + low;
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/timestamp.cjs
-var require_timestamp = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.timestampExtension = exports.EXT_TIMESTAMP = undefined;
-  exports.encodeTimeSpecToTimestamp = encodeTimeSpecToTimestamp;
-  exports.encodeDateToTimeSpec = encodeDateToTimeSpec;
-  exports.encodeTimestampExtension = encodeTimestampExtension;
-  exports.decodeTimestampToTimeSpec = decodeTimestampToTimeSpec;
-  exports.decodeTimestampExtension = decodeTimestampExtension;
-  var DecodeError_ts_1 = require_DecodeError();
-  var int_ts_1 = require_int();
-  exports.EXT_TIMESTAMP = -1;
-  var TIMESTAMP32_MAX_SEC = 4294967296 - 1;
-  var TIMESTAMP64_MAX_SEC = 17179869184 - 1;
-  function encodeTimeSpecToTimestamp({ sec, nsec }) {
-    if (sec >= 0 && nsec >= 0 && sec <= TIMESTAMP64_MAX_SEC) {
-      if (nsec === 0 && sec <= TIMESTAMP32_MAX_SEC) {
-        const rv = new Uint8Array(4);
-        const view = new DataView(rv.buffer);
-        view.setUint32(0, sec);
-        return rv;
-      } else {
-        const secHigh = sec / 4294967296;
-        const secLow = sec & 4294967295;
-        const rv = new Uint8Array(8);
-        const view = new DataView(rv.buffer);
-        view.setUint32(0, nsec << 2 | secHigh & 3);
-        view.setUint32(4, secLow);
-        return rv;
-      }
-    } else {
-      const rv = new Uint8Array(12);
-      const view = new DataView(rv.buffer);
-      view.setUint32(0, nsec);
-      (0, int_ts_1.setInt64)(view, 4, sec);
-      return rv;
-    }
-  }
-  function encodeDateToTimeSpec(date) {
-    const msec = date.getTime();
-    const sec = Math.floor(msec / 1000);
-    const nsec = (msec - sec * 1000) * 1e6;
-    const nsecInSec = Math.floor(nsec / 1e9);
-    return {
-      sec: sec + nsecInSec,
-      nsec: nsec - nsecInSec * 1e9
-    };
-  }
-  function encodeTimestampExtension(object) {
-    if (object instanceof Date) {
-      const timeSpec = encodeDateToTimeSpec(object);
-      return encodeTimeSpecToTimestamp(timeSpec);
-    } else {
-      return null;
-    }
-  }
-  function decodeTimestampToTimeSpec(data) {
-    const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-    switch (data.byteLength) {
-      case 4: {
-        const sec = view.getUint32(0);
-        const nsec = 0;
-        return { sec, nsec };
-      }
-      case 8: {
-        const nsec30AndSecHigh2 = view.getUint32(0);
-        const secLow32 = view.getUint32(4);
-        const sec = (nsec30AndSecHigh2 & 3) * 4294967296 + secLow32;
-        const nsec = nsec30AndSecHigh2 >>> 2;
-        return { sec, nsec };
-      }
-      case 12: {
-        const sec = (0, int_ts_1.getInt64)(view, 4);
-        const nsec = view.getUint32(0);
-        return { sec, nsec };
-      }
-      default:
-        throw new DecodeError_ts_1.DecodeError(`Unrecognized data size for timestamp (expected 4, 8, or 12): ${data.length}`);
-    }
-  }
-  function decodeTimestampExtension(data) {
-    const timeSpec = decodeTimestampToTimeSpec(data);
-    return new Date(timeSpec.sec * 1000 + timeSpec.nsec / 1e6);
-  }
-  exports.timestampExtension = {
-    type: exports.EXT_TIMESTAMP,
-    encode: encodeTimestampExtension,
-    decode: decodeTimestampExtension
-  };
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/ExtensionCodec.cjs
-var require_ExtensionCodec = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.ExtensionCodec = undefined;
-  var ExtData_ts_1 = require_ExtData();
-  var timestamp_ts_1 = require_timestamp();
-
-  class ExtensionCodec {
-    static defaultCodec = new ExtensionCodec;
-    __brand;
-    builtInEncoders = [];
-    builtInDecoders = [];
-    encoders = [];
-    decoders = [];
-    constructor() {
-      this.register(timestamp_ts_1.timestampExtension);
-    }
-    register({ type, encode, decode }) {
-      if (type >= 0) {
-        this.encoders[type] = encode;
-        this.decoders[type] = decode;
-      } else {
-        const index = -1 - type;
-        this.builtInEncoders[index] = encode;
-        this.builtInDecoders[index] = decode;
-      }
-    }
-    tryToEncode(object, context) {
-      for (let i = 0;i < this.builtInEncoders.length; i++) {
-        const encodeExt = this.builtInEncoders[i];
-        if (encodeExt != null) {
-          const data = encodeExt(object, context);
-          if (data != null) {
-            const type = -1 - i;
-            return new ExtData_ts_1.ExtData(type, data);
-          }
-        }
-      }
-      for (let i = 0;i < this.encoders.length; i++) {
-        const encodeExt = this.encoders[i];
-        if (encodeExt != null) {
-          const data = encodeExt(object, context);
-          if (data != null) {
-            const type = i;
-            return new ExtData_ts_1.ExtData(type, data);
-          }
-        }
-      }
-      if (object instanceof ExtData_ts_1.ExtData) {
-        return object;
-      }
-      return null;
-    }
-    decode(data, type, context) {
-      const decodeExt = type < 0 ? this.builtInDecoders[-1 - type] : this.decoders[type];
-      if (decodeExt) {
-        return decodeExt(data, type, context);
-      } else {
-        return new ExtData_ts_1.ExtData(type, data);
-      }
-    }
-  }
-  exports.ExtensionCodec = ExtensionCodec;
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/utils/typedArrays.cjs
-var require_typedArrays = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.ensureUint8Array = ensureUint8Array;
-  function isArrayBufferLike(buffer) {
-    return buffer instanceof ArrayBuffer || typeof SharedArrayBuffer !== "undefined" && buffer instanceof SharedArrayBuffer;
-  }
-  function ensureUint8Array(buffer) {
-    if (buffer instanceof Uint8Array) {
-      return buffer;
-    } else if (ArrayBuffer.isView(buffer)) {
-      return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.byteLength);
-    } else if (isArrayBufferLike(buffer)) {
-      return new Uint8Array(buffer);
-    } else {
-      return Uint8Array.from(buffer);
-    }
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/Encoder.cjs
-var require_Encoder = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.Encoder = exports.DEFAULT_INITIAL_BUFFER_SIZE = exports.DEFAULT_MAX_DEPTH = undefined;
-  var utf8_ts_1 = require_utf8();
-  var ExtensionCodec_ts_1 = require_ExtensionCodec();
-  var int_ts_1 = require_int();
-  var typedArrays_ts_1 = require_typedArrays();
-  exports.DEFAULT_MAX_DEPTH = 100;
-  exports.DEFAULT_INITIAL_BUFFER_SIZE = 2048;
-
-  class Encoder {
-    extensionCodec;
-    context;
-    useBigInt64;
-    maxDepth;
-    initialBufferSize;
-    sortKeys;
-    forceFloat32;
-    ignoreUndefined;
-    forceIntegerToFloat;
-    pos;
-    view;
-    bytes;
-    entered = false;
-    constructor(options) {
-      this.extensionCodec = options?.extensionCodec ?? ExtensionCodec_ts_1.ExtensionCodec.defaultCodec;
-      this.context = options?.context;
-      this.useBigInt64 = options?.useBigInt64 ?? false;
-      this.maxDepth = options?.maxDepth ?? exports.DEFAULT_MAX_DEPTH;
-      this.initialBufferSize = options?.initialBufferSize ?? exports.DEFAULT_INITIAL_BUFFER_SIZE;
-      this.sortKeys = options?.sortKeys ?? false;
-      this.forceFloat32 = options?.forceFloat32 ?? false;
-      this.ignoreUndefined = options?.ignoreUndefined ?? false;
-      this.forceIntegerToFloat = options?.forceIntegerToFloat ?? false;
-      this.pos = 0;
-      this.view = new DataView(new ArrayBuffer(this.initialBufferSize));
-      this.bytes = new Uint8Array(this.view.buffer);
-    }
-    clone() {
-      return new Encoder({
-        extensionCodec: this.extensionCodec,
-        context: this.context,
-        useBigInt64: this.useBigInt64,
-        maxDepth: this.maxDepth,
-        initialBufferSize: this.initialBufferSize,
-        sortKeys: this.sortKeys,
-        forceFloat32: this.forceFloat32,
-        ignoreUndefined: this.ignoreUndefined,
-        forceIntegerToFloat: this.forceIntegerToFloat
-      });
-    }
-    reinitializeState() {
-      this.pos = 0;
-    }
-    encodeSharedRef(object) {
-      if (this.entered) {
-        const instance = this.clone();
-        return instance.encodeSharedRef(object);
-      }
-      try {
-        this.entered = true;
-        this.reinitializeState();
-        this.doEncode(object, 1);
-        return this.bytes.subarray(0, this.pos);
-      } finally {
-        this.entered = false;
-      }
-    }
-    encode(object) {
-      if (this.entered) {
-        const instance = this.clone();
-        return instance.encode(object);
-      }
-      try {
-        this.entered = true;
-        this.reinitializeState();
-        this.doEncode(object, 1);
-        return this.bytes.slice(0, this.pos);
-      } finally {
-        this.entered = false;
-      }
-    }
-    doEncode(object, depth) {
-      if (depth > this.maxDepth) {
-        throw new Error(`Too deep objects in depth ${depth}`);
-      }
-      if (object == null) {
-        this.encodeNil();
-      } else if (typeof object === "boolean") {
-        this.encodeBoolean(object);
-      } else if (typeof object === "number") {
-        if (!this.forceIntegerToFloat) {
-          this.encodeNumber(object);
-        } else {
-          this.encodeNumberAsFloat(object);
-        }
-      } else if (typeof object === "string") {
-        this.encodeString(object);
-      } else if (this.useBigInt64 && typeof object === "bigint") {
-        this.encodeBigInt64(object);
-      } else {
-        this.encodeObject(object, depth);
-      }
-    }
-    ensureBufferSizeToWrite(sizeToWrite) {
-      const requiredSize = this.pos + sizeToWrite;
-      if (this.view.byteLength < requiredSize) {
-        this.resizeBuffer(requiredSize * 2);
-      }
-    }
-    resizeBuffer(newSize) {
-      const newBuffer = new ArrayBuffer(newSize);
-      const newBytes = new Uint8Array(newBuffer);
-      const newView = new DataView(newBuffer);
-      newBytes.set(this.bytes);
-      this.view = newView;
-      this.bytes = newBytes;
-    }
-    encodeNil() {
-      this.writeU8(192);
-    }
-    encodeBoolean(object) {
-      if (object === false) {
-        this.writeU8(194);
-      } else {
-        this.writeU8(195);
-      }
-    }
-    encodeNumber(object) {
-      if (!this.forceIntegerToFloat && Number.isSafeInteger(object)) {
-        if (object >= 0) {
-          if (object < 128) {
-            this.writeU8(object);
-          } else if (object < 256) {
-            this.writeU8(204);
-            this.writeU8(object);
-          } else if (object < 65536) {
-            this.writeU8(205);
-            this.writeU16(object);
-          } else if (object < 4294967296) {
-            this.writeU8(206);
-            this.writeU32(object);
-          } else if (!this.useBigInt64) {
-            this.writeU8(207);
-            this.writeU64(object);
-          } else {
-            this.encodeNumberAsFloat(object);
-          }
-        } else {
-          if (object >= -32) {
-            this.writeU8(224 | object + 32);
-          } else if (object >= -128) {
-            this.writeU8(208);
-            this.writeI8(object);
-          } else if (object >= -32768) {
-            this.writeU8(209);
-            this.writeI16(object);
-          } else if (object >= -2147483648) {
-            this.writeU8(210);
-            this.writeI32(object);
-          } else if (!this.useBigInt64) {
-            this.writeU8(211);
-            this.writeI64(object);
-          } else {
-            this.encodeNumberAsFloat(object);
-          }
-        }
-      } else {
-        this.encodeNumberAsFloat(object);
-      }
-    }
-    encodeNumberAsFloat(object) {
-      if (this.forceFloat32) {
-        this.writeU8(202);
-        this.writeF32(object);
-      } else {
-        this.writeU8(203);
-        this.writeF64(object);
-      }
-    }
-    encodeBigInt64(object) {
-      if (object >= BigInt(0)) {
-        this.writeU8(207);
-        this.writeBigUint64(object);
-      } else {
-        this.writeU8(211);
-        this.writeBigInt64(object);
-      }
-    }
-    writeStringHeader(byteLength) {
-      if (byteLength < 32) {
-        this.writeU8(160 + byteLength);
-      } else if (byteLength < 256) {
-        this.writeU8(217);
-        this.writeU8(byteLength);
-      } else if (byteLength < 65536) {
-        this.writeU8(218);
-        this.writeU16(byteLength);
-      } else if (byteLength < 4294967296) {
-        this.writeU8(219);
-        this.writeU32(byteLength);
-      } else {
-        throw new Error(`Too long string: ${byteLength} bytes in UTF-8`);
-      }
-    }
-    encodeString(object) {
-      const maxHeaderSize = 1 + 4;
-      const byteLength = (0, utf8_ts_1.utf8Count)(object);
-      this.ensureBufferSizeToWrite(maxHeaderSize + byteLength);
-      this.writeStringHeader(byteLength);
-      (0, utf8_ts_1.utf8Encode)(object, this.bytes, this.pos);
-      this.pos += byteLength;
-    }
-    encodeObject(object, depth) {
-      const ext = this.extensionCodec.tryToEncode(object, this.context);
-      if (ext != null) {
-        this.encodeExtension(ext);
-      } else if (Array.isArray(object)) {
-        this.encodeArray(object, depth);
-      } else if (ArrayBuffer.isView(object)) {
-        this.encodeBinary(object);
-      } else if (typeof object === "object") {
-        this.encodeMap(object, depth);
-      } else {
-        throw new Error(`Unrecognized object: ${Object.prototype.toString.apply(object)}`);
-      }
-    }
-    encodeBinary(object) {
-      const size = object.byteLength;
-      if (size < 256) {
-        this.writeU8(196);
-        this.writeU8(size);
-      } else if (size < 65536) {
-        this.writeU8(197);
-        this.writeU16(size);
-      } else if (size < 4294967296) {
-        this.writeU8(198);
-        this.writeU32(size);
-      } else {
-        throw new Error(`Too large binary: ${size}`);
-      }
-      const bytes = (0, typedArrays_ts_1.ensureUint8Array)(object);
-      this.writeU8a(bytes);
-    }
-    encodeArray(object, depth) {
-      const size = object.length;
-      if (size < 16) {
-        this.writeU8(144 + size);
-      } else if (size < 65536) {
-        this.writeU8(220);
-        this.writeU16(size);
-      } else if (size < 4294967296) {
-        this.writeU8(221);
-        this.writeU32(size);
-      } else {
-        throw new Error(`Too large array: ${size}`);
-      }
-      for (const item of object) {
-        this.doEncode(item, depth + 1);
-      }
-    }
-    countWithoutUndefined(object, keys) {
-      let count = 0;
-      for (const key of keys) {
-        if (object[key] !== undefined) {
-          count++;
-        }
-      }
-      return count;
-    }
-    encodeMap(object, depth) {
-      const keys = Object.keys(object);
-      if (this.sortKeys) {
-        keys.sort();
-      }
-      const size = this.ignoreUndefined ? this.countWithoutUndefined(object, keys) : keys.length;
-      if (size < 16) {
-        this.writeU8(128 + size);
-      } else if (size < 65536) {
-        this.writeU8(222);
-        this.writeU16(size);
-      } else if (size < 4294967296) {
-        this.writeU8(223);
-        this.writeU32(size);
-      } else {
-        throw new Error(`Too large map object: ${size}`);
-      }
-      for (const key of keys) {
-        const value = object[key];
-        if (!(this.ignoreUndefined && value === undefined)) {
-          this.encodeString(key);
-          this.doEncode(value, depth + 1);
-        }
-      }
-    }
-    encodeExtension(ext) {
-      if (typeof ext.data === "function") {
-        const data = ext.data(this.pos + 6);
-        const size = data.length;
-        if (size >= 4294967296) {
-          throw new Error(`Too large extension object: ${size}`);
-        }
-        this.writeU8(201);
-        this.writeU32(size);
-        this.writeI8(ext.type);
-        this.writeU8a(data);
-        return;
-      }
-      const size = ext.data.length;
-      if (size === 1) {
-        this.writeU8(212);
-      } else if (size === 2) {
-        this.writeU8(213);
-      } else if (size === 4) {
-        this.writeU8(214);
-      } else if (size === 8) {
-        this.writeU8(215);
-      } else if (size === 16) {
-        this.writeU8(216);
-      } else if (size < 256) {
-        this.writeU8(199);
-        this.writeU8(size);
-      } else if (size < 65536) {
-        this.writeU8(200);
-        this.writeU16(size);
-      } else if (size < 4294967296) {
-        this.writeU8(201);
-        this.writeU32(size);
-      } else {
-        throw new Error(`Too large extension object: ${size}`);
-      }
-      this.writeI8(ext.type);
-      this.writeU8a(ext.data);
-    }
-    writeU8(value) {
-      this.ensureBufferSizeToWrite(1);
-      this.view.setUint8(this.pos, value);
-      this.pos++;
-    }
-    writeU8a(values) {
-      const size = values.length;
-      this.ensureBufferSizeToWrite(size);
-      this.bytes.set(values, this.pos);
-      this.pos += size;
-    }
-    writeI8(value) {
-      this.ensureBufferSizeToWrite(1);
-      this.view.setInt8(this.pos, value);
-      this.pos++;
-    }
-    writeU16(value) {
-      this.ensureBufferSizeToWrite(2);
-      this.view.setUint16(this.pos, value);
-      this.pos += 2;
-    }
-    writeI16(value) {
-      this.ensureBufferSizeToWrite(2);
-      this.view.setInt16(this.pos, value);
-      this.pos += 2;
-    }
-    writeU32(value) {
-      this.ensureBufferSizeToWrite(4);
-      this.view.setUint32(this.pos, value);
-      this.pos += 4;
-    }
-    writeI32(value) {
-      this.ensureBufferSizeToWrite(4);
-      this.view.setInt32(this.pos, value);
-      this.pos += 4;
-    }
-    writeF32(value) {
-      this.ensureBufferSizeToWrite(4);
-      this.view.setFloat32(this.pos, value);
-      this.pos += 4;
-    }
-    writeF64(value) {
-      this.ensureBufferSizeToWrite(8);
-      this.view.setFloat64(this.pos, value);
-      this.pos += 8;
-    }
-    writeU64(value) {
-      this.ensureBufferSizeToWrite(8);
-      (0, int_ts_1.setUint64)(this.view, this.pos, value);
-      this.pos += 8;
-    }
-    writeI64(value) {
-      this.ensureBufferSizeToWrite(8);
-      (0, int_ts_1.setInt64)(this.view, this.pos, value);
-      this.pos += 8;
-    }
-    writeBigUint64(value) {
-      this.ensureBufferSizeToWrite(8);
-      this.view.setBigUint64(this.pos, value);
-      this.pos += 8;
-    }
-    writeBigInt64(value) {
-      this.ensureBufferSizeToWrite(8);
-      this.view.setBigInt64(this.pos, value);
-      this.pos += 8;
-    }
-  }
-  exports.Encoder = Encoder;
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/encode.cjs
-var require_encode = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.encode = encode;
-  var Encoder_ts_1 = require_Encoder();
-  function encode(value, options) {
-    const encoder = new Encoder_ts_1.Encoder(options);
-    return encoder.encodeSharedRef(value);
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/utils/prettyByte.cjs
-var require_prettyByte = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.prettyByte = prettyByte;
-  function prettyByte(byte) {
-    return `${byte < 0 ? "-" : ""}0x${Math.abs(byte).toString(16).padStart(2, "0")}`;
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/CachedKeyDecoder.cjs
-var require_CachedKeyDecoder = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.CachedKeyDecoder = undefined;
-  var utf8_ts_1 = require_utf8();
-  var DEFAULT_MAX_KEY_LENGTH = 16;
-  var DEFAULT_MAX_LENGTH_PER_KEY = 16;
-
-  class CachedKeyDecoder {
-    hit = 0;
-    miss = 0;
-    caches;
-    maxKeyLength;
-    maxLengthPerKey;
-    constructor(maxKeyLength = DEFAULT_MAX_KEY_LENGTH, maxLengthPerKey = DEFAULT_MAX_LENGTH_PER_KEY) {
-      this.maxKeyLength = maxKeyLength;
-      this.maxLengthPerKey = maxLengthPerKey;
-      this.caches = [];
-      for (let i = 0;i < this.maxKeyLength; i++) {
-        this.caches.push([]);
-      }
-    }
-    canBeCached(byteLength) {
-      return byteLength > 0 && byteLength <= this.maxKeyLength;
-    }
-    find(bytes, inputOffset, byteLength) {
-      const records = this.caches[byteLength - 1];
-      FIND_CHUNK:
-        for (const record of records) {
-          const recordBytes = record.bytes;
-          for (let j = 0;j < byteLength; j++) {
-            if (recordBytes[j] !== bytes[inputOffset + j]) {
-              continue FIND_CHUNK;
-            }
-          }
-          return record.str;
-        }
-      return null;
-    }
-    store(bytes, value) {
-      const records = this.caches[bytes.length - 1];
-      const record = { bytes, str: value };
-      if (records.length >= this.maxLengthPerKey) {
-        records[Math.random() * records.length | 0] = record;
-      } else {
-        records.push(record);
-      }
-    }
-    decode(bytes, inputOffset, byteLength) {
-      const cachedValue = this.find(bytes, inputOffset, byteLength);
-      if (cachedValue != null) {
-        this.hit++;
-        return cachedValue;
-      }
-      this.miss++;
-      const str = (0, utf8_ts_1.utf8DecodeJs)(bytes, inputOffset, byteLength);
-      const slicedCopyOfBytes = Uint8Array.prototype.slice.call(bytes, inputOffset, inputOffset + byteLength);
-      this.store(slicedCopyOfBytes, str);
-      return str;
-    }
-  }
-  exports.CachedKeyDecoder = CachedKeyDecoder;
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/Decoder.cjs
-var require_Decoder = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.Decoder = undefined;
-  var prettyByte_ts_1 = require_prettyByte();
-  var ExtensionCodec_ts_1 = require_ExtensionCodec();
-  var int_ts_1 = require_int();
-  var utf8_ts_1 = require_utf8();
-  var typedArrays_ts_1 = require_typedArrays();
-  var CachedKeyDecoder_ts_1 = require_CachedKeyDecoder();
-  var DecodeError_ts_1 = require_DecodeError();
-  var STATE_ARRAY = "array";
-  var STATE_MAP_KEY = "map_key";
-  var STATE_MAP_VALUE = "map_value";
-  var mapKeyConverter = (key) => {
-    if (typeof key === "string" || typeof key === "number") {
-      return key;
-    }
-    throw new DecodeError_ts_1.DecodeError("The type of key must be string or number but " + typeof key);
-  };
-
-  class StackPool {
-    stack = [];
-    stackHeadPosition = -1;
-    get length() {
-      return this.stackHeadPosition + 1;
-    }
-    top() {
-      return this.stack[this.stackHeadPosition];
-    }
-    pushArrayState(size) {
-      const state = this.getUninitializedStateFromPool();
-      state.type = STATE_ARRAY;
-      state.position = 0;
-      state.size = size;
-      state.array = new Array(size);
-    }
-    pushMapState(size) {
-      const state = this.getUninitializedStateFromPool();
-      state.type = STATE_MAP_KEY;
-      state.readCount = 0;
-      state.size = size;
-      state.map = {};
-    }
-    getUninitializedStateFromPool() {
-      this.stackHeadPosition++;
-      if (this.stackHeadPosition === this.stack.length) {
-        const partialState = {
-          type: undefined,
-          size: 0,
-          array: undefined,
-          position: 0,
-          readCount: 0,
-          map: undefined,
-          key: null
-        };
-        this.stack.push(partialState);
-      }
-      return this.stack[this.stackHeadPosition];
-    }
-    release(state) {
-      const topStackState = this.stack[this.stackHeadPosition];
-      if (topStackState !== state) {
-        throw new Error("Invalid stack state. Released state is not on top of the stack.");
-      }
-      if (state.type === STATE_ARRAY) {
-        const partialState = state;
-        partialState.size = 0;
-        partialState.array = undefined;
-        partialState.position = 0;
-        partialState.type = undefined;
-      }
-      if (state.type === STATE_MAP_KEY || state.type === STATE_MAP_VALUE) {
-        const partialState = state;
-        partialState.size = 0;
-        partialState.map = undefined;
-        partialState.readCount = 0;
-        partialState.type = undefined;
-      }
-      this.stackHeadPosition--;
-    }
-    reset() {
-      this.stack.length = 0;
-      this.stackHeadPosition = -1;
-    }
-  }
-  var HEAD_BYTE_REQUIRED = -1;
-  var EMPTY_VIEW = new DataView(new ArrayBuffer(0));
-  var EMPTY_BYTES = new Uint8Array(EMPTY_VIEW.buffer);
-  try {
-    EMPTY_VIEW.getInt8(0);
-  } catch (e) {
-    if (!(e instanceof RangeError)) {
-      throw new Error("This module is not supported in the current JavaScript engine because DataView does not throw RangeError on out-of-bounds access");
-    }
-  }
-  var MORE_DATA = new RangeError("Insufficient data");
-  var sharedCachedKeyDecoder = new CachedKeyDecoder_ts_1.CachedKeyDecoder;
-
-  class Decoder {
-    extensionCodec;
-    context;
-    useBigInt64;
-    rawStrings;
-    maxStrLength;
-    maxBinLength;
-    maxArrayLength;
-    maxMapLength;
-    maxExtLength;
-    keyDecoder;
-    mapKeyConverter;
-    totalPos = 0;
-    pos = 0;
-    view = EMPTY_VIEW;
-    bytes = EMPTY_BYTES;
-    headByte = HEAD_BYTE_REQUIRED;
-    stack = new StackPool;
-    entered = false;
-    constructor(options) {
-      this.extensionCodec = options?.extensionCodec ?? ExtensionCodec_ts_1.ExtensionCodec.defaultCodec;
-      this.context = options?.context;
-      this.useBigInt64 = options?.useBigInt64 ?? false;
-      this.rawStrings = options?.rawStrings ?? false;
-      this.maxStrLength = options?.maxStrLength ?? int_ts_1.UINT32_MAX;
-      this.maxBinLength = options?.maxBinLength ?? int_ts_1.UINT32_MAX;
-      this.maxArrayLength = options?.maxArrayLength ?? int_ts_1.UINT32_MAX;
-      this.maxMapLength = options?.maxMapLength ?? int_ts_1.UINT32_MAX;
-      this.maxExtLength = options?.maxExtLength ?? int_ts_1.UINT32_MAX;
-      this.keyDecoder = options?.keyDecoder !== undefined ? options.keyDecoder : sharedCachedKeyDecoder;
-      this.mapKeyConverter = options?.mapKeyConverter ?? mapKeyConverter;
-    }
-    clone() {
-      return new Decoder({
-        extensionCodec: this.extensionCodec,
-        context: this.context,
-        useBigInt64: this.useBigInt64,
-        rawStrings: this.rawStrings,
-        maxStrLength: this.maxStrLength,
-        maxBinLength: this.maxBinLength,
-        maxArrayLength: this.maxArrayLength,
-        maxMapLength: this.maxMapLength,
-        maxExtLength: this.maxExtLength,
-        keyDecoder: this.keyDecoder
-      });
-    }
-    reinitializeState() {
-      this.totalPos = 0;
-      this.headByte = HEAD_BYTE_REQUIRED;
-      this.stack.reset();
-    }
-    setBuffer(buffer) {
-      const bytes = (0, typedArrays_ts_1.ensureUint8Array)(buffer);
-      this.bytes = bytes;
-      this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-      this.pos = 0;
-    }
-    appendBuffer(buffer) {
-      if (this.headByte === HEAD_BYTE_REQUIRED && !this.hasRemaining(1)) {
-        this.setBuffer(buffer);
-      } else {
-        const remainingData = this.bytes.subarray(this.pos);
-        const newData = (0, typedArrays_ts_1.ensureUint8Array)(buffer);
-        const newBuffer = new Uint8Array(remainingData.length + newData.length);
-        newBuffer.set(remainingData);
-        newBuffer.set(newData, remainingData.length);
-        this.setBuffer(newBuffer);
-      }
-    }
-    hasRemaining(size) {
-      return this.view.byteLength - this.pos >= size;
-    }
-    createExtraByteError(posToShow) {
-      const { view, pos } = this;
-      return new RangeError(`Extra ${view.byteLength - pos} of ${view.byteLength} byte(s) found at buffer[${posToShow}]`);
-    }
-    decode(buffer) {
-      if (this.entered) {
-        const instance = this.clone();
-        return instance.decode(buffer);
-      }
-      try {
-        this.entered = true;
-        this.reinitializeState();
-        this.setBuffer(buffer);
-        const object = this.doDecodeSync();
-        if (this.hasRemaining(1)) {
-          throw this.createExtraByteError(this.pos);
-        }
-        return object;
-      } finally {
-        this.entered = false;
-      }
-    }
-    *decodeMulti(buffer) {
-      if (this.entered) {
-        const instance = this.clone();
-        yield* instance.decodeMulti(buffer);
-        return;
-      }
-      try {
-        this.entered = true;
-        this.reinitializeState();
-        this.setBuffer(buffer);
-        while (this.hasRemaining(1)) {
-          yield this.doDecodeSync();
-        }
-      } finally {
-        this.entered = false;
-      }
-    }
-    async decodeAsync(stream) {
-      if (this.entered) {
-        const instance = this.clone();
-        return instance.decodeAsync(stream);
-      }
-      try {
-        this.entered = true;
-        let decoded = false;
-        let object;
-        for await (const buffer of stream) {
-          if (decoded) {
-            this.entered = false;
-            throw this.createExtraByteError(this.totalPos);
-          }
-          this.appendBuffer(buffer);
-          try {
-            object = this.doDecodeSync();
-            decoded = true;
-          } catch (e) {
-            if (!(e instanceof RangeError)) {
-              throw e;
-            }
-          }
-          this.totalPos += this.pos;
-        }
-        if (decoded) {
-          if (this.hasRemaining(1)) {
-            throw this.createExtraByteError(this.totalPos);
-          }
-          return object;
-        }
-        const { headByte, pos, totalPos } = this;
-        throw new RangeError(`Insufficient data in parsing ${(0, prettyByte_ts_1.prettyByte)(headByte)} at ${totalPos} (${pos} in the current buffer)`);
-      } finally {
-        this.entered = false;
-      }
-    }
-    decodeArrayStream(stream) {
-      return this.decodeMultiAsync(stream, true);
-    }
-    decodeStream(stream) {
-      return this.decodeMultiAsync(stream, false);
-    }
-    async* decodeMultiAsync(stream, isArray) {
-      if (this.entered) {
-        const instance = this.clone();
-        yield* instance.decodeMultiAsync(stream, isArray);
-        return;
-      }
-      try {
-        this.entered = true;
-        let isArrayHeaderRequired = isArray;
-        let arrayItemsLeft = -1;
-        for await (const buffer of stream) {
-          if (isArray && arrayItemsLeft === 0) {
-            throw this.createExtraByteError(this.totalPos);
-          }
-          this.appendBuffer(buffer);
-          if (isArrayHeaderRequired) {
-            arrayItemsLeft = this.readArraySize();
-            isArrayHeaderRequired = false;
-            this.complete();
-          }
-          try {
-            while (true) {
-              yield this.doDecodeSync();
-              if (--arrayItemsLeft === 0) {
-                break;
-              }
-            }
-          } catch (e) {
-            if (!(e instanceof RangeError)) {
-              throw e;
-            }
-          }
-          this.totalPos += this.pos;
-        }
-      } finally {
-        this.entered = false;
-      }
-    }
-    doDecodeSync() {
-      DECODE:
-        while (true) {
-          const headByte = this.readHeadByte();
-          let object;
-          if (headByte >= 224) {
-            object = headByte - 256;
-          } else if (headByte < 192) {
-            if (headByte < 128) {
-              object = headByte;
-            } else if (headByte < 144) {
-              const size = headByte - 128;
-              if (size !== 0) {
-                this.pushMapState(size);
-                this.complete();
-                continue DECODE;
-              } else {
-                object = {};
-              }
-            } else if (headByte < 160) {
-              const size = headByte - 144;
-              if (size !== 0) {
-                this.pushArrayState(size);
-                this.complete();
-                continue DECODE;
-              } else {
-                object = [];
-              }
-            } else {
-              const byteLength = headByte - 160;
-              object = this.decodeString(byteLength, 0);
-            }
-          } else if (headByte === 192) {
-            object = null;
-          } else if (headByte === 194) {
-            object = false;
-          } else if (headByte === 195) {
-            object = true;
-          } else if (headByte === 202) {
-            object = this.readF32();
-          } else if (headByte === 203) {
-            object = this.readF64();
-          } else if (headByte === 204) {
-            object = this.readU8();
-          } else if (headByte === 205) {
-            object = this.readU16();
-          } else if (headByte === 206) {
-            object = this.readU32();
-          } else if (headByte === 207) {
-            if (this.useBigInt64) {
-              object = this.readU64AsBigInt();
-            } else {
-              object = this.readU64();
-            }
-          } else if (headByte === 208) {
-            object = this.readI8();
-          } else if (headByte === 209) {
-            object = this.readI16();
-          } else if (headByte === 210) {
-            object = this.readI32();
-          } else if (headByte === 211) {
-            if (this.useBigInt64) {
-              object = this.readI64AsBigInt();
-            } else {
-              object = this.readI64();
-            }
-          } else if (headByte === 217) {
-            const byteLength = this.lookU8();
-            object = this.decodeString(byteLength, 1);
-          } else if (headByte === 218) {
-            const byteLength = this.lookU16();
-            object = this.decodeString(byteLength, 2);
-          } else if (headByte === 219) {
-            const byteLength = this.lookU32();
-            object = this.decodeString(byteLength, 4);
-          } else if (headByte === 220) {
-            const size = this.readU16();
-            if (size !== 0) {
-              this.pushArrayState(size);
-              this.complete();
-              continue DECODE;
-            } else {
-              object = [];
-            }
-          } else if (headByte === 221) {
-            const size = this.readU32();
-            if (size !== 0) {
-              this.pushArrayState(size);
-              this.complete();
-              continue DECODE;
-            } else {
-              object = [];
-            }
-          } else if (headByte === 222) {
-            const size = this.readU16();
-            if (size !== 0) {
-              this.pushMapState(size);
-              this.complete();
-              continue DECODE;
-            } else {
-              object = {};
-            }
-          } else if (headByte === 223) {
-            const size = this.readU32();
-            if (size !== 0) {
-              this.pushMapState(size);
-              this.complete();
-              continue DECODE;
-            } else {
-              object = {};
-            }
-          } else if (headByte === 196) {
-            const size = this.lookU8();
-            object = this.decodeBinary(size, 1);
-          } else if (headByte === 197) {
-            const size = this.lookU16();
-            object = this.decodeBinary(size, 2);
-          } else if (headByte === 198) {
-            const size = this.lookU32();
-            object = this.decodeBinary(size, 4);
-          } else if (headByte === 212) {
-            object = this.decodeExtension(1, 0);
-          } else if (headByte === 213) {
-            object = this.decodeExtension(2, 0);
-          } else if (headByte === 214) {
-            object = this.decodeExtension(4, 0);
-          } else if (headByte === 215) {
-            object = this.decodeExtension(8, 0);
-          } else if (headByte === 216) {
-            object = this.decodeExtension(16, 0);
-          } else if (headByte === 199) {
-            const size = this.lookU8();
-            object = this.decodeExtension(size, 1);
-          } else if (headByte === 200) {
-            const size = this.lookU16();
-            object = this.decodeExtension(size, 2);
-          } else if (headByte === 201) {
-            const size = this.lookU32();
-            object = this.decodeExtension(size, 4);
-          } else {
-            throw new DecodeError_ts_1.DecodeError(`Unrecognized type byte: ${(0, prettyByte_ts_1.prettyByte)(headByte)}`);
-          }
-          this.complete();
-          const stack = this.stack;
-          while (stack.length > 0) {
-            const state = stack.top();
-            if (state.type === STATE_ARRAY) {
-              state.array[state.position] = object;
-              state.position++;
-              if (state.position === state.size) {
-                object = state.array;
-                stack.release(state);
-              } else {
-                continue DECODE;
-              }
-            } else if (state.type === STATE_MAP_KEY) {
-              if (object === "__proto__") {
-                throw new DecodeError_ts_1.DecodeError("The key __proto__ is not allowed");
-              }
-              state.key = this.mapKeyConverter(object);
-              state.type = STATE_MAP_VALUE;
-              continue DECODE;
-            } else {
-              state.map[state.key] = object;
-              state.readCount++;
-              if (state.readCount === state.size) {
-                object = state.map;
-                stack.release(state);
-              } else {
-                state.key = null;
-                state.type = STATE_MAP_KEY;
-                continue DECODE;
-              }
-            }
-          }
-          return object;
-        }
-    }
-    readHeadByte() {
-      if (this.headByte === HEAD_BYTE_REQUIRED) {
-        this.headByte = this.readU8();
-      }
-      return this.headByte;
-    }
-    complete() {
-      this.headByte = HEAD_BYTE_REQUIRED;
-    }
-    readArraySize() {
-      const headByte = this.readHeadByte();
-      switch (headByte) {
-        case 220:
-          return this.readU16();
-        case 221:
-          return this.readU32();
-        default: {
-          if (headByte < 160) {
-            return headByte - 144;
-          } else {
-            throw new DecodeError_ts_1.DecodeError(`Unrecognized array type byte: ${(0, prettyByte_ts_1.prettyByte)(headByte)}`);
-          }
-        }
-      }
-    }
-    pushMapState(size) {
-      if (size > this.maxMapLength) {
-        throw new DecodeError_ts_1.DecodeError(`Max length exceeded: map length (${size}) > maxMapLengthLength (${this.maxMapLength})`);
-      }
-      this.stack.pushMapState(size);
-    }
-    pushArrayState(size) {
-      if (size > this.maxArrayLength) {
-        throw new DecodeError_ts_1.DecodeError(`Max length exceeded: array length (${size}) > maxArrayLength (${this.maxArrayLength})`);
-      }
-      this.stack.pushArrayState(size);
-    }
-    decodeString(byteLength, headerOffset) {
-      if (!this.rawStrings || this.stateIsMapKey()) {
-        return this.decodeUtf8String(byteLength, headerOffset);
-      }
-      return this.decodeBinary(byteLength, headerOffset);
-    }
-    decodeUtf8String(byteLength, headerOffset) {
-      if (byteLength > this.maxStrLength) {
-        throw new DecodeError_ts_1.DecodeError(`Max length exceeded: UTF-8 byte length (${byteLength}) > maxStrLength (${this.maxStrLength})`);
-      }
-      if (this.bytes.byteLength < this.pos + headerOffset + byteLength) {
-        throw MORE_DATA;
-      }
-      const offset = this.pos + headerOffset;
-      let object;
-      if (this.stateIsMapKey() && this.keyDecoder?.canBeCached(byteLength)) {
-        object = this.keyDecoder.decode(this.bytes, offset, byteLength);
-      } else {
-        object = (0, utf8_ts_1.utf8Decode)(this.bytes, offset, byteLength);
-      }
-      this.pos += headerOffset + byteLength;
-      return object;
-    }
-    stateIsMapKey() {
-      if (this.stack.length > 0) {
-        const state = this.stack.top();
-        return state.type === STATE_MAP_KEY;
-      }
-      return false;
-    }
-    decodeBinary(byteLength, headOffset) {
-      if (byteLength > this.maxBinLength) {
-        throw new DecodeError_ts_1.DecodeError(`Max length exceeded: bin length (${byteLength}) > maxBinLength (${this.maxBinLength})`);
-      }
-      if (!this.hasRemaining(byteLength + headOffset)) {
-        throw MORE_DATA;
-      }
-      const offset = this.pos + headOffset;
-      const object = this.bytes.subarray(offset, offset + byteLength);
-      this.pos += headOffset + byteLength;
-      return object;
-    }
-    decodeExtension(size, headOffset) {
-      if (size > this.maxExtLength) {
-        throw new DecodeError_ts_1.DecodeError(`Max length exceeded: ext length (${size}) > maxExtLength (${this.maxExtLength})`);
-      }
-      const extType = this.view.getInt8(this.pos + headOffset);
-      const data = this.decodeBinary(size, headOffset + 1);
-      return this.extensionCodec.decode(data, extType, this.context);
-    }
-    lookU8() {
-      return this.view.getUint8(this.pos);
-    }
-    lookU16() {
-      return this.view.getUint16(this.pos);
-    }
-    lookU32() {
-      return this.view.getUint32(this.pos);
-    }
-    readU8() {
-      const value = this.view.getUint8(this.pos);
-      this.pos++;
-      return value;
-    }
-    readI8() {
-      const value = this.view.getInt8(this.pos);
-      this.pos++;
-      return value;
-    }
-    readU16() {
-      const value = this.view.getUint16(this.pos);
-      this.pos += 2;
-      return value;
-    }
-    readI16() {
-      const value = this.view.getInt16(this.pos);
-      this.pos += 2;
-      return value;
-    }
-    readU32() {
-      const value = this.view.getUint32(this.pos);
-      this.pos += 4;
-      return value;
-    }
-    readI32() {
-      const value = this.view.getInt32(this.pos);
-      this.pos += 4;
-      return value;
-    }
-    readU64() {
-      const value = (0, int_ts_1.getUint64)(this.view, this.pos);
-      this.pos += 8;
-      return value;
-    }
-    readI64() {
-      const value = (0, int_ts_1.getInt64)(this.view, this.pos);
-      this.pos += 8;
-      return value;
-    }
-    readU64AsBigInt() {
-      const value = this.view.getBigUint64(this.pos);
-      this.pos += 8;
-      return value;
-    }
-    readI64AsBigInt() {
-      const value = this.view.getBigInt64(this.pos);
-      this.pos += 8;
-      return value;
-    }
-    readF32() {
-      const value = this.view.getFloat32(this.pos);
-      this.pos += 4;
-      return value;
-    }
-    readF64() {
-      const value = this.view.getFloat64(this.pos);
-      this.pos += 8;
-      return value;
-    }
-  }
-  exports.Decoder = Decoder;
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/decode.cjs
-var require_decode = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.decode = decode;
-  exports.decodeMulti = decodeMulti;
-  var Decoder_ts_1 = require_Decoder();
-  function decode(buffer, options) {
-    const decoder = new Decoder_ts_1.Decoder(options);
-    return decoder.decode(buffer);
-  }
-  function decodeMulti(buffer, options) {
-    const decoder = new Decoder_ts_1.Decoder(options);
-    return decoder.decodeMulti(buffer);
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/utils/stream.cjs
-var require_stream = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.isAsyncIterable = isAsyncIterable;
-  exports.asyncIterableFromStream = asyncIterableFromStream;
-  exports.ensureAsyncIterable = ensureAsyncIterable;
-  function isAsyncIterable(object) {
-    return object[Symbol.asyncIterator] != null;
-  }
-  async function* asyncIterableFromStream(stream) {
-    const reader = stream.getReader();
-    try {
-      while (true) {
-        const { done, value } = await reader.read();
-        if (done) {
-          return;
-        }
-        yield value;
-      }
-    } finally {
-      reader.releaseLock();
-    }
-  }
-  function ensureAsyncIterable(streamLike) {
-    if (isAsyncIterable(streamLike)) {
-      return streamLike;
-    } else {
-      return asyncIterableFromStream(streamLike);
-    }
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/decodeAsync.cjs
-var require_decodeAsync = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.decodeAsync = decodeAsync;
-  exports.decodeArrayStream = decodeArrayStream;
-  exports.decodeMultiStream = decodeMultiStream;
-  var Decoder_ts_1 = require_Decoder();
-  var stream_ts_1 = require_stream();
-  async function decodeAsync(streamLike, options) {
-    const stream = (0, stream_ts_1.ensureAsyncIterable)(streamLike);
-    const decoder = new Decoder_ts_1.Decoder(options);
-    return decoder.decodeAsync(stream);
-  }
-  function decodeArrayStream(streamLike, options) {
-    const stream = (0, stream_ts_1.ensureAsyncIterable)(streamLike);
-    const decoder = new Decoder_ts_1.Decoder(options);
-    return decoder.decodeArrayStream(stream);
-  }
-  function decodeMultiStream(streamLike, options) {
-    const stream = (0, stream_ts_1.ensureAsyncIterable)(streamLike);
-    const decoder = new Decoder_ts_1.Decoder(options);
-    return decoder.decodeStream(stream);
-  }
-});
-
-// node_modules/@msgpack/msgpack/dist.cjs/index.cjs
-var require_dist = __commonJS(function(exports) {
-  Object.defineProperty(exports, "__esModule", { value: true });
-  exports.decodeTimestampExtension = exports.encodeTimestampExtension = exports.decodeTimestampToTimeSpec = exports.encodeTimeSpecToTimestamp = exports.encodeDateToTimeSpec = exports.EXT_TIMESTAMP = exports.ExtData = exports.ExtensionCodec = exports.Encoder = exports.DecodeError = exports.Decoder = exports.decodeMultiStream = exports.decodeArrayStream = exports.decodeAsync = exports.decodeMulti = exports.decode = exports.encode = undefined;
-  var encode_ts_1 = require_encode();
-  Object.defineProperty(exports, "encode", { enumerable: true, get: function() {
-    return encode_ts_1.encode;
-  } });
-  var decode_ts_1 = require_decode();
-  Object.defineProperty(exports, "decode", { enumerable: true, get: function() {
-    return decode_ts_1.decode;
-  } });
-  Object.defineProperty(exports, "decodeMulti", { enumerable: true, get: function() {
-    return decode_ts_1.decodeMulti;
-  } });
-  var decodeAsync_ts_1 = require_decodeAsync();
-  Object.defineProperty(exports, "decodeAsync", { enumerable: true, get: function() {
-    return decodeAsync_ts_1.decodeAsync;
-  } });
-  Object.defineProperty(exports, "decodeArrayStream", { enumerable: true, get: function() {
-    return decodeAsync_ts_1.decodeArrayStream;
-  } });
-  Object.defineProperty(exports, "decodeMultiStream", { enumerable: true, get: function() {
-    return decodeAsync_ts_1.decodeMultiStream;
-  } });
-  var Decoder_ts_1 = require_Decoder();
-  Object.defineProperty(exports, "Decoder", { enumerable: true, get: function() {
-    return Decoder_ts_1.Decoder;
-  } });
-  var DecodeError_ts_1 = require_DecodeError();
-  Object.defineProperty(exports, "DecodeError", { enumerable: true, get: function() {
-    return DecodeError_ts_1.DecodeError;
-  } });
-  var Encoder_ts_1 = require_Encoder();
-  Object.defineProperty(exports, "Encoder", { enumerable: true, get: function() {
-    return Encoder_ts_1.Encoder;
-  } });
-  var ExtensionCodec_ts_1 = require_ExtensionCodec();
-  Object.defineProperty(exports, "ExtensionCodec", { enumerable: true, get: function() {
-    return ExtensionCodec_ts_1.ExtensionCodec;
-  } });
-  var ExtData_ts_1 = require_ExtData();
-  Object.defineProperty(exports, "ExtData", { enumerable: true, get: function() {
-    return ExtData_ts_1.ExtData;
-  } });
-  var timestamp_ts_1 = require_timestamp();
-  Object.defineProperty(exports, "EXT_TIMESTAMP", { enumerable: true, get: function() {
-    return timestamp_ts_1.EXT_TIMESTAMP;
-  } });
-  Object.defineProperty(exports, "encodeDateToTimeSpec", { enumerable: true, get: function() {
-    return timestamp_ts_1.encodeDateToTimeSpec;
-  } });
-  Object.defineProperty(exports, "encodeTimeSpecToTimestamp", { enumerable: true, get: function() {
-    return timestamp_ts_1.encodeTimeSpecToTimestamp;
-  } });
-  Object.defineProperty(exports, "decodeTimestampToTimeSpec", { enumerable: true, get: function() {
-    return timestamp_ts_1.decodeTimestampToTimeSpec;
-  } });
-  Object.defineProperty(exports, "encodeTimestampExtension", { enumerable: true, get: function() {
-    return timestamp_ts_1.encodeTimestampExtension;
-  } });
-  Object.defineProperty(exports, "decodeTimestampExtension", { enumerable: true, get: function() {
-    return timestamp_ts_1.decodeTimestampExtension;
-  } });
 });
 
 // src/client/codec.ts
@@ -4698,6 +2937,9 @@ class Nodes {
     }
     return null;
   }
+  isNear(name) {
+    return this.#near.some((pool) => pool.name === name);
+  }
   async otherThan(names, patience) {
     for (const endMs = performance.now() + OPENING_WAIT_MS;; await patience.sleep(OPENING_LOOK_MS)) {
       const others = [...this.#near, ...this.#pools].filter(({ name }) => !names.has(name ?? ""));
@@ -4892,6 +3134,36 @@ class Patience {
 // src/client/transport/retrying-caller.ts
 init_retry_policy();
 
+// src/core/levels.ts
+var LEVELS = ["quorum", "one", "local_quorum", "all"];
+var QUORUM_FEATURE = 26;
+var DEFAULT_REPLICAS = 3;
+var REPLICAS_MAX = 9;
+var PARTITION_COUNT = 64;
+var QUORUM_LIMITS = {
+  sweepBytesPerSecond: 16 * 1024 * 1024,
+  sweepIntervalMs: 3600000,
+  moveBytesPerSecond: 64 * 1024 * 1024,
+  hintBytes: 256 * 1024 * 1024
+};
+function parseLevel(text) {
+  const word = text.toLowerCase().replace("-", "_");
+  return LEVELS.find((level) => level === word) ?? null;
+}
+function unknownLevel(text) {
+  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
+}
+function termsProblem({
+  level,
+  partition
+}) {
+  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
+    return unknownLevel(String(level));
+  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
+  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
+}
+var NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
+
 // src/core/token-table.ts
 init_assert();
 init_bytes();
@@ -4999,6 +3271,8 @@ class Routes {
   #tokens = null;
   #ringEpoch = 0;
   #quorumBuckets = new Set;
+  #localReads = new Set;
+  #localWrites = new Set;
   constructor(ask) {
     this.#ask = ask;
   }
@@ -5008,6 +3282,8 @@ class Routes {
     if (ring !== undefined && ring.epoch >= this.#ringEpoch) {
       this.#ringEpoch = ring.epoch;
       this.#quorumBuckets = new Set(ring.buckets);
+      this.#localReads = new Set(ring.localReads);
+      this.#localWrites = new Set(ring.localWrites);
     }
     const isKnown = this.#tokens?.shardCount === shardCount && this.#tokens.pointsPerShard === pointsPerShard;
     if (isKnown)
@@ -5017,6 +3293,11 @@ class Routes {
   }
   isQuorum(bucket) {
     return this.#quorumBuckets.size > 0 && this.#quorumBuckets.has(bucket);
+  }
+  isLocal(bucket, level, isWrite) {
+    if (level !== undefined)
+      return parseLevel(level) === "local_quorum";
+    return (isWrite ? this.#localWrites : this.#localReads).has(bucket);
   }
   get isBeforeRings() {
     return this.#topology !== null && this.#topology.ring === undefined;
@@ -5201,9 +3482,6 @@ var TIMER_MS_MAX = 2 ** 31 - 1;
 // src/client/settings.ts
 init_errors2();
 
-// src/client/integrity/trust.ts
-init_proof();
-
 // src/proofs/note-format.ts
 init_proof();
 var NOTE_CHARS_MAX = 256 * 1024;
@@ -5279,6 +3557,9 @@ function keyHashOf(bytes) {
   return Array.from(bytes.subarray(0, 4), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
+// src/client/integrity/trust.ts
+init_proof();
+
 // src/proofs/trust-file.ts
 init_proof();
 function readTrust(given) {
@@ -5310,7 +3591,19 @@ function parsed(text) {
 // src/client/integrity/trust.ts
 init_errors2();
 function trustStateOf({ trust, heads = [] }) {
-  return { keys: trust === undefined ? null : checkedTrust(trust), heads: checkedHeads(heads), advancing: new Map };
+  return {
+    keys: trust === undefined ? null : checkedTrust(trust),
+    keyLists: null,
+    heads: checkedHeads(heads),
+    advancing: new Map
+  };
+}
+function savedKeyLists(heads, { cluster }) {
+  const own = [...heads].filter(({ origin }) => origin.startsWith(`${cluster}/`));
+  return own.map(({ keyLists = [] }) => keyLists).reduce((a, b) => lastListNumber(b) > lastListNumber(a) ? b : a, []);
+}
+function lastListNumber(keyLists) {
+  return Array.isArray(keyLists) && keyLists.length > 0 ? parseKeyList(parseNote(keyLists.at(-1)).text).number : 0;
 }
 function checkedTrust(given) {
   try {
@@ -5323,9 +3616,9 @@ function checkedTrust(given) {
 }
 function checkedHeads(given) {
   const isEntry = (entry) => {
-    const { bucket, origin, root, size, timeMs, integrity } = entry?.[1] ?? {};
+    const { bucket, origin, root, size, timeMs, integrity, keyLists = [] } = entry?.[1] ?? {};
     const hasTexts = [bucket, origin, root, integrity].every((text) => typeof text === "string");
-    return hasTexts && bucket === entry[0] && Number.isSafeInteger(size) && Number.isFinite(timeMs);
+    return hasTexts && Array.isArray(keyLists) && bucket === entry[0] && Number.isSafeInteger(size) && Number.isFinite(timeMs);
   };
   const entries = typeof given?.[Symbol.iterator] === "function" ? [...given] : null;
   if (entries?.every(isEntry))
@@ -5446,6 +3739,12 @@ class RetryingCaller {
   async channel(leader, avoided, patience) {
     return this.nodes.channelTo(leader, avoided) ?? await this.#anyChannel(patience, null);
   }
+  leveledFor(channel, request, isWrite) {
+    const { bucket, level } = request;
+    if (!this.routes.isQuorum(bucket) || this.nodes.isNear(channel.node))
+      return request;
+    return this.routes.isLocal(bucket, level, isWrite) ? { ...request, level: "quorum" } : request;
+  }
   async close() {
     if (this.#isClosed)
       return;
@@ -5482,7 +3781,10 @@ class RetryingCaller {
     let next = null;
     for (let attempt = 0;; attempt++) {
       const channel = this.nodes.channelTo(next ?? call.leader(), avoided) ?? await this.#anyChannel(patience, doubt);
-      const outcome = await exchange(channel, call.request(patience.remainingMs, granted?.once ?? null), patience);
+      let request = call.request(patience.remainingMs, granted?.once ?? null);
+      if (request.type === "operation" || request.type === "batch" || request.type === "count")
+        request = this.leveledFor(channel, request, call.kind !== "read");
+      const outcome = await exchange(channel, request, patience);
       if (outcome.kind === "impatient") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
         throw impatienceError(patience, isLeftOpen, last);
@@ -5557,7 +3859,7 @@ class RetryingCaller {
 function asWhole(outcome) {
   if (outcome.kind !== "reply" || outcome.reply.type !== "results")
     return outcome;
-  const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE");
+  const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE" && one.version === undefined);
   return reply === undefined ? outcome : { kind: "reply", reply };
 }
 
@@ -5582,6 +3884,62 @@ function expected(reply, types) {
   throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
 }
 
+// src/core/bucket-kinds.ts
+var RAFT_BUCKET = "a bucket with the consistency raft";
+var orRaft = (other) => `${other}, or ${RAFT_BUCKET}`;
+var CAPABILITIES = {
+  computedWrites: {
+    refusedBy: ["quorum"],
+    what: "a write that depends on the old value",
+    instead: orRaft("GET, SET and DEL if a concurrent write may be lost")
+  },
+  transactions: { refusedBy: ["quorum"], what: "a transaction", instead: orRaft("single commands or a pipeline") },
+  scripts: { refusedBy: ["quorum"], what: "a script", instead: orRaft("single commands") },
+  past: { refusedBy: ["quorum"], what: "a snapshot or history", instead: orRaft("GET and scans of the present") },
+  watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
+  notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
+  tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
+  indexes: { refusedBy: ["quorum"], what: "an index, a query or a vector search" },
+  schemas: { refusedBy: ["quorum"], what: "a schema" },
+  orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
+  syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
+  collections: {
+    refusedBy: ["quorum", "ledger", "state"],
+    what: "a collection",
+    because: "holds only strings",
+    instead: orRaft("strings only")
+  },
+  removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
+  proofs: {
+    refusedBy: ["plain", "single", "quorum"],
+    what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
+    because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
+    instead: "a bucket with the setting integrity"
+  }
+};
+function isQuorum(settings) {
+  return settings?.consistency === "quorum";
+}
+function isLedger(settings) {
+  return settings?.integrity === "ledger";
+}
+function isState(settings) {
+  return settings?.integrity === "state";
+}
+function kindOf(settings) {
+  if (isQuorum(settings))
+    return "quorum";
+  if (isLedger(settings))
+    return "ledger";
+  if (isState(settings))
+    return "state";
+  return settings.placement === "single" ? "single" : "plain";
+}
+function supports(settings, capability) {
+  const row = CAPABILITIES[capability];
+  return !row.refusedBy.includes(kindOf(settings));
+}
+
 // src/core/durability.ts
 var SYNC = 0;
 var OS_DECIDES = 65535;
@@ -5604,36 +3962,6 @@ function parseDurability(text) {
   const ms = Number(digits ?? Number.NaN);
   return ms <= INTERVAL_MS_MAX ? ms : null;
 }
-
-// src/core/levels.ts
-var LEVELS = ["quorum", "one", "local_quorum", "all"];
-var QUORUM_FEATURE = 26;
-var DEFAULT_REPLICAS = 3;
-var REPLICAS_MAX = 9;
-var PARTITION_COUNT = 64;
-var QUORUM_LIMITS = {
-  sweepBytesPerSecond: 16 * 1024 * 1024,
-  sweepIntervalMs: 3600000,
-  moveBytesPerSecond: 64 * 1024 * 1024,
-  hintBytes: 256 * 1024 * 1024
-};
-function parseLevel(text) {
-  const word = text.toLowerCase().replace("-", "_");
-  return LEVELS.find((level) => level === word) ?? null;
-}
-function unknownLevel(text) {
-  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
-}
-function termsProblem({
-  level,
-  partition
-}) {
-  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
-    return unknownLevel(String(level));
-  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
-  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
-}
-var NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
 
 // src/core/text/quantities.ts
 var UNKNOWN = "–";
@@ -5927,6 +4255,9 @@ function settingTexts(settings) {
   return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
 }
 
+// src/client/channel-database.ts
+init_binary_request_format();
+
 // src/client/batch.ts
 init_bytes();
 init_errors();
@@ -5946,7 +4277,7 @@ var TUPLE_ESCAPE = 255;
 var SHORT_INTEGER_BYTES_MAX = 8;
 var INTEGER_BYTES_MAX = 255;
 var DOUBLE = new DataView(new ArrayBuffer(8));
-var DECODER3 = new TextDecoder("utf-8", { ignoreBOM: true });
+var DECODER4 = new TextDecoder("utf-8", { ignoreBOM: true });
 function packTuple(tuple) {
   const out = [];
   for (let i = 0;i < tuple.length; i++) {
@@ -5969,7 +4300,7 @@ function packPart(out, part) {
     for (let i = 0;i < 8; i++)
       out.push(DOUBLE.getUint8(i) ^ flippedBits(part < 0, i));
   } else if (typeof part === "bigint")
-    return packInteger(out, part);
+    return packInteger2(out, part);
   else if (typeof part === "boolean")
     out.push(part ? Code.true : Code.false);
   else if (part instanceof Uint8Array)
@@ -5990,7 +4321,7 @@ function packEscaped(out, code, bytes) {
   }
   out.push(0);
 }
-function packInteger(out, value) {
+function packInteger2(out, value) {
   const [sign, mask] = value < 0n ? [-1, 255] : [1, 0];
   const digits = [];
   for (let rest = value * BigInt(sign);rest > 0n; rest >>= 8n) {
@@ -6012,7 +4343,7 @@ function unpackTuple(bytes) {
       for (;at < bytes.length && (bytes[at] !== 0 || bytes[at + 1] === TUPLE_ESCAPE); at += bytes[at] === 0 ? 2 : 1)
         plain.push(bytes[at]);
       at += 1;
-      parts.push(code === Code.bytes ? new Uint8Array(plain) : DECODER3.decode(new Uint8Array(plain)));
+      parts.push(code === Code.bytes ? new Uint8Array(plain) : DECODER4.decode(new Uint8Array(plain)));
     } else if (code === Code.number) {
       const isNegative = (bytes[at] ?? 0) < 128;
       for (let i = 0;i < 8; i++)
@@ -6047,8 +4378,8 @@ var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: tru
 var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
 var READ = { ...KEY, read: true };
 var PUT = { ...KEY, ...CONDITION, ...EXPIRY };
-var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
-var SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
+var RANGE2 = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
+var SCAN2 = { ...KEY, ...RANGE2, versions: true, partition: true };
 var namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
   [name, true],
   [field, true]
@@ -6075,7 +4406,7 @@ var CONNECT = {
   trust: true,
   heads: true
 };
-var OPTIONS = {
+var OPTIONS2 = {
   call: CALL,
   key: KEY,
   read: READ,
@@ -6086,8 +4417,8 @@ var OPTIONS = {
   putMany: { ...KEY, ...EXPIRY },
   update: { ...KEY, ...EXPIRY },
   delete: { ...KEY, ...CONDITION },
-  scan: SCAN,
-  scanPage: { ...KEY, ...RANGE, partition: true, after: true },
+  scan: SCAN2,
+  scanPage: { ...KEY, ...RANGE2, partition: true, after: true },
   count: { ...KEY, prefix: true, start: true, end: true },
   changes: {
     ...CALL,
@@ -6098,7 +4429,7 @@ var OPTIONS = {
     limit: true
   },
   versions: { ...CALL, limit: true, before: true },
-  scanSync: RANGE,
+  scanSync: RANGE2,
   watch: { ...CALL, since: true, previous: true },
   "the target of a watch": { prefix: true },
   migrate: { ...CALL, prefix: true, after: true, onProgress: true },
@@ -6111,7 +4442,7 @@ var OPTIONS = {
   bucket: { codec: true, schema: true, read: true, level: true, keys: true },
   "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
   "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
-  "buckets.drop": { ...CALL, force: true },
+  "buckets.drop": { ...CALL, force: true, confirmed: true },
   backup: {
     buckets: true,
     full: true,
@@ -6131,7 +4462,7 @@ function checkOptions(of, options) {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
   }
-  const known = OPTIONS[of];
+  const known = OPTIONS2[of];
   for (const name in options) {
     if (Object.hasOwn(known, name))
       continue;
@@ -6157,7 +4488,7 @@ function warnIfUndefined(condition) {
 }
 function warnOfUnknown(of, name) {
   const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
-  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS2[of]).join(", ")}` : whyFixed(fixed);
   if (of === "the target of a watch")
     hint = "the options of a watch are its second argument";
   warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
@@ -6228,8 +4559,8 @@ function wireMode(mode) {
   }
   return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
 }
-var NO_EXPIRY = { kind: "none" };
-var ALWAYS = { kind: "always" };
+var NO_EXPIRY2 = { kind: "none" };
+var ALWAYS2 = { kind: "always" };
 function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
   const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
   if (count > 1)
@@ -6238,7 +4569,7 @@ function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
     return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
   if (expiresAt !== undefined)
     return { kind: "at", ms: instant(expiresAt) };
-  return keepTtl === undefined ? NO_EXPIRY : { kind: "keep" };
+  return keepTtl === undefined ? NO_EXPIRY2 : { kind: "keep" };
 }
 function wireEnd(when) {
   return typeof when === "object" ? { kind: "at", ms: instant(when) } : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
@@ -6257,9 +4588,9 @@ function wireCondition(condition, values) {
     return { kind: "present" };
   if (ifVersion !== undefined)
     return { kind: "version", version: checkedVersion(ifVersion) };
-  return condition.ifValue === undefined ? ALWAYS : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
+  return condition.ifValue === undefined ? ALWAYS2 : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
 }
-function integer(value) {
+function integer2(value) {
   if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
     throw new InvalidArgumentError("what is added is a whole number, a bigint if it is large");
   }
@@ -6410,7 +4741,7 @@ class WriteBatch {
     return this.#add(operation);
   }
   increment(key, by = 1) {
-    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
+    const operation = { type: "increment", key: keyBytes(key), by: integer2(by) };
     return this.#add(operation, by);
   }
   append(key, piece) {
@@ -6624,7 +4955,7 @@ class Walk {
         throw verdict.error;
       last = verdict.error;
       avoided = stream.channel;
-      preferred = null;
+      preferred = isQuorum ? nodes.nearNode() : null;
       if (isQuorum && last.code === "NO_QUORUM") {
         preferred = await nodes.otherThan(refusers.add(avoided.node), patience);
         if (preferred === null)
@@ -6643,7 +4974,8 @@ class Walk {
       });
       const free = hasRoom(channel) ? channel : nodes.channelThat(hasRoom);
       if (free !== null) {
-        this.#stream = new PageStream(free, this.#request, patience.traceparent, queue);
+        const request = this.#caller.leveledFor(free, this.#request, false);
+        this.#stream = new PageStream(free, request, patience.traceparent, queue);
         return this.#stream;
       }
       await queue.wait(patience, settings.waitingMax);
@@ -7009,7 +5341,7 @@ function hashOf(calls) {
     [Symbol.asyncIterator]: () => calls.scan("hscan", calls.decodePairs)
   };
 }
-function listOf(calls) {
+function listOf2(calls) {
   const size = () => calls.read("llen").then(Number);
   const add = (name, values) => values.length === 0 ? size() : calls.writeValues(name, [], values).then(Number);
   const bounds = (start, end) => end === 0 ? [1, 0] : [start, (end ?? 0) - 1];
@@ -7034,7 +5366,7 @@ function setOf(calls) {
     delete: (...members) => calls.writeEach("srem", members),
     has: (member) => calls.read("sismember", member).then(Boolean),
     members: async () => new Set((await calls.read("smembers")).map(textOf)),
-    pop: () => calls.write("spop").then(optional(textOf)),
+    pop: () => calls.write("spop").then(optional2(textOf)),
     [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf))
   };
 }
@@ -7045,8 +5377,8 @@ function sortedSetOf(calls) {
     set: (member, score) => calls.write("zadd", [score, member]).then(Boolean),
     increment: (member, by = 1) => calls.write("zincrby", [by, member]).then(numberOf),
     delete: (...members) => calls.writeEach("zrem", members),
-    score: (member) => calls.read("zscore", member).then(optional(numberOf)),
-    rank: (member, { reverse } = {}) => calls.read(reverse ? "zrevrank" : "zrank", member).then(optional(Number)),
+    score: (member) => calls.read("zscore", member).then(optional2(numberOf)),
+    rank: (member, { reverse } = {}) => calls.read(reverse ? "zrevrank" : "zrank", member).then(optional2(Number)),
     range({ min = "-inf", max = "inf", reverse, offset = 0, limit = -1 } = {}) {
       const order = reverse ? [max, min, "REV"] : [min, max];
       return calls.read("zrange", ...order, "BYSCORE", "LIMIT", offset, limit, "WITHSCORES").then(scored);
@@ -7124,7 +5456,7 @@ function textOf(result) {
 function numberOf(result) {
   return scoreOfText(textOf(result));
 }
-function optional(convert) {
+function optional2(convert) {
   return (result) => result === null ? undefined : convert(result);
 }
 
@@ -7405,12 +5737,13 @@ async function countKeys(calls, pages, options) {
   checkOptions("count", options);
   const { bucket, prefix, lower, upper, level } = calls.scanRequest(options);
   const { caller } = calls;
-  if (prefix.length === 0 && lower === null && upper === null && level === undefined) {
+  if (prefix.length === 0 && lower === null && upper === null && level === undefined && !calls.isQuorum) {
     const call = plainCall("read", { type: "describeBucket", bucket, countKeys: true });
     return (await caller.perform(call, options, ["buckets"])).buckets[0]?.keyCount ?? 0;
   }
   try {
-    const call = plainCall("read", { type: "count", bucket, prefix, lower, upper, level });
+    const node = calls.isQuorum ? caller.nodes.nearNode() : null;
+    const call = plainCall("read", { type: "count", bucket, prefix, lower, upper, level }, node);
     return Number((await caller.perform({ ...call, isQuorum: calls.isQuorum }, options, ["integer"])).value);
   } catch (cause) {
     if (cause instanceof ProtocolError)
@@ -7772,7 +6105,8 @@ async function verifyHead(head, trust, expected = {}) {
   const { origin, bucket, integrity } = claimed;
   check(typeof first.cluster === "string", "the trust file names no cluster");
   check(origin.startsWith(`${first.cluster}/`), "the head is of another cluster than the trust file");
-  const present = await presentKeys(first, document.keyLists);
+  const keyLists = newerLists(first, document.keyLists, expected.keyLists ?? expected.after?.keyLists ?? []);
+  const present = await presentKeys(first, keyLists);
   await checkSigners({ text, signatures }, present, present.threshold, "the head");
   check(document.bucket === bucket && document.integrity === integrity, "the head differs from its signed note");
   check(bucket === (expected.bucket ?? bucket), `the head is of another bucket, ${JSON.stringify(bucket)}`);
@@ -7795,7 +6129,7 @@ async function verifyHead(head, trust, expected = {}) {
     const holds = isSameSize ? claimed.root === after.root : await isPrefix(after, claimed, path);
     check(holds, "the ledger is inconsistent with the earlier head");
   }
-  return claimed;
+  return keyLists.length === 0 ? claimed : { ...claimed, keyLists };
 }
 async function verifyProof(proof, trust, expected = {}) {
   const document = parsed2(proof, "the proof");
@@ -7827,15 +6161,25 @@ function parsed2(given, what) {
   check(typeof document === "object" && document?.version === 1, `${what} is not a document of version 1`);
   return document;
 }
+function newerLists(first, offered, known) {
+  whole2(first.number, "the number of the trust file");
+  const read = (lists) => listOf3(lists, "the chain of key lists", KEY_LISTS_MAX).map((signed) => ({
+    ...parseKeyList(parseNote(signed).text),
+    signed
+  }));
+  const isOwn = ({ cluster }) => cluster === first.cluster;
+  const given = read(offered);
+  check(given.every(isOwn), "a list of keys is of another cluster");
+  const kept = read(known).filter(isOwn);
+  const before = given.filter(({ number }) => number < (kept[0]?.number ?? 0));
+  const later = given.filter(({ number }) => number > (kept.at(-1)?.number ?? 0));
+  return [...before, ...kept, ...later].filter(({ number }) => number > first.number).map(({ signed }) => signed);
+}
 async function presentKeys(first, keyLists) {
   let present = first;
-  whole2(first.number, "the number of the trust file");
-  for (const signed of listOf3(keyLists, "the chain of key lists", KEY_LISTS_MAX)) {
+  for (const signed of keyLists) {
     const note = parseNote(signed);
     const next = parseKeyList(note.text);
-    check(next.cluster === first.cluster, "a list of keys is of another cluster");
-    if (next.number <= first.number)
-      continue;
     check(next.number === present.number + 1, `no signed list of keys follows list ${present.number}`);
     const majority = Math.floor(listOf3(present.keys, "the list of keys", KEYS_MAX).length / 2) + 1;
     await checkSigners(note, present, majority, `list ${next.number} of keys`);
@@ -7913,7 +6257,7 @@ async function fetchVerified(calls, key, options, takesNewOrigin = false) {
       while (losses >= LOSSES_MAX && advancing.has(bucket))
         await endOf(advancing.get(bucket), patience);
       const after = heads.get(bucket);
-      const asked = attempt(calls, key, { ...options, timeoutMs: patience.remainingMs }, after, takesNewOrigin);
+      const asked = attempt(calls, key, () => ({ ...options, timeoutMs: patience.remainingMs }), after, takesNewOrigin);
       if (!advancing.has(bucket))
         return await advance(calls, asked);
       const verified = await asked;
@@ -7947,15 +6291,20 @@ async function attempt(calls, key, options, last, takesNewOrigin) {
   if (state.keys === null)
     throw new InvalidArgumentError("a verified read needs connect({ trust }), with the output of `envelopedb trust`");
   const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
-  const document = await fetchDocument(calls, key, options, { nonce, since: last?.size ?? 0 });
+  const challenge = { nonce, since: last?.size ?? 0 };
+  let document = await fetchDocument(calls, key, options(), challenge);
   if (state.keys === "own")
-    state.keys = await fetchTrust(calls.caller, options);
+    state.keys = await fetchTrust(calls.caller, options());
+  state.keyLists ??= savedKeyLists(state.heads.values(), state.keys);
+  if (lastListNumber(document.keyLists) < lastListNumber(state.keyLists))
+    document = await fetchDocument(calls, key, options(), challenge);
   const origin = takesNewOrigin ? parseHeadText(parseNote(document.note).text).head.origin : null;
   const after = last && origin !== null ? { ...last, origin, timeMs: 0 } : last;
-  const expected = { bucket: calls.bucket, nonce: toBase64(nonce), ...after && { after } };
-  if (key === null)
-    return { document, head: await verifyHead(document, state.keys, expected), value: null };
-  return { document, ...await verifyProof(document, state.keys, { ...expected, key }) };
+  const expected = { bucket: calls.bucket, nonce: toBase64(nonce), keyLists: state.keyLists, ...after && { after } };
+  const { head, value } = key === null ? { head: await verifyHead(document, state.keys, expected), value: null } : await verifyProof(document, state.keys, { ...expected, key });
+  if (lastListNumber(head.keyLists) > lastListNumber(state.keyLists))
+    state.keyLists = head.keyLists;
+  return { document, head, value };
 }
 function isSame(head, accepted) {
   if (head.origin !== accepted?.origin || head.integrity !== accepted.integrity)
@@ -8824,7 +7173,7 @@ class TypedBucket extends QueriedBucket {
   }
   async increment(key, by = 1, options = {}) {
     checkOptions("key", options);
-    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
+    const operation = { type: "increment", key: keyBytes(key), by: integer2(by) };
     const { value } = await this.calls.write(operation, options, "integer");
     return sumLike(by, value);
   }
@@ -8850,7 +7199,7 @@ class TypedBucket extends QueriedBucket {
     return hashOf(new CollectionCalls(this.calls, this.values, key, options));
   }
   asList(key, options) {
-    return listOf(new CollectionCalls(this.calls, this.values, key, options));
+    return listOf2(new CollectionCalls(this.calls, this.values, key, options));
   }
   asSet(key, options) {
     return setOf(new CollectionCalls(this.calls, this.values, key, options));
@@ -9372,13 +7721,25 @@ class ChannelBuckets {
     } catch (cause) {
       if (given.ifAbsent !== true || !(cause instanceof BucketExistsError))
         throw cause;
-      if ((settings.integrity ?? "none") === "none")
-        return;
-      const buckets = await this.#list(given);
-      const integrity = buckets.find((one) => one.name === name)?.integrity ?? "none";
-      if (integrity !== settings.integrity)
-        throw new BucketExistsError(`the bucket ${name} exists with integrity ${integrity}, not ${settings.integrity}`);
+      await this.#compare(name, settings, given);
     }
+  }
+  async#compare(name, wanted, options) {
+    const needsIntegrity = supports(wanted, "proofs");
+    const buckets = await this.#list(options).catch((cause) => {
+      if (needsIntegrity)
+        throw cause;
+      warnOnce(`unread ${name}`, `EnvelopeDB could not read the settings of the existing bucket ${name}: ${cause}`);
+      return [];
+    });
+    const found = buckets.find((one) => one.name === name);
+    const integrity = found?.integrity ?? "none";
+    if (needsIntegrity && integrity !== wanted.integrity)
+      throw new BucketExistsError(`the bucket ${name} exists with integrity ${integrity}, not ${wanted.integrity}`);
+    const differences = found === undefined ? "" : differencesOf(found, wanted).join("; ");
+    const text = `EnvelopeDB keeps the existing bucket ${name}, which has ${differences}`;
+    if (differences !== "")
+      warnOnce(text, text);
   }
   async alter(name, given) {
     checkOptions("buckets.alter", given);
@@ -9390,8 +7751,7 @@ class ChannelBuckets {
   }
   async drop(name, options = {}) {
     checkOptions("buckets.drop", options);
-    const type = options.force === true ? "forceDropBucket" : "dropBucket";
-    await this.#caller.perform(plainCall("admin", { type, bucket: checkedText(name) }), options, ["done"]);
+    await this.#caller.perform(plainCall("admin", dropRequest(checkedText(name), options)), options, ["done"]);
   }
   async empty(name, options = {}) {
     await ask(this.#caller, "admin", { type: "emptyBucket", bucket: checkedText(name) }, options, "done");
@@ -9413,6 +7773,20 @@ class ChannelBuckets {
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
     return buckets[0]?.keyCount ?? 0;
   }
+}
+function differencesOf(found, wanted) {
+  const defaults = { replicas: DEFAULT_REPLICAS, batch: DEFAULT_BATCH };
+  const asked = { consistency: "raft", ...isLedger(found) && { integrity: "none" }, ...wanted };
+  return BUCKET_SETTINGS.flatMap(({ field, name, type }) => {
+    const value = asked[field];
+    if (value === undefined)
+      return [];
+    const unset = defaults[field] ?? type.unset;
+    const present = found[field] ?? type.show(unset);
+    const expected = type.show(value === type.unset ? unset : value);
+    const shown = (one) => one === 0 ? type.unsetText : type.display(one);
+    return present === expected ? [] : `${name} ${shown(present)}, not ${shown(expected)}`;
+  });
 }
 function settingsIn(options, rows) {
   const given = { ...options, durability: options.durability || undefined };
@@ -9516,13 +7890,13 @@ init_errors2();
 // src/client/structured-codec.ts
 init_bytes();
 init_errors2();
-var import_msgpack = __toESM(require_dist(), 1);
+import { decode, ExtensionCodec, encode } from "@msgpack/msgpack";
 init_errors();
 var MAP = 1;
 var SET = 2;
 var BIG_INT = 3;
 var DEPTH_MAX2 = 512;
-var extensionCodec = new import_msgpack.ExtensionCodec;
+var extensionCodec = new ExtensionCodec;
 var options = { extensionCodec, maxDepth: DEPTH_MAX2, ignoreUndefined: true };
 extensionCodec.register({
   type: MAP,
@@ -9530,17 +7904,17 @@ extensionCodec.register({
     if (typeof value === "object" && value !== null && Object.hasOwn(value, "__proto__")) {
       throw new InvalidArgumentError("the codec structured cannot hold a field called __proto__");
     }
-    return value instanceof Map ? import_msgpack.encode([...value].flat(), options) : null;
+    return value instanceof Map ? encode([...value].flat(), options) : null;
   },
   decode: (body) => {
-    const parts = import_msgpack.decode(body, options);
+    const parts = decode(body, options);
     return new Map(Array.from({ length: parts.length / 2 }, (_, i) => [parts[2 * i], parts[2 * i + 1]]));
   }
 });
 extensionCodec.register({
   type: SET,
-  encode: (value) => value instanceof Set ? import_msgpack.encode([...value], options) : null,
-  decode: (body) => new Set(import_msgpack.decode(body, options))
+  encode: (value) => value instanceof Set ? encode([...value], options) : null,
+  decode: (body) => new Set(decode(body, options))
 });
 extensionCodec.register({
   type: BIG_INT,
@@ -9555,7 +7929,7 @@ function encodeStructured(value) {
   if (lost !== null)
     throw new InvalidArgumentError(`the codec structured cannot hold ${lost}`);
   try {
-    return import_msgpack.encode(value, options);
+    return encode(value, options);
   } catch (cause) {
     if (cause instanceof InvalidArgumentError)
       throw cause;
@@ -9564,7 +7938,7 @@ function encodeStructured(value) {
 }
 function decodeStructured(stored) {
   try {
-    return import_msgpack.decode(stored.slice(), options);
+    return decode(stored.slice(), options);
   } catch (cause) {
     throw new InvalidArgumentError(`the value was not written with the codec structured: ${messageOf(cause)}`);
   }

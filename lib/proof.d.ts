@@ -69,6 +69,8 @@ interface VerifiedHead {
     readonly size: number;
     /** The time of a state; 0 for a ledger. */
     readonly timeMs: number;
+    /** The signed lists of keys that lead from the trust file to the signers. Absent if there are none. */
+    readonly keyLists?: readonly string[];
 }
 interface VerifiedProof {
     readonly head: VerifiedHead;
@@ -89,6 +91,8 @@ interface Expectations {
     readonly nonce?: string;
     /** An earlier head of the bucket. The origin must be the same, and a ledger must extend it. */
     readonly after?: VerifiedHead;
+    /** The `keyLists` of an earlier head of any bucket, by default of `after`. Keys that they retire cannot sign. */
+    readonly keyLists?: readonly string[] | undefined;
     /** The greatest age of a state. A ledger has no age, because its records never change. */
     readonly maxAgeMs?: number;
     /** The time at which the age is taken. The default is now. */

@@ -2,49 +2,40 @@
  * Builds the files that users need in addition to the source.
  *
  *   lib       lib/            committed, because an installation from a git URL runs no scripts: the client and the verifier
- *                             as JavaScript, the declarations, the web console, and libraries that only some commands need
- *   console   lib/console.*   the web console alone
+ *                             as JavaScript, the declarations, the web console, and the threads of bundled applications
+ *   console   lib/console.json the web console alone
  *   kernel    src/vectors/kernel.json, committed too: the WebAssembly that measures the distances of vectors
- *   threads   dist/threads/   worker threads as one file each, for applications that are bundled; made when the package is packed
  *   program   dist/envelopedb the program with everything inside
  *   client    dist/client/    the package @envelopedb/client: the client without the server
+ *
+ * Committed files contain no code of other packages. Those in dist/ do, and have the licences beside them.
  */
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { rollup } from "rollup";
 import { dts } from "rollup-plugin-dts";
 import manifest from "../package.json" with { type: "json" };
 import * as embedded from "../src/embedded.ts";
+import { licencesOf, packagesIn } from "./licences.ts";
 
 const ROOT = join(import.meta.dir, "..");
-const THREADS = ["shard", "compactor", "graphs", "sim"];
-/** Files of lib/vendor, and the packages in them. */
-const VENDOR = {
-  x509: ["@peculiar/x509", "reflect-metadata"],
-  histogram: ["hdr-histogram-js"],
-  csv: ["csv-parse"],
-  connect: ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-node"],
-  ink: ["ink", "react"],
-  sketches: ["bloom-filters"],
-} as const;
+const NODE_THREADS = ["shard", "compactor", "graphs"];
 
-const NOTICES: Readonly<Record<string, readonly string[]>> = {
-  "@bufbuild/protobuf": ["index.js", "wire/varint.js"],
-  "@connectrpc/connect": ["index.js"],
-  "@connectrpc/connect-node": ["index.js"],
-};
+/** src/env/threads/thread-file.ts replaces the call by the UMD build of the library. */
+const INSTALLED_MSGPACK = `
+const library = {};
+(function (module, exports) { INSTALLED_MSGPACK(); })(library, {});
+export const { decode, Decoder, encode, Encoder } = library.exports;
+`;
 
-/** Packages whose notice is the first comment of a file. */
-const HEADERS: Readonly<Record<string, string>> = {
-  cuint: "lib/uint32.js",
-  seedrandom: "seedrandom.js",
-  "yoga-layout": "src/index.ts",
-};
-
-/** Leaves out the development code of React, and the debugger that ink loads on request. */
-const PRODUCTION = {
-  define: { "process.env.NODE_ENV": '"production"' },
-  files: { [join(ROOT, "node_modules/ink/build/devtools.js")]: "" },
+/** Replaces the two packages that threads import, because a thread of a bundled application cannot load any. */
+const WITHOUT_PACKAGES: Bun.BunPlugin = {
+  name: "without packages",
+  setup(build) {
+    build.onResolve({ filter: /^pino$/ }, () => ({ path: join(ROOT, "packaging/thread-log.cjs") }));
+    build.onResolve({ filter: /^@msgpack\/msgpack$/ }, ({ path }) => ({ path, namespace: "installed" }));
+    build.onLoad({ filter: /./, namespace: "installed" }, () => ({ contents: INSTALLED_MSGPACK, loader: "js" }));
+  },
 };
 
 /** The entry for resolvers that ignore the export condition "bun". Vitest's does, even when it runs on Bun. */
@@ -70,17 +61,22 @@ await db.close();
 \`\`\`
 `;
 
-async function bundle(entry: string, target: Bun.Target, out: string, minify: boolean): Promise<void> {
-  const { outputs } = await Bun.build({
-    entrypoints: [join(ROOT, entry)],
-    target,
-    format: "esm",
-    minify,
-    ...(minify && PRODUCTION),
-  });
-  const [output] = outputs;
-  if (output === undefined) throw new Error(`${entry} gave no bundle`);
-  await Bun.write(out, output);
+type BundleOptions = Omit<Bun.BuildConfig, "entrypoints">;
+
+function bundle(entry: string, options: BundleOptions): Promise<Bun.BuildOutput> {
+  return Bun.build({ entrypoints: [join(ROOT, entry)], format: "esm", metafile: true, ...options });
+}
+
+/** Builds files that are committed. Throws if they contain code of another package. */
+async function bundleOwnCode(entry: string, options: BundleOptions): Promise<Bun.BuildOutput> {
+  const built = await bundle(entry, options);
+  const packages = packagesIn(built);
+  if (packages.length > 0) throw new Error(`the bundle of ${entry} contains ${packages.join(", ")}`);
+  return built;
+}
+
+function textOf({ outputs }: Bun.BuildOutput): Promise<string> {
+  return outputs[0]!.text();
 }
 
 /** The compiler prints an inferred union in the order in which it has met the members, and that varies between runs. */
@@ -110,60 +106,31 @@ async function declarations(out: string, entries: Readonly<Record<string, string
 
 async function buildLib(out: string): Promise<void> {
   rmSync(out, { recursive: true, force: true });
-  mkdirSync(join(out, "vendor"), { recursive: true });
-  await bundle("src/client.ts", "node", join(out, "client.js"), false);
-  await bundle("src/verify.ts", "browser", join(out, "verify.js"), true);
+  const write = async (name: string, entry: string, options: BundleOptions): Promise<number> =>
+    Bun.write(join(out, name), await textOf(await bundleOwnCode(entry, options)));
+  await write("client.js", "src/client.ts", { target: "node", packages: "external" });
+  await write("verify.js", "src/verify.ts", { target: "browser", minify: true });
+  for (const name of NODE_THREADS) {
+    await write(`threads/${name}.thread.js`, `workers/${name}.worker.ts`, {
+      target: "bun",
+      plugins: [WITHOUT_PACKAGES],
+    });
+  }
   await declarations(out, { client: "src/client.ts", embedded: "src/embedded.ts", verify: "src/verify.ts" });
   writeFileSync(join(out, "needs-bun.js"), NEEDS_BUN);
   await buildConsole(out);
-  for (const [name, packages] of Object.entries(VENDOR)) {
-    await bundle(`packaging/vendor/${name}.ts`, "bun", join(out, `vendor/${name}.js`), true);
-    // These modules only re-export a package, which works for declarations too.
-    cpSync(join(ROOT, `packaging/vendor/${name}.ts`), join(out, `vendor/${name}.d.ts`));
-    writeFileSync(join(out, `vendor/${name}.LICENSES`), withDependencies(packages).map(licenceOf).join("\n"));
-  }
 }
 
-/** The page with all that it imports, as one JSON file: so it is part of the single program and of bundled applications too. */
+/** The page without its libraries, as one JSON file, which is part of the single program and of bundled applications too. */
 async function buildConsole(out: string): Promise<void> {
-  const entrypoints = [join(ROOT, "src/console/index.html")];
-  const { outputs } = await Bun.build({
-    entrypoints,
+  const { outputs } = await bundleOwnCode("src/console/index.html", {
+    packages: "external",
     target: "browser",
     minify: true,
     jsx: { importSource: "preact", development: false },
   });
   const files = outputs.map(async (file) => ({ name: basename(file.path), type: file.type, text: await file.text() }));
   writeFileSync(join(out, "console.json"), `${JSON.stringify(await Promise.all(files), null, 2)}\n`);
-  writeFileSync(join(out, "console.LICENSES"), withDependencies(["preact", "uplot"]).map(licenceOf).join("\n"));
-}
-
-function withDependencies(packages: readonly string[]): readonly string[] {
-  const all = new Set(packages);
-  // Elements added to a set during an iteration are visited too.
-  for (const name of all) {
-    const { dependencies = {} } = JSON.parse(readFileSync(join(ROOT, "node_modules", name, "package.json"), "utf8"));
-    for (const needed of Object.keys(dependencies)) all.add(needed);
-  }
-  return [...all].sort();
-}
-
-function licenceOf(name: string): string {
-  const home = join(ROOT, "node_modules", name);
-  const { version, license } = JSON.parse(readFileSync(join(home, "package.json"), "utf8"));
-  const file = [...new Bun.Glob("{LICEN[CS]E,licen[cs]e,CopyrightNotice}*").scanSync(home)].sort()[0];
-  const text = file === undefined ? noticesOf(name) : readFileSync(join(home, file), "utf8").trim();
-  return `${name} ${version}: ${license}\n\n${text}\n`;
-}
-
-/** For packages without a licence file: the notices that open their sources, and the Apache licence to which these refer. */
-function noticesOf(name: string): string {
-  const sources = NOTICES[name];
-  const read = (path: string): string => readFileSync(join(ROOT, "node_modules", path), "utf8");
-  if (name in HEADERS) return /\/\*.*?\*\//s.exec(read(`${name}/${HEADERS[name]}`))?.[0] ?? "";
-  if (sources === undefined) return "";
-  const notices = sources.map((source) => /^(?:\/\/.*\n)+/.exec(read(`${name}/dist/esm/${source}`))?.[0]);
-  return [...notices, read("@grpc/grpc-js/LICENSE").trim()].join("\n");
 }
 
 async function buildKernel(out: string): Promise<void> {
@@ -176,27 +143,35 @@ async function buildKernel(out: string): Promise<void> {
   writeFileSync(out, `${JSON.stringify({ base64: Buffer.from(binary).toString("base64") }, null, 2)}\n`);
 }
 
-async function buildThreads(): Promise<void> {
-  for (const name of THREADS) {
-    await bundle(`workers/${name}.worker.ts`, "bun", join(ROOT, `dist/threads/${name}.thread.js`), false);
-  }
-}
-
 async function buildProgram(): Promise<void> {
-  await buildThreads();
+  const sim = await bundle("workers/sim.worker.ts", { target: "bun" });
+  await Bun.write(join(ROOT, "dist/threads/sim.thread.js"), await textOf(sim));
+  const parts = [sim];
+  // The debugger that ink loads on request needs a package that is not installed.
+  const files = { [join(ROOT, "node_modules/ink/build/devtools.js")]: "" };
+  // The threads are built again, because those in lib/ may be older than the source.
+  for (const name of NODE_THREADS) {
+    const thread = await bundle(`workers/${name}.worker.ts`, { target: "bun" });
+    files[join(ROOT, `lib/threads/${name}.thread.js`)] = await textOf(thread);
+    parts.push(thread);
+  }
   const outfile = join(ROOT, "dist/envelopedb");
   // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
   const compile = { outfile, autoloadBunfig: false };
   // With chunks of bytecode, a subcommand loads only its own code and parses none.
-  const quick = { format: "esm", splitting: true, bytecode: true } as const;
-  await Bun.build({ entrypoints: [join(ROOT, "src/main.ts")], target: "bun", compile, minify: true, ...quick });
+  const quick = { splitting: true, bytecode: true, minify: true };
+  // This leaves out the development build of React.
+  const define = { "process.env.NODE_ENV": '"production"' };
+  parts.push(await bundle("src/main.ts", { target: "bun", compile, files, define, ...quick }));
+  writeFileSync(`${outfile}.LICENSES`, licencesOf(parts));
   process.stdout.write(`${outfile}\n`);
 }
 
 async function buildClient(): Promise<void> {
   const out = join(ROOT, "dist/client");
   rmSync(out, { recursive: true, force: true });
-  await bundle("src/client.ts", "node", join(out, "client.js"), false);
+  const client = await bundle("src/client.ts", { target: "node", outdir: out });
+  writeFileSync(join(out, "client.LICENSES"), licencesOf([client]));
   await declarations(out, { client: "src/client.ts" });
   const { version, license, engines } = manifest;
   const described = {
@@ -217,7 +192,6 @@ const BUILDS: Readonly<Record<string, () => Promise<void>>> = {
   lib: () => buildLib(process.argv[3] ?? join(ROOT, "lib")),
   console: () => buildConsole(join(ROOT, "lib")),
   kernel: () => buildKernel(process.argv[3] ?? join(ROOT, "src/vectors/kernel.json")),
-  threads: buildThreads,
   program: buildProgram,
   client: buildClient,
 };

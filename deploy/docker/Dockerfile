@@ -17,6 +17,7 @@ RUN apt-get update \
     && useradd --uid 10001 --user-group --home-dir /var/lib/envelopedb envelopedb \
     && install -d -o envelopedb -g envelopedb -m 0700 /var/lib/envelopedb
 COPY --from=build /build/dist/envelopedb /usr/local/bin/envelopedb
+COPY --from=build /build/dist/envelopedb.LICENSES /usr/local/share/doc/envelopedb/LICENSES
 
 # With these addresses the node needs a first user. The peer port stays on loopback unless the node gets peers.
 ENV ENVELOPEDB_DATA=/var/lib/envelopedb/data

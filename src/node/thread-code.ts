@@ -20,9 +20,9 @@ export const SPARE_THREADS: Worker[] = [];
 
 export async function threadCode({ workers, compactors }: ThreadPlan): Promise<ThreadCode> {
   const here = import.meta.url;
-  const shard = () => import("../../dist/threads/shard.thread.js", { with: { type: "file" } });
-  const compactor = () => import("../../dist/threads/compactor.thread.js", { with: { type: "file" } });
-  const graphs = () => import("../../dist/threads/graphs.thread.js", { with: { type: "file" } });
+  const shard = () => import("../../lib/threads/shard.thread.js", { with: { type: "text" } });
+  const compactor = () => import("../../lib/threads/compactor.thread.js", { with: { type: "text" } });
+  const graphs = () => import("../../lib/threads/graphs.thread.js", { with: { type: "text" } });
   return {
     // A bundle without code for threads must still open a database that needs none.
     graphs: await threadFile(here, "../../workers/graphs.worker.ts", graphs).catch(() => null),

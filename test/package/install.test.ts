@@ -1,19 +1,21 @@
 /**
- * Installations as people type them: from a tarball and from a git URL, by npm and by bun, with the engines that the package
- * promises. Dependencies come from the registry that this checkout was installed from.
+ * Installations as people type them: from a tarball and from a git URL, by npm and by bun.
+ * Dependencies come from the registry that this checkout was installed from.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
+import { expectApplicationToBundle, expectCommandsToWork } from "./features.ts";
 import { expectExamplesToCompile, expectExamplesToRun } from "./examples.ts";
 import { pack, removeProjects, ROOT, succeed, temporaryProject } from "./installed-project.ts";
 
 const NPM = Bun.which("npm");
 const HAS_HISTORY = existsSync(join(ROOT, ".git"));
 const PROGRAM = 'import { connect } from "envelopedb/client"; console.log(typeof connect);';
-const QUIET = ["--no-audit", "--no-fund", "--engine-strict"];
-/** The package itself, what the main jobs need, and five folders for the provider of AWS credentials. */
-const PACKAGES_MAX = 25;
+const QUIET = ["--no-audit", "--no-fund", "--prefer-offline"];
+/** Folders in node_modules. A new dependency that brings many others should be noticed. */
+const PACKAGES_MAX = 90;
 
 let repository;
 
@@ -25,41 +27,46 @@ beforeAll(() => {
 
 afterAll(removeProjects, 120_000);
 
-function expectUsable(project) {
+async function expectUsable(project, bundleForms) {
   const runtime = Bun.which("node") ?? process.execPath;
   expect(succeed([runtime, "program.mjs"], project).trim()).toBe("function");
   const installed = readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."));
   expect(installed.length).toBeLessThanOrEqual(PACKAGES_MAX);
+  const folder = temporaryProject();
+  await expectCommandsToWork([process.execPath, join(project, "node_modules/.bin/envelopedb")], folder);
+  // An installation may be read-only. Permissions would not show a write if the tests run as root.
+  expect(succeed(["find", "node_modules", "-newer", join(folder, "package.json")], project)).toBe("");
+  for (const form of bundleForms) await expectApplicationToBundle(project, form);
   expectExamplesToRun(project, 1);
   expectExamplesToCompile(project);
 }
 
 test.skipIf(NPM === null)(
   "npm installs the tarball",
-  () => {
+  async () => {
     const project = temporaryProject({ "program.mjs": PROGRAM });
     succeed([NPM, "install", ...QUIET, pack(ROOT, temporaryProject())], project);
-    expectUsable(project);
+    await expectUsable(project, ["outdir", "outfile", "compile"]);
   },
   120_000,
 );
 
 test.skipIf(NPM === null || !HAS_HISTORY)(
   "npm installs from a git URL",
-  () => {
+  async () => {
     const project = temporaryProject({ "program.mjs": PROGRAM });
     succeed([NPM, "install", ...QUIET, `git+file://${repository}/clone`], project);
-    expectUsable(project);
+    await expectUsable(project, ["outfile"]);
   },
   240_000,
 );
 
 test.skipIf(!HAS_HISTORY)(
   "bun installs from a git URL",
-  () => {
+  async () => {
     const project = temporaryProject({ "program.mjs": PROGRAM });
     succeed([process.execPath, "add", `git+file://${repository}/clone`], project);
-    expectUsable(project);
+    await expectUsable(project, ["outdir", "outfile", "compile"]);
   },
   120_000,
 );
@@ -78,3 +85,7 @@ test("what is built and committed is what the source gives", () => {
     });
   }
 }, 120_000);
+
+test("the console is served with the version of Preact that its types are checked against", () => {
+  expect(manifest.dependencies["preact-for-console"]).toBe(`npm:preact@${manifest.devDependencies.preact}`);
+});

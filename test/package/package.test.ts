@@ -5,6 +5,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import pino from "pino";
+import threadLog from "../../packaging/thread-log.cjs";
 import { ledger, TRUST } from "../proofs/model.ts";
 import {
   linkDependencies,
@@ -69,7 +71,17 @@ test("the client is a package without the server and without dependencies", () =
   succeed([BUN, "run", "build:client"], ROOT);
   unpack(pack(join(ROOT, "dist/client"), temporaryProject()), project, "@envelopedb/client");
   const home = join(project, "node_modules/@envelopedb/client");
-  expect(readdirSync(home).sort()).toEqual(["LICENSE", "README.md", "client.d.ts", "client.js", "package.json"]);
+  expect(readdirSync(home).sort()).toEqual([
+    "LICENSE",
+    "README.md",
+    "client.LICENSES",
+    "client.d.ts",
+    "client.js",
+    "package.json",
+  ]);
+  expect(readFileSync(join(home, "client.LICENSES"), "utf8")).toMatch(
+    /^@msgpack.*Permission.*^crc-32.*Apache License/ms,
+  );
   if (HAS_NODE) expect(JSON.parse(succeed([BUN, "program.ts", "farther.mjs"], project)).node).toBe("Ann");
 }, 60_000);
 
@@ -87,10 +99,28 @@ test("the verifier is one file under 10 KB without imports, and checks a proof o
     expect(succeed([runtime, "-e", program], project)).toBe("v1 true");
 }, 60_000);
 
-test("an application that is bundled with it has its threads", () => {
-  succeed([BUN, "build", "program.ts", "--target=bun", "--outdir=bundle"], project);
-  const elsewhere = temporaryProject();
-  expect(JSON.parse(succeed([BUN, join(project, "bundle/program.js")], elsewhere)).name).toBe("Ann");
+test("the threads of a bundled application write the same log lines as pino", () => {
+  const linesOf = (create) => {
+    const lines = [];
+    const write = (line) => lines.push(line.replace(/"time":\d+/, '"time":0'));
+    const log = create({ level: "debug", base: { node: "n1" } }, { write });
+    const fields = { index: 2n ** 60n, file: 'a"\n', absent: undefined, shards: [1, 2] };
+    for (const level of ["debug", "info", "warn", "error"]) log[level](fields, "a message");
+    return lines;
+  };
+  expect(linesOf(threadLog)).toEqual(linesOf(pino));
+});
+
+test("open loads none of the libraries that only some commands need", () => {
+  const program = `
+    const db = await (await import("envelopedb")).open({ path: "./lean" });
+    await db.close();
+    console.log(Object.keys(require.cache).join("\\n"));`;
+  const loaded = succeed([BUN, "-e", program], project);
+  expect(loaded).toContain("@msgpack");
+  expect(loaded).not.toMatch(
+    /node_modules\/(@bufbuild|@connectrpc|@peculiar|bloom|csv|hdr|ink|p?react|uplot)|lib\/threads/,
+  );
 }, 60_000);
 
 test("its commands run, and their hints can be typed there", async () => {
@@ -120,13 +150,13 @@ test("nothing is in it that is not for its users", () => {
   expect(readdirSync(home).sort()).toEqual([
     "LICENSE",
     "README.md",
-    "dist",
     "docs",
     "examples",
     "lib",
     "package.json",
+    "packaging",
     "src",
     "workers",
   ]);
-  expect(readdirSync(join(home, "dist"))).toEqual(["threads"]);
+  expect(readdirSync(join(home, "packaging"))).toEqual(["generated"]);
 });

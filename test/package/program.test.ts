@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { connect } from "../../src/client.ts";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { expectExamplesToRun } from "./examples.ts";
+import { expectCommandsToWork } from "./features.ts";
 import { link, removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
 
 const ENVIRONMENT = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
@@ -75,6 +76,13 @@ test("a cluster says how it is reached from there, and serves the examples", asy
   expectExamplesToRun(project, 2, `127.0.0.1:${base + 1}`);
   await stopped(cluster);
   expect(readdirSync(folder).sort()).toEqual(["envelopedb", "one", "package.json", "three"]);
+}, 120_000);
+
+test("it has the libraries of all commands, and their licences are beside it", async () => {
+  await expectCommandsToWork([join(folder, "envelopedb")], temporaryProject());
+  const licences = readFileSync(join(ROOT, "dist/envelopedb.LICENSES"), "utf8");
+  for (const name of ["ink", "pino", "preact", "uplot", "@connectrpc/connect"])
+    expect(licences).toContain(`\n${name} `);
 }, 120_000);
 
 test("simulations run on threads too", () => {

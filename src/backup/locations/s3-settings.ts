@@ -181,7 +181,9 @@ function urlOf(address: string): URL | null {
 
 /** The environment without the variables that Bun has loaded from the `.env` files of the current directory. */
 export function exportedVariables(): Variables {
-  const mode = process.env["NODE_ENV"] || "development";
+  // A bundler would replace `process.env.NODE_ENV` by its value at the time of the build.
+  const { NODE_ENV } = process.env;
+  const mode = NODE_ENV || "development";
   const written = [".env", `.env.${mode}`, ".env.local", `.env.${mode}.local`].flatMap((file) =>
     Object.entries(parseEnv(nullOn("any", () => readFileSync(file, "utf8")) ?? "")),
   );

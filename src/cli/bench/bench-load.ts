@@ -7,7 +7,7 @@
  * After a lost connection its unanswered requests count as errors (CONNECTION), and it is opened again at the next
  * target.
  */
-import type { Histogram } from "../../../lib/vendor/histogram.js";
+import type { Histogram } from "hdr-histogram-js";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
 import type { Level } from "../../core/levels.ts";

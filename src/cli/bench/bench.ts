@@ -2,7 +2,7 @@
  * `bench`: puts a load on running servers and measures wall-clock time from the first request to the last reply, the
  * distribution of latencies, and the processor time per operation of the servers and of this process.
  */
-import { build, type Histogram } from "../../../lib/vendor/histogram.js";
+import { build, type Histogram } from "hdr-histogram-js";
 import { RealClock } from "../../env/real-clock.ts";
 import { fixedCredentials } from "../../env/credentials.ts";
 import type { Network } from "../../env/network.ts";

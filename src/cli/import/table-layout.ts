@@ -4,7 +4,7 @@
  * such a row. With `--columns` there is no header, and the separator is the one that gives rows of that width.
  */
 
-import { parseAtOnce } from "../../../lib/vendor/csv.js";
+import { parse as parseAtOnce } from "csv-parse/sync";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { ImportInput } from "./options.ts";
 

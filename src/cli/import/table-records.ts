@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { pipeline, Readable } from "node:stream";
-import { parse } from "../../../lib/vendor/csv.js";
+import { parse } from "csv-parse";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import type { CellReader } from "./cell-types.ts";
 import { ExtraRows } from "./extra-rows.ts";

@@ -2,7 +2,7 @@
  * A small certificate authority for development and tests: ECDSA on P-256, X.509 version 3. Any other authority can be
  * used instead: docs/guide/security.md lists what certificates must contain.
  */
-import type { JsonGeneralNames } from "../../../lib/vendor/x509.js";
+import type { JsonGeneralNames } from "@peculiar/x509";
 
 const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNATURE = { name: "ECDSA", hash: "SHA-256" } as const;
@@ -34,7 +34,7 @@ export interface Authority extends Certificate {
 
 /** Creates an authority with a self-signed certificate. */
 export async function createAuthority(commonName: string, days: number, fromMs: number): Promise<Authority> {
-  const x509 = await import("../../../lib/vendor/x509.js");
+  const x509 = await loadX509();
   const keys = await crypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serialNumber(),
@@ -53,7 +53,7 @@ export async function createAuthority(commonName: string, days: number, fromMs: 
 
 /** Opens an existing authority. Rejects if the texts are invalid. */
 export async function openAuthority({ certificate, key }: Certificate): Promise<Authority> {
-  const x509 = await import("../../../lib/vendor/x509.js");
+  const x509 = await loadX509();
   const own = new x509.X509Certificate(certificate);
   const der = x509.PemConverter.decodeFirst(key);
   const signingKey = await crypto.subtle.importKey("pkcs8", der, CURVE, false, ["sign"]);
@@ -102,6 +102,12 @@ function serialNumber(): string {
 }
 
 async function pemOf(privateKey: CryptoKey): Promise<string> {
-  const { PemConverter } = await import("../../../lib/vendor/x509.js");
+  const { PemConverter } = await loadX509();
   return `${PemConverter.encode(await crypto.subtle.exportKey("pkcs8", privateKey), "PRIVATE KEY")}\n`;
+}
+
+async function loadX509(): Promise<typeof import("@peculiar/x509")> {
+  // The library throws unless this polyfill was loaded before it.
+  await import("reflect-metadata");
+  return import("@peculiar/x509");
 }

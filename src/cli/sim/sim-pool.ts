@@ -6,7 +6,8 @@ import { Worker } from "node:worker_threads";
 import { threadFile } from "../../env/threads/thread-file.ts";
 import type { RunOrder, RunReport } from "../../sim/run.ts";
 
-const asset = () => import("../../../dist/threads/sim.thread.js", { with: { type: "file" } });
+/** Only the build of the single program makes this file. */
+const asset = () => import("../../../dist/threads/sim.thread.js", { with: { type: "text" } });
 
 export interface PoolOptions {
   readonly threadCount: number;

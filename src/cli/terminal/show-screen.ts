@@ -1,18 +1,12 @@
 /** Shows a `Screen` with ink on the terminal's alternate screen, and passes keys to it until the user quits. */
-import {
-  Box,
-  createElement,
-  type Key,
-  type ReactElement,
-  render,
-  Text,
-  useApp,
-  useEffect,
-  useInput,
-  useReducer,
-  useWindowSize,
-} from "../../../lib/vendor/ink.js";
+import type { Key } from "ink";
+import type { ReactElement } from "react";
 import type { Line, Screen } from "./screen.ts";
+
+// React chooses its build when it loads. The development build is slower and keeps a record of every render.
+Object.assign(process.env, { NODE_ENV: "production" });
+const { Box, render, Text, useApp, useInput, useWindowSize } = await import("ink");
+const { createElement, useEffect, useReducer } = await import("react");
 
 const KEY_NAMES: Partial<Record<keyof Key, string>> = {
   upArrow: "up",

@@ -33,14 +33,14 @@ import { errorOf, ProtocolError } from "../errors.ts";
 import { errorFrom } from "./retry-policy.ts";
 import type { Settings } from "../settings.ts";
 import * as zlib from "node:zlib";
-import { buf } from "crc-32";
+import crc32 from "crc-32";
 
 // CRC-32 of frames on any runtime. The runtime's own function is ten times as fast and is used if it exists.
 
 /** Some supported releases of the runtimes lack `zlib.crc32`, although the types declare it. */
 const native = (zlib as { readonly crc32?: (bytes: Uint8Array) => number }).crc32;
 
-export const portableChecksum: Checksum = (bytes, start, end) => buf(bytes.subarray(start, end)) >>> 0;
+export const portableChecksum: Checksum = (bytes, start, end) => crc32.buf(bytes.subarray(start, end)) >>> 0;
 
 export const checksum: Checksum =
   native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));

@@ -2,7 +2,7 @@
  * The count-min sketch and HyperLogLog of `bloom-filters`, fed with hashes of 32 bits. The library's own hashing works
  * on strings and takes longer than a whole GET. Main thread only.
  */
-import { CountMinSketch, HyperLogLog } from "../../../lib/vendor/sketches.js";
+import { CountMinSketch, HyperLogLog } from "bloom-filters";
 
 const COLUMNS = 4096;
 const ROWS = 4;

@@ -1,6 +1,16 @@
-/** Thread code that a bundler includes as a file: the import gives its path (`with { type: "file" }`). */
+/** Code that is imported as text (`with { type: "text" }`), so that it is part of every bundle. */
+// biome-ignore-all lint/style/noDefaultExport: the bundler's form
 declare module "*.thread.js" {
-  const path: string;
-  // biome-ignore lint/style/noDefaultExport: the bundler's form
-  export default path;
+  const text: string;
+  export default text;
+}
+
+declare module "*.min.js" {
+  const text: string;
+  export default text;
+}
+
+declare module "*.min.css" {
+  const text: string;
+  export default text;
 }

@@ -1,9 +1,12 @@
 /**
  * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its source file. A
  * bundler follows imports but not the file names of threads. So a bundled application and the compiled program contain
- * each thread as an asset: one file that `bun run build:threads` makes in dist/threads.
+ * each thread as a text from lib/threads. A separate file would make `bun build --outfile` fail.
  */
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
+
+/** The URL of each text, by its source file. A blob stays in memory until the process ends. */
+const blobs = new Map<string, URL>();
 
 /**
  * `from` is the `import.meta.url` of the calling module, `source` the thread's source file relative to it, and `asset`
@@ -17,11 +20,21 @@ export async function threadFile(
   // A bundled module has the bundle's name.
   if (from.endsWith(".ts")) return new URL(source, from);
   try {
-    // Relative to the bundle, or an absolute path inside the compiled program.
-    return new URL((await asset()).default, from);
+    const url = blobs.get(source) ?? (await blobOf((await asset()).default));
+    blobs.set(source, url);
+    return url;
   } catch (cause) {
     const why = messageOf(cause);
     const advice = "set workers and compactors to 0, or bundle the package as it is published";
     throw new EnvelopeError("CONFIG", `this bundle has no code for worker threads (${why}): ${advice}`);
   }
+}
+
+/** A blob cannot import packages, so the text has a mark where the code of the installed MessagePack belongs. */
+async function blobOf(text: string): Promise<URL> {
+  const library = await import("@msgpack/msgpack/dist.umd/msgpack.min.js", { with: { type: "text" } });
+  const code = text.replace("INSTALLED_MSGPACK()", () => `${library.default}\n`);
+  const blob = URL.createObjectURL(new Blob([code], { type: "text/javascript" }));
+  // A worker accepts a data URL, but not the URL of a blob.
+  return new URL(`data:text/javascript,import "${blob}"`);
 }

@@ -1,5 +1,6 @@
 /** The methods of envelopedb.proto for indexes and queries. Main thread only. */
-import type { HandlerContext, proto, ServiceImpl } from "../../../lib/vendor/connect.js";
+import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import type * as proto from "../../../packaging/generated/envelopedb_pb.js";
 import type { ScanReplyEntry } from "../../wire/binary-messages.ts";
 import type { ReplyIndex } from "../../wire/binary-reply-format.ts";
 import { parseObject } from "../binary/find-requests.ts";

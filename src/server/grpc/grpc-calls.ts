@@ -4,17 +4,16 @@
  */
 import {
   Code,
-  compressionGzip,
   ConnectError,
   createConnectRouter,
   createContextKey,
   createContextValues,
   type HandlerContext,
   type Interceptor,
-  proto,
-  type UniversalHandler,
-  universalRequestFromNodeRequest,
-} from "../../../lib/vendor/connect.js";
+} from "@connectrpc/connect";
+import type { UniversalHandler } from "@connectrpc/connect/protocol";
+import { compressionGzip, universalRequestFromNodeRequest } from "@connectrpc/connect-node";
+import * as proto from "../../../packaging/generated/envelopedb_pb.js";
 import { type EnvelopeError, ERRORS } from "../../core/errors.ts";
 import { TIMER_MS_MAX } from "../../core/text/units.ts";
 import type { Exchange } from "../http/exchange.ts";

@@ -1,5 +1,6 @@
 /** Converts between the messages of envelopedb.proto and operations on keys. */
-import type { MessageInitShape, proto } from "../../../lib/vendor/connect.js";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type * as proto from "../../../packaging/generated/envelopedb_pb.js";
 import { unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";

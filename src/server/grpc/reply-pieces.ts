@@ -7,7 +7,7 @@
  *
  * Main thread only.
  */
-import { BinaryReader, WireType } from "../../../lib/vendor/connect.js";
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { type LongValues, lengthOf, type Splice, spliced } from "../http/calls/long-values.ts";
 
 const ENVELOPE_BYTES = 5;

@@ -5,16 +5,11 @@
  *   unary Connect    message
  *   all others       flags u8 (1: compressed) | length u32, big-endian | message
  */
-import {
-  BinaryReader,
-  Code,
-  ConnectError,
-  compressionGzip,
-  type DescMessage,
-  encodeEnvelope,
-  ScalarType,
-  WireType,
-} from "../../../lib/vendor/connect.js";
+import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { Code, ConnectError } from "@connectrpc/connect";
+import { encodeEnvelope } from "@connectrpc/connect/protocol";
+import { compressionGzip } from "@connectrpc/connect-node";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { bodyBytesMax, checkJsonFields, FIELDS_MAX, tooManyFields } from "../http/request-input.ts";

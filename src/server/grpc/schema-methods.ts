@@ -1,5 +1,6 @@
 /** The methods of envelopedb.proto for the schemas of a bucket. Main thread only. */
-import type { HandlerContext, proto, ServiceImpl } from "../../../lib/vendor/connect.js";
+import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import type * as proto from "../../../packaging/generated/envelopedb_pb.js";
 import type { Caller } from "../http/calls/caller.ts";
 import { addSchema, checkValues, disableSchema, listSchemas } from "../schemas/schemas.ts";
 

@@ -1,7 +1,6 @@
 /**
- * The files of the web console, and the hottest keys of a bucket. The files are bundled into lib/console.json and
- * loaded at the first request. They contain no data, so they need no login. Their names have a hash of their content,
- * except the page's.
+ * The files of the web console, and the hottest keys of a bucket. The files are loaded at the first request.
+ * They contain no data, so they need no login.
  */
 import { hotKeys } from "../../admin/buckets.ts";
 import { z } from "zod";
@@ -55,13 +54,13 @@ function rootReply(accepted: string): HttpReply {
 }
 
 async function fileReply(name: string, encodings: string): Promise<HttpReply> {
-  const { default: files } = await import("../../../../lib/console.json");
-  const file = files.find((one) => one.name === name);
+  const { CONSOLE_FILES } = await import("./console-files.ts");
+  const file = CONSOLE_FILES.find((one) => one.name === name);
   if (file === undefined) throw new HttpError(404, "INVALID_ARGUMENT", "the console has no such file");
   const headers = {
     "content-type": file.type,
     "content-security-policy": POLICY,
-    "cache-control": name === PAGE ? "no-cache" : "max-age=31536000, immutable",
+    "cache-control": file.hasHashInName ? "max-age=31536000, immutable" : "no-cache",
     "referrer-policy": "same-origin",
     vary: "accept-encoding",
   };
