@@ -102,8 +102,8 @@ const ARROWS: Record<string, readonly string[]> = {
 /** They read and print replies, and run in a browser too. */
 const CLI_REPLIES = ["src/cli/resp/reply-reader.ts", "src/cli/prompt/reply-text.ts"];
 
-/** Made by `bun run build`, of other packages and of workers. */
-const BUILT = /^(lib\/vendor|dist\/threads)\//;
+/** Generated from the workers and from the gRPC definition. */
+const BUILT = /^(lib|dist\/threads|packaging\/generated)\//;
 
 /** What reaches the world, and the files outside src/env that may say it. */
 const WORLD: readonly { readonly words: RegExp; readonly except: readonly string[] }[] = [

@@ -1,6 +1,6 @@
 /** The features that need a library or a built file, which every kind of installation must have. */
 import { expect } from "bun:test";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
@@ -36,8 +36,13 @@ export async function expectApplicationToBundle(project, form) {
   writeFileSync(join(project, "app.ts"), APPLICATION);
   succeed([BUN, "build", "app.ts", "--target", "bun", ...flags[form]], project);
   const command = form === "compile" ? [file] : [BUN, "--no-install", file];
-  await using application = Bun.spawn(command, { cwd, stdin: "pipe", timeout: PROCESS_MS_MAX });
-  const [, address] = await follow(application.stdout).until(/graz at (\S+)\n/);
+  const log = join(cwd, "errors.log");
+  await using application = Bun.spawn(command, { cwd, stdin: "pipe", stderr: Bun.file(log), timeout: PROCESS_MS_MAX });
+  // Lines of the database's log are JSON. Everything else is a complaint of the runtime.
+  const expectNoComplaint = () => expect(readFileSync(log, "utf8")).not.toMatch(/^[^{\n]/m);
+  const [, address] = await follow(application.stdout)
+    .until(/graz at (\S+)\n/)
+    .finally(expectNoComplaint);
   await expectHttpPortToWork(`http://${address}`);
   application.stdin.end();
   expect(await application.exited).toBe(0);

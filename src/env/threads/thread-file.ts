@@ -33,7 +33,7 @@ export async function threadFile(
 /** A blob cannot import packages, so the text has a mark where the code of the installed MessagePack belongs. */
 async function blobOf(text: string): Promise<URL> {
   const library = await import("@msgpack/msgpack/dist.umd/msgpack.min.js", { with: { type: "text" } });
-  const code = text.replace("INSTALLED_MSGPACK()", () => `${library.default}\n`);
+  const code = text.replace("INSTALLED_MSGPACK()", () => library.default.replace(/^\/\/# sourceMappingURL=.*/m, ""));
   const blob = URL.createObjectURL(new Blob([code], { type: "text/javascript" }));
   // A worker accepts a data URL, but not the URL of a blob.
   return new URL(`data:text/javascript,import "${blob}"`);
