@@ -1,8 +1,9 @@
 /**
  * The requests that a client port can make to its node. The node finds the shard, and proposes the operation or
- * forwards it to the leader. Each request is resolved exactly once: during the call (a read from memory) or later. Main
- * thread only.
+ * forwards it to the leader. Each request is resolved exactly once: during the call (a read from memory) or later.
+ * Operations on keys answer a waiter. The other requests are `Waiting` work, which throws its error. Main thread only.
  */
+import type { Waiting } from "../core/waiting.ts";
 import type { KeyRight } from "./api/operation.ts";
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../core/bucket-settings.ts";
@@ -10,7 +11,6 @@ import type { Level } from "../core/levels.ts";
 import type { Profile } from "../record/system/catalog-format.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import type { Interest } from "../record/notice-format.ts";
-import type { Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import type { Transaction, Words } from "../record/transaction-format.ts";
 import type { Features } from "./api/features.ts";
@@ -139,39 +139,40 @@ export interface Buckets {
   list(): readonly BucketRef[];
   /** The names of the quorum buckets, and the epoch of the ring in which this node has seen them; 0 without a ring. */
   inRing(): { readonly epoch: number; readonly buckets: readonly string[] };
-  /** Looks up one name, linearizably: ok once `ref(name)` is up to date, or NO_BUCKET. */
-  lookUp(name: string, waiter: Waiter, tag: number): void;
-  /** Reads the whole catalog, linearizably: ok once `list()` is up to date. */
-  refresh(waiter: Waiter, tag: number): void;
+  /** Brings `ref(name)` up to date, linearizably. Throws NO_BUCKET. */
+  lookUp(name: string): Waiting;
+  /** Brings `list()` up to date, linearizably. */
+  refresh(): Waiting;
   /**
-   * Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. With `replacedId`, which needs the
-   * feature `bucketReplacement`, it drops the bucket with that name and id in the same step; ok, CONFLICT or NO_BUCKET.
+   * Creates a bucket whose name the caller has checked. Throws BUCKET_EXISTS. With `replacedId`, which needs the
+   * feature `bucketReplacement`, it drops the bucket with that name and id in the same step, or throws CONFLICT or
+   * NO_BUCKET.
    */
-  create(name: string, settings: Partial<BucketSettings>, waiter: Waiter, tag: number, replacedId?: number): void;
-  /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
-  alter(name: string, changes: Profile, waiter: Waiter, tag: number): void;
-  /** Drops a bucket; ok, or NO_BUCKET. */
-  drop(name: string, waiter: Waiter, tag: number, terms?: Retirement): void;
-  /** Empties a bucket (FLUSHDB); ok once no node sees its old keys. */
-  renew(name: string, waiter: Waiter, tag: number, terms?: Retirement): void;
+  create(name: string, settings: Partial<BucketSettings>, replacedId?: number): Waiting;
+  /** Changes the given settings of a bucket. Throws NO_BUCKET. */
+  alter(name: string, changes: Profile): Waiting;
+  /** Drops a bucket. Throws NO_BUCKET. */
+  drop(name: string, terms?: Retirement): Waiting;
+  /** Empties a bucket (FLUSHDB), and returns once no node sees its old keys. */
+  renew(name: string, terms?: Retirement): Waiting;
 }
 
 /** The nodes of the cluster, and the placement of replicas and leaders on them. */
 export interface Members {
   list(): readonly MemberStatus[];
-  /** Reserves a name for a node that will join; ok, or MEMBER_EXISTS. */
-  add(name: string, peerAddress: string, waiter: Waiter, tag: number): void;
+  /** Reserves a name for a node that will join. Throws MEMBER_EXISTS. */
+  add(name: string, peerAddress: string): Waiting;
   /**
-   * Moves the replicas of a member to others, then removes it; ok as soon as that plan is committed, or NO_MEMBER.
-   * Unless `forced`, the result is NO_QUORUM if a shard would lose its quorum.
+   * Moves the replicas of a member to others, then removes it. Returns once that plan is committed. Throws NO_MEMBER.
+   * Unless `forced`, it throws NO_QUORUM if a shard would lose its quorum.
    */
-  remove(name: string, forced: boolean, waiter: Waiter, tag: number): void;
-  /** Makes a voter the leader of a shard; ok once it leads. */
-  transferShard(shard: number, name: string, waiter: Waiter, tag: number): void;
-  /** Sets the number of replicas of each shard; ok as soon as that plan is committed. */
-  setReplicas(count: number, waiter: Waiter, tag: number): void;
-  /** Makes the members sweep their quorum buckets now. `done` is called within a second, before the sweeps end. */
-  repair(done: (start: RepairStart) => void): void;
+  remove(name: string, forced: boolean): Waiting;
+  /** Makes a voter the leader of a shard, and returns once it leads. */
+  transferShard(shard: number, name: string): Waiting;
+  /** Sets the number of replicas of each shard. Returns once that plan is committed. */
+  setReplicas(count: number): Waiting;
+  /** Makes the members sweep their quorum buckets now. It returns within a second, before the sweeps end. */
+  repair(): Waiting<RepairStart>;
 }
 
 /** This node and its shards. */
@@ -189,11 +190,11 @@ export interface Status {
   /** Statistics for INFO, by name. */
   figures(): Readonly<Record<string, number>>;
   /** The storage figures of every shard on this node, in order, then the local one if any; null after a failure. */
-  shardStats(done: (stats: readonly (ShardStats | null)[]) => void): void;
-  /** Reports the locks of two-phase commits in all shards and the operations that wait for them, or an error. */
-  locks(done: (reports: readonly LockReport[] | Result) => void): void;
-  /** Flushes the memtables of every shard on this node, or compacts all tables; ok. */
-  maintain(what: "flush" | "compact", waiter: Waiter, tag: number): void;
+  shardStats(): Waiting<readonly (ShardStats | null)[]>;
+  /** Reports the locks of two-phase commits in all shards and the operations that wait for them. */
+  locks(): Waiting<readonly LockReport[]>;
+  /** Flushes the memtables of every shard on this node, or compacts all tables. */
+  maintain(what: "flush" | "compact"): Waiting;
 }
 
 /** The order, sessions and back-pressure of client connections. */
@@ -210,12 +211,12 @@ export interface Clients {
   /** The connection has ended. Its operations that still wait for a leader are dropped, not executed later. */
   endOrdering(ordering: Ordering): void;
   /**
-   * Opens a session that ends when it has not been used for `ttlMs`; integer: its number for the client. The other
+   * Opens a session that ends when it has not been used for `ttlMs`. Returns its number for the client. The other
    * methods take the number that combines it with the owner (core/sessions.ts).
    */
-  openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void;
-  /** Ends a session; ok. */
-  closeSession(session: number, waiter: Waiter, tag: number): void;
+  openSession(owner: string, ttlMs: number): Waiting<number>;
+  /** Ends a session. */
+  closeSession(session: number): Waiting;
   /** Executes the gathered reads. Those that memory can answer are answered now. */
   executeReads(): void;
   /** Whether clients that write must be paused now. Each `onRelief` callback is called once when that ends. */

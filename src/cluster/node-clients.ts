@@ -2,11 +2,12 @@
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { SESSION_BUCKET } from "../core/ids.ts";
 import { ownedSession } from "../core/sessions.ts";
+import type { Waiting } from "../core/waiting.ts";
 import { CommandType, rangeOf } from "../record/command-format.ts";
-import { type Done, errorAmong, integerResult, OK } from "../record/result.ts";
+import { errorAmong, OK } from "../record/result.ts";
 import { encodeSessionTtl } from "../record/system/session-format.ts";
 import { ConnectionOrdering, type KeyRight } from "./api/operation.ts";
-import type { QuorumTerms, ReadMode, Waiter } from "./api/request.ts";
+import { awaitedOk, type QuorumTerms, type ReadMode } from "./api/request.ts";
 import { NO_BYTES, Write } from "./api/write.ts";
 import type { Clients } from "./coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -47,16 +48,15 @@ export class NodeClients implements Clients {
     ordering.hasEnded = true;
   }
 
-  openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void {
+  *openSession(owner: string, ttlMs: number): Waiting<number> {
     const { random } = this.#node;
     const session = random.below(2 ** SESSION_HIGH_BITS) * 2 ** 32 + random.u32();
-    this.#everywhere(CommandType.openSession, ownedSession(owner, session), encodeSessionTtl(ttlMs), (result) =>
-      waiter.resolve(tag, result.kind === "error" ? result : integerResult(session)),
-    );
+    yield* this.#everywhere(CommandType.openSession, ownedSession(owner, session), encodeSessionTtl(ttlMs));
+    return session;
   }
 
-  closeSession(session: number, waiter: Waiter, tag: number): void {
-    this.#everywhere(CommandType.closeSession, session, EMPTY_BYTES, (result) => waiter.resolve(tag, result));
+  closeSession(session: number): Waiting {
+    return this.#everywhere(CommandType.closeSession, session, EMPTY_BYTES);
   }
 
   executeReads(): void {
@@ -77,10 +77,12 @@ export class NodeClients implements Clients {
   }
 
   /** A session is opened and closed in every shard, because any of them may own a key that it writes. */
-  #everywhere(type: CommandType, session: number, value: Uint8Array, done: Done): void {
+  #everywhere(type: CommandType, session: number, value: Uint8Array): Waiting {
     const command = new Write().set(type, NO_BYTES, rangeOf(value));
     command.bucket = SESSION_BUCKET;
     command.once = { session, sequence: 0 };
-    this.#dispatcher.submitEverywhere(command, (results) => done(errorAmong(results) ?? OK));
+    return awaitedOk((done) =>
+      this.#dispatcher.submitEverywhere(command, (results) => done(errorAmong(results) ?? OK)),
+    );
   }
 }

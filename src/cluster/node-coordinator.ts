@@ -1,14 +1,15 @@
 /** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
 import { isQuorum } from "../core/bucket-kinds.ts";
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import { CATALOG_SHARD } from "../core/ids.ts";
 import { DEFAULT_REPLICAS } from "../core/levels.ts";
-import { gather } from "../core/waiting.ts";
-import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../record/result.ts";
+import { awaited, awaitedAll, type Waiting } from "../core/waiting.ts";
+import { type Done, errorAmong, orThrow, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
 import { type ConnectionOrdering, withTerms } from "./api/operation.ts";
-import type { BucketRef, Waiter } from "./api/request.ts";
+import { awaitedOk, type BucketRef, type Waiter } from "./api/request.ts";
 import { BackupAdmin } from "./catalog/backup-admin.ts";
 import { NodeChanges } from "./changes/node-changes.ts";
 import type { Commits } from "./commit/commits.ts";
@@ -100,21 +101,19 @@ export class NodeCoordinator implements Coordinator {
   }
 }
 
-const resolving = (waiter: Waiter, tag: number) => (result: Result) => waiter.resolve(tag, result);
-
 function bucketsOf(
   { catalog, features, health, ring, settings: { defaultIntegrity } }: NodeParts,
   { buckets }: Dispatcher,
   keeper: RingKeeper,
 ): Buckets {
-  const refusalOf = (settings: Partial<BucketSettings>): Result | null => {
+  const checkAgreed = (settings: Partial<BucketSettings>): void => {
     const early = BUCKET_SETTINGS.find(
       ({ field, feature }) => settings[field] !== undefined && feature !== null && !features.isAgreed(feature),
     );
-    if (early === undefined) return null;
-    return early.feature === Feature.moments
-      ? NOT_UPGRADED
-      : errorResult("UNAVAILABLE", `${early.name} needs a newer build on every member`);
+    if (early === undefined) return;
+    const message =
+      early.feature === Feature.moments ? NOT_UPGRADED.message : `${early.name} needs a newer build on every member`;
+    throw new EnvelopeError("UNAVAILABLE", message);
   };
   // Older builds would ignore the terms. Until all are upgraded, only the caller's check protects a bucket.
   const agreed = (terms: Retirement = {}): Retirement => {
@@ -123,30 +122,29 @@ function bucketsOf(
   };
   // Every node serves a quorum bucket by its own copy of the ring, so a change is spread before it is answered. Only
   // emptying it and a confirmed drop fail without all confirmations; released programs expect the others to succeed.
-  const changed = (
+  function* change(
     name: string,
-    waiter: Waiter,
-    tag: number,
+    start: (done: Done) => void,
     { discardsKeys = false, needsAll = false } = {},
-  ): Done => {
+  ): Waiting {
     const wasQuorum = isQuorum(catalog.ref(name).settings);
-    return (result) => {
-      if (isError(result) || !(wasQuorum || isQuorum(catalog.ref(name).settings))) waiter.resolve(tag, result);
-      else keeper.spread(name, discardsKeys && wasQuorum, (spread) => waiter.resolve(tag, needsAll ? spread : result));
-    };
-  };
+    yield* awaitedOk(start);
+    if (!wasQuorum && !isQuorum(catalog.ref(name).settings)) return;
+    const spread = yield* awaited<Result>((done) => keeper.spread(name, discardsKeys && wasQuorum, done));
+    if (needsAll) orThrow(spread);
+  }
   return {
     ref: (name) => catalog.ref(name),
     list: () => catalog.list(),
     inRing: () => ({ epoch: ring.epoch, buckets: ring.current?.record.buckets.map(({ name }) => name) ?? [] }),
-    lookUp(name, waiter, tag) {
+    *lookUp(name) {
       // A client that chooses a quorum bucket must not wait for a majority, so this node's own ring answers.
       const { settings } = catalog.ref(catalog.ref(name).selects ?? name);
-      if (isQuorum(settings) && !health.groupOf(CATALOG_SHARD).readable) waiter.resolve(tag, OK);
-      else buckets.lookUp(name, resolving(waiter, tag));
+      if (isQuorum(settings) && !health.groupOf(CATALOG_SHARD).readable) return;
+      yield* awaitedOk((done) => buckets.lookUp(name, done));
     },
-    refresh: (waiter, tag) => buckets.refresh(resolving(waiter, tag)),
-    create(name, given, waiter, tag, replacedId) {
+    refresh: () => awaitedOk((done) => buckets.refresh(done)),
+    *create(name, given, replacedId) {
       const isState =
         defaultIntegrity === "state" &&
         !isQuorum(given) &&
@@ -158,29 +156,23 @@ function bucketsOf(
         chosen,
         (row, value) => (row.isChangeable && row.feature !== Feature.quorum) || isSet(row, value),
       );
-      const refusal = refusalOf(settings);
-      const done = changed(name, waiter, tag, { discardsKeys: replacedId !== undefined });
-      if (refusal !== null) return done(refusal);
-      if (!isQuorum(given)) return buckets.create(name, settings, done, replacedId);
-      keeper.found((founded) =>
-        isError(founded)
-          ? done(founded)
-          : buckets.create(name, { replicas: DEFAULT_REPLICAS, ...settings }, done, replacedId),
-      );
+      checkAgreed(settings);
+      if (isQuorum(given)) yield* awaitedOk((done) => keeper.found(done));
+      const stored = isQuorum(given) ? { replicas: DEFAULT_REPLICAS, ...settings } : settings;
+      const discardsKeys = replacedId !== undefined;
+      yield* change(name, (done) => buckets.create(name, stored, done, replacedId), { discardsKeys });
     },
-    alter(name, changes, waiter, tag) {
-      const refusal = refusalOf(changes);
-      if (refusal === null) buckets.alter(name, changes, changed(name, waiter, tag));
-      else waiter.resolve(tag, refusal);
+    *alter(name, changes) {
+      checkAgreed(changes);
+      yield* change(name, (done) => buckets.alter(name, changes, done));
     },
-    drop: (name, waiter, tag, terms) =>
-      buckets.drop(
-        name,
-        changed(name, waiter, tag, { discardsKeys: true, needsAll: terms?.isConfirmed === true }),
-        agreed(terms),
-      ),
-    renew: (name, waiter, tag, terms) =>
-      buckets.renew(name, changed(name, waiter, tag, { discardsKeys: true, needsAll: true }), agreed(terms)),
+    drop: (name, terms) =>
+      change(name, (done) => buckets.drop(name, done, agreed(terms)), {
+        discardsKeys: true,
+        needsAll: terms?.isConfirmed === true,
+      }),
+    renew: (name, terms) =>
+      change(name, (done) => buckets.renew(name, done, agreed(terms)), { discardsKeys: true, needsAll: true }),
   };
 }
 
@@ -188,14 +180,15 @@ function bucketsOf(
 function membersOf(node: NodeParts): Members {
   return {
     list: () => node.health.members(),
-    add: (name, peerAddress, waiter, tag) => node.membership.add(name, peerAddress, resolving(waiter, tag)),
-    remove: (name, forced, waiter, tag) => node.membership.remove(name, forced, resolving(waiter, tag)),
-    transferShard(shard, name, waiter, tag) {
-      node.membership.transfer(shard, name, resolving(waiter, tag));
-      node.turns.wake();
-    },
-    repair: (done) => beginRepair(node.quorum, done),
-    setReplicas: (count, waiter, tag) => node.membership.admin.setReplicas(count, resolving(waiter, tag)),
+    add: (name, peerAddress) => awaitedOk((done) => node.membership.add(name, peerAddress, done)),
+    remove: (name, forced) => awaitedOk((done) => node.membership.remove(name, forced, done)),
+    transferShard: (shard, name) =>
+      awaitedOk((done) => {
+        node.membership.transfer(shard, name, done);
+        node.turns.wake();
+      }),
+    repair: () => awaited((done) => beginRepair(node.quorum, done)),
+    setReplicas: (count) => awaitedOk((done) => node.membership.admin.setReplicas(count, done)),
   };
 }
 
@@ -205,13 +198,10 @@ function statusOf(
   { indexes, scripts, waits }: NodeCoordinator,
 ): Status {
   const { lanes, features, health } = node;
-  const askGroups = <Value>(
-    ask: (group: ShardGroup, answer: (value: Value) => void) => void,
-    done: (all: Value[]) => void,
-  ): void => {
+  const askGroups = <Value>(ask: (group: ShardGroup, answer: (value: Value) => void) => void): Waiting<Value[]> => {
     const { group: local } = node.quorum.local;
     const groups = [...lanes.map(({ group }) => group), ...(local?.opened === true ? [local] : [])];
-    gather(groups.length, (place, answer) => ask(groups[place]!, answer), done);
+    return awaitedAll(groups, ask);
   };
   return {
     nodeName: node.identity.nodeName,
@@ -250,15 +240,14 @@ function statusOf(
       ...node.comparisons.figures(),
       ...flatQuorumFigures(node.quorum),
     }),
-    shardStats: (done) => askGroups((group, answer) => group.stats(answer), done),
-    locks: (done) => (features.isAgreed(Feature.twoPhaseCommit) ? collectLocks(dispatcher, done) : done([])),
-    maintain(what, waiter, tag) {
-      const begin = (): void =>
-        askGroups<Result>(
-          (group, answer) => group.maintain(what, answer),
-          (results) => waiter.resolve(tag, errorAmong(results) ?? OK),
-        );
-      dispatcher.buckets.settings.advance(what === "compact" ? node.catalog.withShardSettings() : [], begin);
+    shardStats: () => askGroups((group, answer) => group.stats(answer)),
+    *locks() {
+      return features.isAgreed(Feature.twoPhaseCommit) ? yield* collectLocks(dispatcher) : [];
+    },
+    *maintain(what) {
+      const buckets = what === "compact" ? node.catalog.withShardSettings() : [];
+      yield (resume) => dispatcher.buckets.settings.advance(buckets, resume);
+      orThrow(errorAmong(yield* askGroups<Result>((group, answer) => group.maintain(what, answer))));
     },
   };
 }

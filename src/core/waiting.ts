@@ -2,28 +2,35 @@
  * The ways to wait for work that answers through callbacks. Promises would not do, because the simulator and
  * synchronous embedded reads run turns without the event loop. Any thread.
  */
+import { EnvelopeError, type ErrorCode } from "./errors.ts";
 
 /** Starts something and calls back when it has ended, possibly during the call. */
-export type Wait = (resume: () => void) => void;
-/** Work of several turns, written as a generator. `run` executes it. */
-export type Waiting<Outcome = void> = Generator<Wait, Outcome, unknown>;
-
+export type Wait = (resume: (answer?: unknown) => void) => void;
 /**
- * Executes a generator. `start` begins each request that it yields, and passes the answer back. An answer that comes
- * during `start` continues in a loop, so any number of them need no deeper stack.
+ * Work of several turns, written as a generator. It fails by throwing an EnvelopeError. It does nothing until it is
+ * passed to `yield*`, `run` or `runCatching`.
  */
-export function drive<Request, Answer>(
-  work: Generator<Request, unknown, Answer>,
-  start: (request: Request, resume: (answer: Answer) => void) => void,
-  answer?: Answer,
-): void {
+export type Waiting<Value = void> = Generator<Wait, Value, unknown>;
+
+/** Executes work that does not fail, and passes its value to `done`. */
+export function run<Value>(work: Waiting<Value>, done?: (value: Value) => void): void {
+  drive(work, done, undefined);
+}
+
+/** Executes the work, and passes its value or its error to `done`. */
+export function runCatching<Value>(work: Waiting<Value>, done?: (outcome: Value | EnvelopeError) => void): void {
+  run(catching(work), done);
+}
+
+/** An answer that comes during the call continues in a loop, so any number of them need no deeper stack. */
+function drive<Value>(work: Waiting<Value>, done: ((value: Value) => void) | undefined, answer: unknown): void {
   for (let isAnswered = true; isAnswered; ) {
-    const step = work.next(answer!);
-    if (step.done === true) return;
+    const step = work.next(answer);
+    if (step.done === true) return done?.(step.value);
     let hasReturned = false;
     isAnswered = false;
-    start(step.value, (given) => {
-      if (hasReturned) return drive(work, start, given);
+    step.value((given) => {
+      if (hasReturned) return drive(work, done, given);
       answer = given;
       isAnswered = true;
     });
@@ -31,27 +38,19 @@ export function drive<Request, Answer>(
   }
 }
 
-/** Executes the work, and passes its outcome to `done`. */
-export function run<Outcome>(work: Waiting<Outcome>, done?: (outcome: Outcome) => void): void {
-  drive<Wait, void>(done === undefined ? work : thenCall(work, done), (wait, resume) => wait(resume));
+/** Returns the work's EnvelopeError instead of throwing it. With `code`, errors of other codes are still thrown. */
+export function* catching<Value>(work: Waiting<Value>, code?: ErrorCode): Waiting<Value | EnvelopeError> {
+  try {
+    return yield* work;
+  } catch (cause) {
+    if (cause instanceof EnvelopeError && (code === undefined || cause.code === code)) return cause;
+    throw cause;
+  }
 }
 
-export function* thenCall<Request, Outcome, Answer>(
-  work: Generator<Request, Outcome, Answer>,
-  done: (outcome: Outcome) => void,
-): Generator<Request, void, Answer> {
-  done(yield* work);
-}
-
-/** Waits for the value of a callback. */
+/** Waits for the value of a callback. The work may continue after the callback has returned. */
 export function* awaited<Value>(start: (done: (value: Value) => void) => void): Waiting<Value> {
-  let value: Value | undefined;
-  yield (resume) =>
-    start((given) => {
-      value = given;
-      resume();
-    });
-  return value!;
+  return (yield start) as Value;
 }
 
 /** Starts `count` requests at once, and calls `done` with their values in order when all have answered. */
@@ -77,6 +76,13 @@ export function awaitedAll<Item, Value>(
   start: (item: Item, answer: (value: Value) => void) => void,
 ): Waiting<Value[]> {
   return awaited((done) => gather<Value>(items.length, (place, answer) => start(items[place]!, answer), done));
+}
+
+/** Runs all works at once, and throws the first error when all have ended. */
+export function* runAll<Value>(works: readonly Waiting<Value>[]): Waiting<Value[]> {
+  const outcomes = yield* awaitedAll(works, runCatching<Value>);
+  for (const outcome of outcomes) if (outcome instanceof EnvelopeError) throw outcome;
+  return outcomes as Value[];
 }
 
 /**

@@ -15,10 +15,10 @@ import type { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import { text } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { decodePage, decodeRows, type Row, type RowPlace } from "../core/reports/backup-row-format.ts";
+import { runCatching, type Waiting } from "../core/waiting.ts";
 import { outcomeOf, type RetryOptions, withRetries } from "../env/retries.ts";
 import type { Moment } from "../cluster/moments/moments.ts";
 import type { NodeCore } from "../node/node-core.ts";
-import { type Done, type ErrorResult, isError } from "../record/result.ts";
 import { stampDigits } from "../record/system/backup-runs-format.ts";
 import type { BackupInfo, BackupOptions } from "./database.ts";
 import { parseKey } from "../env/encryption/master-key.ts";
@@ -78,17 +78,17 @@ class LocalSource {
 
   async report(id: string, json: string): Promise<string> {
     const { moments, backups } = this.#coordinator;
-    if (this.#moment !== null) moments.renew(this.#moment, LEASE_MS, () => undefined);
-    return text(await this.#bytes((done) => backups.report(id, json, done)));
+    if (this.#moment !== null) runCatching(moments.renew(this.#moment, LEASE_MS));
+    return text(await this.#ask(() => backups.report(id, json)));
   }
 
   async clusters(): Promise<string[]> {
-    return [...(await this.#ask<readonly string[]>((done) => this.#coordinator.integrity.clusters(done)))];
+    return [...(await this.#ask(() => this.#coordinator.integrity.clusters()))];
   }
 
   async pin(): Promise<PinnedMoment & AsyncDisposable> {
     const { moments } = this.#coordinator;
-    const moment = await this.#ask<Moment>((done) => moments.take({ leaseMs: LEASE_MS, isDurable: true }, done));
+    const moment = await this.#ask(() => moments.take({ leaseMs: LEASE_MS, isDurable: true }));
     const shards = [...Array(this.shardCount).keys()];
     this.#moment = moment;
     return {
@@ -99,7 +99,7 @@ class LocalSource {
       [Symbol.asyncDispose]: async () => {
         this.#moment = null;
         // If this fails, the lease ends the pin.
-        await outcomeOf(this.#bytes((done) => moments.release(moment, done)));
+        await outcomeOf(this.#ask(() => moments.release(moment)));
       },
     };
   }
@@ -113,26 +113,21 @@ class LocalSource {
     let place: RowPlace | null = null;
     do {
       const request = { type: "backup", bucket, stamp, since: null, place, bytesMax: PAGE_BYTES } as const;
-      const page = decodePage(await this.#bytes((done) => this.#coordinator.backups.read(shard, request, done)));
+      const page = decodePage(await this.#ask(() => this.#coordinator.backups.read(shard, request)));
       place = page.next;
       yield decodeRows(page.rows, "a page of a backup");
     } while (place !== null);
   }
 
-  /** The bytes of a result are valid only during its callback. */
-  #bytes(call: (done: Done) => void): Promise<Uint8Array> {
-    return this.#ask((done) =>
-      call((result) => done(isError(result) ? result : new Uint8Array(result.kind === "bytes" ? result.bytes : []))),
-    );
-  }
-
-  #ask<Value extends object>(call: (done: (outcome: Value | ErrorResult) => void) => void): Promise<Value> {
+  #ask<Value>(work: () => Waiting<Value>): Promise<Value> {
     return withRetries(this.#retries, async () => {
       // A node that has failed never answers.
       const patience = this.#caller.patience({ timeoutMs: GIVE_UP_AFTER_MS });
-      const outcome = await patience.until<Value | ErrorResult>(call).finally(() => patience.release());
+      const outcome = await patience
+        .until<Value | EnvelopeError>((done) => runCatching(work(), done))
+        .finally(() => patience.release());
       if (outcome === null) throw new EnvelopeError("UNAVAILABLE", "the database does not answer the backup");
-      if (isError(outcome)) throw new EnvelopeError(outcome.code, outcome.message);
+      if (outcome instanceof EnvelopeError) throw outcome;
       return outcome;
     });
   }

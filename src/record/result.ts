@@ -2,7 +2,7 @@
  * The result of an operation on one key, or of one page of a shard. The same closed union travels from the shard to
  * main, over the peer link to the node that asked, and to the protocol that encodes it for the client.
  */
-import type { ErrorCode } from "../core/errors.ts";
+import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { type DurabilityLevel, durabilityLevel, SYNC } from "../core/durability.ts";
 import type { KeyCount } from "./key-count.ts";
@@ -26,7 +26,7 @@ export type Result =
   | ErrorResult;
 
 /** Gets the result of a request, once. */
-export type Done = (result: Result) => void;
+export type Done<Value = Result> = (result: Value | ErrorResult) => void;
 
 export interface ErrorResult {
   readonly kind: "error";
@@ -178,6 +178,12 @@ export function stampedResult(found: Omit<FoundVersion, "origin" | "value">, val
 /** For callbacks that get a value of their own type or an error. */
 export function isError(outcome: unknown): outcome is ErrorResult {
   return (outcome as Result | null)?.kind === "error";
+}
+
+/** Throws an error result as an EnvelopeError, and returns anything else. */
+export function orThrow<Value>(outcome: Value | ErrorResult): Value {
+  if (isError(outcome)) throw new EnvelopeError(outcome.code, outcome.message);
+  return outcome;
 }
 
 export function errorAmong(results: readonly Result[]): Result | undefined {

@@ -10,8 +10,10 @@ import {
 import { Write, type WriteOptions } from "../cluster/api/write.ts";
 import type { Coordinator, Keys } from "../cluster/coordinator.ts";
 import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
+import { runCatching, type Waiting } from "../core/waiting.ts";
 import { type CommandType, rangeOf } from "../record/command-format.ts";
-import type { Result } from "../record/result.ts";
+import { type Done, errorResult, integerResult, isError, OK, type Result } from "../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../record/transaction-format.ts";
 
 export interface ClientWaiter extends Waiter {
@@ -32,6 +34,22 @@ export function submit(
   judge?: ClientWaiter["judge"],
 ): void {
   request(node, { ...waiterOf(answered), ...(judge && { judge }) }, 0, node.clients.newOrdering());
+}
+
+/** Runs work of the coordinator, and passes its error on as a result. */
+export function outcomeOfWork<Value>(work: Waiting<Value>, done: Done<Value>): void {
+  runCatching(work, (outcome) =>
+    done(outcome instanceof EnvelopeError ? errorResult(outcome.code, outcome.message) : outcome),
+  );
+}
+
+/** Runs work of the coordinator, and answers the waiter with its outcome. */
+export function resolveWith(work: Waiting<unknown>, waiter: Waiter, tag = 0): void {
+  outcomeOfWork(work, (outcome) => {
+    if (typeof outcome === "number") waiter.resolve(tag, integerResult(outcome));
+    else if (outcome instanceof Uint8Array) waiter.resolve(tag, { kind: "bytes", bytes: outcome });
+    else waiter.resolve(tag, isError(outcome) ? outcome : OK);
+  });
 }
 
 /** A request that is made only when it reaches its node, for example from the node's clock. */

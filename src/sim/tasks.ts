@@ -6,7 +6,7 @@ import { type ClientKind, unexplainedErrors } from "./checks/client-errors.ts";
 import { noWork } from "./cluster-run.ts";
 import type { Scheduler } from "./world/scheduler.ts";
 import type { SimNode } from "./sim-node.ts";
-import { type Request, submit } from "./requests.ts";
+import { outcomeOfWork, type Request, submit } from "./requests.ts";
 
 const CROWDED_THINK_MS_MAX = 30;
 const NO_ANSWER = errorResult("UNKNOWN_OUTCOME", "the client has given up");
@@ -111,7 +111,7 @@ function briskPace(random: Random): Pace {
 export function* takeMoment(terms: Parameters<Moments["take"]>[0]): Task<Moment | null> {
   const taken: Moment[] = [];
   yield ({ moments }, waiter) =>
-    moments.take(terms, (moment) => {
+    outcomeOfWork(moments.take(terms), (moment) => {
       if ("kind" in moment) waiter.judge?.(moment);
       else taken.push(moment);
       waiter.resolve(0, OK);

@@ -1,8 +1,10 @@
 /** What a command about one bucket asks of the catalog. */
+import { EnvelopeError } from "../../src/core/errors.ts";
+import { runCatching } from "../../src/core/waiting.ts";
 import { OWN_PROCESS } from "../../src/server/binary/guard.ts";
 import { expect, test } from "bun:test";
 import type { BinaryReply } from "../../src/wire/binary-reply-format.ts";
-import { bucketRequest } from "../../src/server/binary/bucket-requests.ts";
+import { actorOf, bucketRequest, failureOf } from "../../src/server/binary/bucket-requests.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";
 import { exchange, startPort } from "./started-port.ts";
 
@@ -21,8 +23,10 @@ test("so does the description of a bucket in the binary protocol", () => {
   const replies: BinaryReply[] = [];
   for (const bucket of ["3", "nowhere"]) {
     const request = { type: "describeBucket", deadlineMs: 0, bucket, countKeys: false } as const;
-    const answer = (reply: BinaryReply) => replies.push(reply);
-    bucketRequest({ coordinator, guard: OWN_PROCESS, isAnswered: () => false, answer }, request);
+    const actor = actorOf({ coordinator, guard: OWN_PROCESS, isAnswered: () => false }, request);
+    runCatching(bucketRequest(actor, request), (outcome) =>
+      replies.push(outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome),
+    );
   }
   expect(replies).toMatchObject([
     { type: "buckets", buckets: [{ name: "3", id: 4 }] },

@@ -4,7 +4,14 @@
  * they do from several shards.
  */
 import type { KeyBound } from "../../src/bridge/shard-protocol.ts";
-import type { BucketRef, Ordering, ReadMode, ShardScan, Waiter } from "../../src/cluster/api/request.ts";
+import {
+  type BucketRef,
+  type Ordering,
+  type ReadMode,
+  resultOf,
+  type ShardScan,
+  type Waiter,
+} from "../../src/cluster/api/request.ts";
 import { UNSET } from "../../src/core/bucket-settings.ts";
 import type { Coordinator } from "../../src/cluster/coordinator.ts";
 import type { MemberStatus, ShardStatus } from "../../src/cluster/health/status.ts";
@@ -12,15 +19,16 @@ import { compareBytes, equalBytes } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import type { Random } from "../../src/core/random.ts";
 import { globMatches } from "../../src/core/text/glob.ts";
+import { awaited } from "../../src/core/waiting.ts";
 import { transactionKeys } from "../../src/keys/command-keys.ts";
 import { CONFLICT } from "../../src/keys/evaluation.ts";
 import { Workspace } from "../../src/keys/workspace.ts";
 import { type ByteRange, copyOf } from "../../src/record/command-format.ts";
 import {
   errorResult,
-  integerResult,
   NIL,
   OK,
+  orThrow,
   type Result,
   type ScanEntry,
   type StampedResult,
@@ -156,74 +164,72 @@ export class FakeCoordinator implements Coordinator {
       return [...this.#buckets.values()].filter(({ id }) => id !== 0).sort((a, b) => (a.name < b.name ? -1 : 1));
     },
 
-    lookUp: (name: string, waiter: Waiter, tag: number) => {
+    lookUp: (name: string) => {
       this.looks.push(name);
       const isThere = this.buckets.ref(name).id !== 0;
-      this.#answer(waiter, tag, isThere ? OK : errorResult("NO_BUCKET", `no such bucket: ${name}`));
+      return this.#outcome(isThere ? OK : errorResult("NO_BUCKET", `no such bucket: ${name}`));
     },
 
-    refresh: (waiter: Waiter, tag: number) => {
+    refresh: () => {
       this.looks.push("all buckets");
-      this.#answer(waiter, tag, OK);
+      return this.#outcome(OK);
     },
 
-    create: (name: string, settings: object, waiter: Waiter, tag: number) => {
+    create: (name: string, settings: object) => {
       const bucket = this.#of(this.buckets.ref(name));
       if (bucket.id !== 0) {
-        this.#answer(waiter, tag, errorResult("BUCKET_EXISTS", `bucket '${name}' exists`));
-        return;
+        return this.#outcome(errorResult("BUCKET_EXISTS", `bucket '${name}' exists`));
       }
       bucket.id = this.#nextId++;
       bucket.settings = { ...UNSET, durability: 0, ...settings };
-      this.#answer(waiter, tag, OK);
+      return this.#outcome(OK);
     },
 
-    drop: (name: string, waiter: Waiter, tag: number) => {
+    drop: (name: string) => {
       const bucket = this.#of(this.buckets.ref(name));
       if (bucket.id === 0) {
-        this.#answer(waiter, tag, errorResult("NO_BUCKET", `no bucket '${name}'`));
-        return;
+        return this.#outcome(errorResult("NO_BUCKET", `no bucket '${name}'`));
       }
       bucket.id = 0;
       bucket.keys = new Map();
-      this.#answer(waiter, tag, OK);
+      return this.#outcome(OK);
     },
 
-    renew: (name: string, waiter: Waiter, tag: number) => {
+    renew: (name: string) => {
       const bucket = this.#of(this.buckets.ref(name));
       this.renewed.push(name);
       bucket.id = this.#nextId++;
       bucket.keys = new Map();
-      this.#answer(waiter, tag, OK);
+      return this.#outcome(OK);
     },
 
-    alter: (name: string, { selects, ...changes }, waiter: Waiter, tag: number) => {
+    alter: (name: string, { selects, ...changes }) => {
       const bucket = this.#of(this.buckets.ref(name));
       bucket.settings = { ...bucket.settings, ...changes };
       if (selects !== undefined) bucket.selects = selects;
-      this.#answer(waiter, tag, bucket.id === 0 ? errorResult("NO_BUCKET", `no bucket '${name}'`) : OK);
+      return this.#outcome(bucket.id === 0 ? errorResult("NO_BUCKET", `no bucket '${name}'`) : OK);
     },
   };
 
   readonly members = {
-    add: (name: string, peerAddress: string, waiter: Waiter, tag: number) => {
+    add: (name: string, peerAddress: string) => {
       this.memberSteps.push(`add ${name} ${peerAddress}`);
-      this.#answer(waiter, tag, OK);
+      return this.#outcome(OK);
     },
 
-    remove: (name: string, forced: boolean, waiter: Waiter, tag: number) => {
+    remove: (name: string, forced: boolean) => {
       this.memberSteps.push(`remove ${name} ${forced}`);
-      this.#answer(waiter, tag, forced ? OK : errorResult("NO_QUORUM", "it is needed"));
+      return this.#outcome(forced ? OK : errorResult("NO_QUORUM", "it is needed"));
     },
 
-    transferShard: (shard: number, name: string, waiter: Waiter, tag: number) => {
+    transferShard: (shard: number, name: string) => {
       this.memberSteps.push(`transfer ${shard} ${name}`);
-      this.#answer(waiter, tag, OK);
+      return this.#outcome(OK);
     },
 
-    setReplicas: (count: number, waiter: Waiter, tag: number) => {
+    setReplicas: (count: number) => {
       this.memberSteps.push(`replicas ${count}`);
-      this.#answer(waiter, tag, OK);
+      return this.#outcome(OK);
     },
 
     list: (): readonly MemberStatus[] => {
@@ -243,12 +249,13 @@ export class FakeCoordinator implements Coordinator {
     },
   };
 
-  openSession(_owner: string, _ttlMs: number, waiter: Waiter, tag: number): void {
-    this.#answer(waiter, tag, integerResult(1));
+  *openSession() {
+    yield* this.#outcome(OK);
+    return 1;
   }
 
-  closeSession(_session: number, waiter: Waiter, tag: number): void {
-    this.#answer(waiter, tag, OK);
+  closeSession() {
+    return this.#outcome(OK);
   }
 
   /** The build of this one tells no versions. */
@@ -350,12 +357,12 @@ export class FakeCoordinator implements Coordinator {
     this.#answer(waiter, tag, first === undefined ? NIL : { kind: "bytes", bytes: bytesOf(first) });
   }
 
-  maintain(_what: "flush" | "compact", waiter: Waiter, tag: number): void {
-    this.#answer(waiter, tag, OK);
+  maintain() {
+    return this.#outcome(OK);
   }
 
-  shardStats(done: Parameters<Coordinator["status"]["shardStats"]>[0]): void {
-    done([null]);
+  shardStats() {
+    return awaited((done) => done([null]));
   }
 
   shards(): readonly ShardStatus[] {
@@ -390,6 +397,10 @@ export class FakeCoordinator implements Coordinator {
 
   timeOf(): number {
     return Date.now() + this.aheadMs;
+  }
+
+  *#outcome(result: Result) {
+    orThrow(yield* resultOf((waiter, tag) => this.#answer(waiter, tag, result)));
   }
 
   #answer(waiter: Waiter, tag: number, result: Result): void {

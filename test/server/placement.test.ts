@@ -2,6 +2,7 @@
 import { Dispatcher } from "../../src/cluster/routing/dispatcher.ts";
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { connect } from "../../src/client.ts";
+import { run } from "../../src/core/waiting.ts";
 import { countBucket } from "../../src/server/scan/key-walk.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve, until } from "./http/served.ts";
@@ -99,7 +100,7 @@ test.each([0, 2])("a walk counts once if its first page reveals that the bucket 
   };
   const counts = [];
   const status = { shardCount: 4, features: { isAgreed: () => true } };
-  countBucket({ status, keysOf: () => ({ page }) }, bucket, null, (_, { keys }) => counts.push(keys));
+  run(countBucket({ status, keysOf: () => ({ page }) }, bucket, null), ({ keys }) => counts.push(keys));
   expect(counts).toEqual([10]);
 });
 

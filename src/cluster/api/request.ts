@@ -5,8 +5,9 @@ import type { BucketSettings } from "../../core/bucket-settings.ts";
 import type { Level } from "../../core/levels.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
 import type { IndexDefinition } from "../../indexing/definition.ts";
-import type { Done, Result } from "../../record/result.ts";
+import { type Done, type ErrorResult, orThrow, type Result } from "../../record/result.ts";
 import type { BucketSchema } from "../../record/system/schema-format.ts";
 
 /** The limits of a bucket; 0 means no limit. */
@@ -50,6 +51,27 @@ export function isLiveLedger({ id, settings }: BucketRef): boolean {
 /** A waiter for a single request, which needs no tag. */
 export function waiterOf(done: Done): Waiter {
   return { resolve: (_, result) => done(result) };
+}
+
+/**
+ * Waits for one operation on keys. An error is returned like any other result. Views in the result are valid only
+ * during `take`, whose value is returned in place of the result.
+ */
+export function resultOf<Value = Result>(
+  ask: (waiter: Waiter, tag: number) => void,
+  take: (result: Result) => Value = (result) => result as Value,
+): Waiting<Value> {
+  return awaited((done) => ask({ resolve: (_, result) => done(take(result)) }, 0));
+}
+
+/** Waits for the value of a callback, and throws an error result. */
+export function* awaitedValue<Value = Result>(start: (done: Done<Value>) => void): Waiting<Value> {
+  return orThrow(yield* awaited<Value | ErrorResult>(start));
+}
+
+/** As `awaitedValue`, for a request that has no value. */
+export function* awaitedOk(start: (done: Done) => void): Waiting {
+  yield* awaitedValue(start);
 }
 
 /**

@@ -9,11 +9,12 @@ import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import { BUCKET_PREFIX, bucketKey, PENDING_PREFIX, type Profile } from "../../record/system/catalog-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
-import { gather, SharedRun } from "../../core/waiting.ts";
+import { gather, SharedRun, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../../record/result.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
+import { awaitedValue } from "../api/request.ts";
 import { type Catalog, isCopiedToShards } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";
@@ -27,6 +28,16 @@ export interface SystemAccess {
   get(shard: number, key: Uint8Array, done: Done): void;
   /** Reads a page of the system bucket's keys. */
   page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: Done): void;
+}
+
+/** Returns a copy of a value in the catalog, or null if the key is absent. */
+export function catalogValue(access: SystemAccess, key: Uint8Array): Waiting<Uint8Array | null> {
+  return awaitedValue<Uint8Array | null>((done) =>
+    access.get(CATALOG_SHARD, key, (result) => {
+      if (result.kind === "version") done(new Uint8Array(result.value));
+      else done(isError(result) ? result : null);
+    }),
+  );
 }
 
 const FOLLOW_PAUSE_FACTOR = 50;

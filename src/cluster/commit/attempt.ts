@@ -19,6 +19,7 @@
  */
 import { retryOf } from "../../core/errors.ts";
 import { firstStampAt, HybridClock, type Stamp, stampMilliseconds, stampOf } from "../../core/stamp.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import {
@@ -41,12 +42,13 @@ import { type Part, partBytes } from "./plan.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
 import {
   abortOf,
+  askShards,
   commitModifiers,
   finishesOf,
-  ROUND_PARTS_MAX,
   resolve,
+  ROUND_PARTS_MAX,
+  type Shards,
   type ShardWork,
-  type Steps,
   stepCommand,
 } from "./steps.ts";
 
@@ -78,6 +80,7 @@ export type Ending =
 
 export interface AttemptTerms {
   readonly node: RoutingParts;
+  readonly dispatcher: Shards;
   /** Null for a merged commit, which belongs to no connection. */
   readonly ordering: ConnectionOrdering | null;
   readonly id: AttemptId;
@@ -99,6 +102,7 @@ export const AGAIN: Ending = { kind: "again", cause: OUTLIVED };
 /** job-steps.ts and bulk-steps.ts call its steps. A step returns null if the attempt continues. */
 export class Attempt {
   readonly node: RoutingParts;
+  readonly dispatcher: Shards;
   readonly isUnlogged: boolean;
   readonly valueBytesMax: number;
   readonly partBytesMax: number;
@@ -121,6 +125,7 @@ export class Attempt {
   constructor(terms: AttemptTerms) {
     this.#terms = terms;
     this.node = terms.node;
+    this.dispatcher = terms.dispatcher;
     this.isUnlogged = terms.isUnlogged;
     this.valueBytesMax = terms.node.commonValueBytesMax;
     this.partBytesMax = Math.max(PART_BYTES_MIN, this.valueBytesMax);
@@ -149,14 +154,17 @@ export class Attempt {
   }
 
   /** Numbers the parts, locks them and fills in what they have found. */
-  *lock(parts: readonly Part[]): Steps<Ending | null> {
+  *lock(parts: readonly Part[]): Waiting<Ending | null> {
     if (this.#parts.length === 0) this.#setHome(parts[0]!);
     for (const part of parts) part.number = this.#parts.push(part) - 1;
     if (!this.fits(parts)) return done(TOO_LARGE);
     const isPatient = this.#terms.isPatient || parts.some(({ waitPolicy }) => waitPolicy !== WaitPolicy.patient);
     if (!isPatient) for (const part of parts) part.waitPolicy = WaitPolicy.impatient;
     for (const round of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
-      const results = yield round.map((part) => this.#lockRequest(part));
+      const results = yield* askShards(
+        this.dispatcher,
+        round.map((part) => this.#lockRequest(part)),
+      );
       const ending = round.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
       if (ending !== undefined) return ending;
       for (const part of round) {
@@ -178,7 +186,7 @@ export class Attempt {
   }
 
   /** Moves the writes of the parts into their locks. */
-  *stage(parts: readonly Part[]): Steps<Ending | null> {
+  *stage(parts: readonly Part[]): Waiting<Ending | null> {
     if (!this.fits(parts)) return done(TOO_LARGE);
     for (const part of parts.filter(({ writes }) => writes.length > 0)) {
       const work = stepCommand(
@@ -188,7 +196,7 @@ export class Attempt {
         encodeLock(this.#lockOf(part)),
       );
       part.writes.length = 0;
-      const [answer = NIL] = yield [{ shard: part.shard, work }];
+      const [answer = NIL] = yield* askShards(this.dispatcher, [{ shard: part.shard, work }]);
       if (answer.kind !== "ok") return this.#refused(part, answer);
     }
     return null;
@@ -199,7 +207,7 @@ export class Attempt {
     return longResultBytes(outcome, spareBytes) > 0 ? outcome : keptForm(outcome);
   }
 
-  *decide(result: Result): Steps<Ending> {
+  *decide(result: Result): Waiting<Ending> {
     const { stream, sequence } = this.#terms.id;
     // The check judges only the final state, so merged transactions could swap unique values.
     if (this.#uniqueShards.size > 0 && this.#terms.ordering === null) return done(OUTLIVED);
@@ -215,12 +223,12 @@ export class Attempt {
     const value = encodeDecision(decision, this.#once === undefined ? null : this.#kept(outcome));
     const work = stepCommand(CommandType.decideCommit, stream, 0, value, this.#once);
     work.modifiers = modifiers;
-    const [answer = NIL] = yield [{ shard: this.#home, work }];
+    const [answer = NIL] = yield* askShards(this.dispatcher, [{ shard: this.#home, work }]);
     if (answer.kind === "written" && answer.result.kind === "ok")
       return this.#committed(decision, stampOf(answer), result);
     if (answer.kind !== "error" || retryOf(answer.code) === "safe") return this.#refused(this.#parts[0]!, answer);
     this.isClean = false;
-    const verdict = yield* resolve(this.#home, decision);
+    const verdict = yield* resolve(this.dispatcher, this.#home, decision);
     if (typeof verdict !== "string") return this.#committed(decision, verdict, result);
     // The locks must stay while a commit is possible.
     if (verdict === "unanswered") this.#locked = [];
@@ -228,10 +236,11 @@ export class Attempt {
   }
 
   /** Ends the holds. Null if all have lasted. */
-  *release(): Steps<Ending | null> {
+  *release(): Waiting<Ending | null> {
     const releases = this.close();
     for (let first = 0; first < releases.length; first += ROUND_PARTS_MAX) {
-      const failed = (yield releases.slice(first, first + ROUND_PARTS_MAX)).find(({ kind }) => kind !== "integer");
+      const results = yield* askShards(this.dispatcher, releases.slice(first, first + ROUND_PARTS_MAX));
+      const failed = results.find(({ kind }) => kind !== "integer");
       if (failed !== undefined) {
         this.#finishes = releases.slice(first);
         return this.#refused(this.#parts[0]!, failed);
@@ -253,14 +262,14 @@ export class Attempt {
     });
   }
 
-  *#checkUnique(shard: number): Steps<Ending | null> {
+  *#checkUnique(shard: number): Waiting<Ending | null> {
     const { stream, sequence } = this.#terms.id;
     const parts = this.#parts.filter((part) => part.shard === shard);
     const refusal = yield* this.stage(parts);
     if (refusal !== null) return refusal;
-    const [answer = NIL] = yield [
+    const [answer = NIL] = yield* askShards(this.dispatcher, [
       { shard, work: stepCommand(CommandType.checkUnique, stream, 0, encodeReference(sequence)) },
-    ];
+    ]);
     return answer.kind === "ok" ? null : this.#refused(parts[0]!, answer);
   }
 
@@ -319,7 +328,7 @@ export class Attempt {
   }
 
   /** Reads the values for which the answer to a hold had no room. */
-  *#readRest({ shard, keys, waitPolicy, found }: Part): Steps<void> {
+  *#readRest({ shard, keys, waitPolicy, found }: Part): Waiting {
     const isLeft = (one: Result): boolean => one.kind === "error" && one.code === "TOO_LARGE";
     if (waitPolicy === WaitPolicy.sole && !found.some(isLeft)) this.#locked = [];
     for (const { bucket, key, wanted, position } of keys) {
@@ -331,7 +340,7 @@ export class Attempt {
         metadataOnly: (wanted & Wanted.value) === 0,
         isWatched: false,
       } as const;
-      const [result = NIL] = yield [{ shard, work: { kind: "read", read } }];
+      const [result = NIL] = yield* askShards(this.dispatcher, [{ shard, work: { kind: "read", read } }]);
       found[position] = result;
       this.#observePresent();
       if (result.kind === "stamped") this.#readBytes += result.value.length;

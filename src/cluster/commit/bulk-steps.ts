@@ -6,6 +6,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { WaitPolicy } from "../../record/system/commit-format.ts";
 import { integerResult, NIL, type Result } from "../../record/result.ts";
@@ -15,13 +16,12 @@ import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type Bulk, transactionJob } from "./job.ts";
 import { evaluateJob, NO_BUCKET, planOf } from "./job-steps.ts";
 import { newPart } from "./plan.ts";
-import type { Steps } from "./steps.ts";
 
 /** The average size of a portion. It is a little below the keys of a part, so that most portions need one part. */
 const PORTION_KEYS = 900;
 const SORTED_PER_TURN = 16_384;
 
-export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps<Ending> {
+export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Waiting<Ending> {
   const { id } = bucket;
   if (id === 0) return done(NO_BUCKET);
   const portions = yield* portionsOf(attempt, bucket, bulk);
@@ -71,7 +71,7 @@ function* portionsOf(
   attempt: Attempt,
   { seed, shard: only }: BucketRef,
   bulk: Bulk,
-): Steps<readonly (readonly number[])[]> {
+): Waiting<readonly (readonly number[])[]> {
   const { node, partBytesMax } = attempt;
   // Copy these fields, because the ref may change during a wait.
   const bucket = { seed, shard: only };

@@ -6,8 +6,8 @@
 import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
-import { awaited, thenCall } from "../../core/waiting.ts";
-import { type Done, errorResult, type Result } from "../../record/result.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { type Done, errorAmong, errorResult, type Result } from "../../record/result.ts";
 import {
   type Transaction,
   TRANSACTION_KEYS_MAX,
@@ -28,7 +28,7 @@ import type { BucketWork, Bulk, CommitJob } from "./job.ts";
 import { MergeQueue } from "./merge-queue.ts";
 import { type Member, runMerged } from "./merged-steps.ts";
 import { PackedPuts, runPacked, takesPackedPuts } from "./packed-puts.ts";
-import { deliver, runSteps, type ShardWork, type Steps } from "./steps.ts";
+import { askShards, deliver, type ShardWork } from "./steps.ts";
 
 /** The pause before the third and later attempts. */
 const PAUSE_MS = 10;
@@ -41,7 +41,7 @@ export type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering
 
 /** A CommitJob or a Bulk. */
 interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "options"> {
-  steps(attempt: Attempt): Steps<Ending>;
+  steps(attempt: Attempt): Waiting<Ending>;
 }
 
 const NOT_AGREED = errorResult(
@@ -76,7 +76,7 @@ export class Commits {
 
   run(ordering: ConnectionOrdering, job: CommitJob, answer: Done): void {
     if (job.isMergeable && this.#mayQueue(ordering)) this.#enqueue(ordering, job, this.#opened(job, answer));
-    else runSteps(this.#dispatcher, this.#run(ordering, taskOf(job), answer));
+    else run(this.#run(ordering, taskOf(job), answer));
   }
 
   /**
@@ -111,15 +111,15 @@ export class Commits {
 
   runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: Done): void {
     const isUnlogged = bulk.operationAt(0).kind === "read";
-    const steps = (attempt: Attempt): Steps<Ending> => runBulk(attempt, bucket, bulk);
+    const steps = (attempt: Attempt): Waiting<Ending> => runBulk(attempt, bucket, bulk);
     const task = { buckets: new Set([bucket.name]), keyCount: bulk.count, isUnlogged, options: undefined, steps };
-    runSteps(this.#dispatcher, this.#run(ordering, task, answer));
+    run(this.#run(ordering, task, answer));
   }
 
   runBucketWork(ordering: ConnectionOrdering, work: BucketWork, answer: Done): void {
-    const steps = (attempt: Attempt): Steps<Ending> => runBucketWork(attempt, work);
+    const steps = (attempt: Attempt): Waiting<Ending> => runBucketWork(attempt, work);
     const task = { buckets: work.buckets, keyCount: 0, isUnlogged: false, options: undefined, steps };
-    runSteps(this.#dispatcher, this.#run(ordering, task, answer));
+    run(this.#run(ordering, task, answer));
   }
 
   figures(): Readonly<Record<string, number>> {
@@ -133,7 +133,7 @@ export class Commits {
     };
   }
 
-  *#run(ordering: ConnectionOrdering, task: Task, answer: Done): Steps<void> {
+  *#run(ordering: ConnectionOrdering, task: Task, answer: Done): Waiting {
     if (!this.#node.features.isAgreed(Feature.twoPhaseCommit)) return answer(NOT_AGREED);
     // The connection's next request may have another level.
     const { writeLevel } = ordering;
@@ -157,7 +157,7 @@ export class Commits {
 
   /** Makes the attempts for the queue, which gets no transaction with the level ALL. */
   #start(ordering: ConnectionOrdering | null, task: Task, timeoutMs: number, done: Done): void {
-    runSteps(this.#dispatcher, thenCall(this.#attempts(ordering, task, null, timeoutMs), done));
+    run(this.#attempts(ordering, task, null, timeoutMs), done);
   }
 
   #admitWaiting(): void {
@@ -169,14 +169,14 @@ export class Commits {
     task: Task,
     writeLevel: Level | null,
     timeoutMs: number,
-  ): Steps<Result> {
+  ): Waiting<Result> {
     const node = this.#node;
     const deadlineMs = node.time.monotonicMs() + timeoutMs;
     let { isUnlogged } = task;
     const once = task.options?.once;
     const growths = new Map<string, Map<string, number>>();
     for (let tries = 0, fencedIn: number | undefined; ordering?.hasEnded !== true; tries++) {
-      const error = (yield this.#lookUps(task, ordering, fencedIn)).find(({ kind }) => kind === "error");
+      const error = errorAmong(yield* askShards(this.#dispatcher, this.#lookUps(task, ordering, fencedIn)));
       if (error !== undefined) return error;
       const refusal = isUnlogged ? null : yield* this.#confirmUnique(task);
       if (refusal !== null) return refusal;
@@ -188,6 +188,7 @@ export class Commits {
       const id = this.#nextId();
       const attempt = new Attempt({
         node,
+        dispatcher: this.#dispatcher,
         ordering,
         id,
         isUnlogged,
@@ -199,7 +200,7 @@ export class Commits {
       const ending = yield* task.steps(attempt);
       // The client's next operation could time out while a large transaction is finished.
       if (isLarge(task)) yield* this.#close(attempt, id);
-      else runSteps(this.#dispatcher, this.#close(attempt, id));
+      else run(this.#close(attempt, id));
       if (ending.kind === "done") return ending.result;
       if (node.time.monotonicMs() >= deadlineMs) return ending.cause;
       fencedIn = ending.fencedIn;
@@ -226,7 +227,7 @@ export class Commits {
   }
 
   /** Waits until the shards of emptied buckets have their unique indexes. Returns null, or the error. */
-  *#confirmUnique({ buckets }: Task): Steps<Result | null> {
+  *#confirmUnique({ buckets }: Task): Waiting<Result | null> {
     const { settings } = this.#dispatcher.buckets;
     for (const name of buckets) {
       const bucket = this.#node.catalog.ref(name);
@@ -245,8 +246,8 @@ export class Commits {
     return { stream: (random.u32() >>> 11) * 2 ** 32 + random.u32(), sequence: 1 };
   }
 
-  *#close(attempt: Attempt, id: AttemptId): Steps<void> {
-    const isReleased = yield* deliver(attempt.close());
+  *#close(attempt: Attempt, id: AttemptId): Waiting {
+    const isReleased = yield* deliver(this.#dispatcher, attempt.close());
     if (isReleased && attempt.isClean && id.sequence < SEQUENCE_MAX && this.#idle.length < IDLE_STREAMS_MAX)
       this.#idle.push(id);
   }
@@ -261,7 +262,7 @@ function taskOf(job: CommitJob): Task {
 function mergedTask(members: readonly Member[] | readonly PackedPuts[]): Task {
   const [first] = members;
   const isPacked = first instanceof PackedPuts;
-  const steps = (attempt: Attempt): Steps<Ending> =>
+  const steps = (attempt: Attempt): Waiting<Ending> =>
     isPacked ? runPacked(attempt, members as readonly PackedPuts[]) : runMerged(attempt, members as readonly Member[]);
   return {
     buckets: isPacked ? new Set([first.bucket.name]) : first!.job.buckets,

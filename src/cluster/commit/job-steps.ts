@@ -4,6 +4,7 @@
 import { isLedger } from "../../core/bucket-kinds.ts";
 import { assert } from "../../core/assert.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
@@ -17,7 +18,6 @@ import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
 import { executeWithPages, surroundingsOf } from "./page-steps.ts";
 import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
-import type { Steps } from "./steps.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
 import { decodePatch, isPatch, measurePatch } from "../../record/collections/patch-format.ts";
@@ -35,7 +35,7 @@ const GROWTH_MARGIN_BYTES = 16;
 export const NO_BUCKET = errorResult("NO_BUCKET", "a bucket of the transaction was dropped; nothing was done");
 const NO_KEYS = errorResult("INVALID_ARGUMENT", "a transaction locks at least one key");
 
-export function* runJob(attempt: Attempt, job: CommitJob): Steps<Ending> {
+export function* runJob(attempt: Attempt, job: CommitJob): Waiting<Ending> {
   const plan = yield* planOf(attempt, job);
   const { parts } = plan;
   if (parts.length === 0 || plan.lacksBucket) return done(plan.lacksBucket ? NO_BUCKET : NO_KEYS);
@@ -47,7 +47,7 @@ export function* runJob(attempt: Attempt, job: CommitJob): Steps<Ending> {
 }
 
 /** `evaluate` gives the locked parts their writes. The attempt may have earlier parts, which write nothing. */
-export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => Steps<Result>): Steps<Ending> {
+export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => Waiting<Result>): Waiting<Ending> {
   const refusal = (yield* attempt.lock(parts)) ?? (attempt.isUnlogged ? yield* attempt.release() : null);
   if (refusal !== null) return refusal;
   const result = yield* evaluate();
@@ -62,7 +62,7 @@ export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => S
   return (isStaged ? yield* attempt.stage(parts) : null) ?? (yield* attempt.decide(result));
 }
 
-export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob): Steps<Plan> {
+export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob): Waiting<Plan> {
   const plan = new Plan(node);
   let count = 0;
   for (const use of job.uses()) {
@@ -84,11 +84,11 @@ export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob
  * client.
  */
 export function* evaluateJob(
-  { node, nowMs, valueBytesMax, isUnlogged }: Attempt,
+  { node, dispatcher, nowMs, valueBytesMax, isUnlogged }: Attempt,
   plan: Plan,
   job: CommitJob,
   keys: readonly PlannedKey[] = plan.keys,
-): Steps<Result> {
+): Waiting<Result> {
   if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
   const { aheadMs } = node.time;
   const workspace = new Workspace(
@@ -107,7 +107,9 @@ export function* evaluateJob(
   const evaluation = job.evaluate(workspace);
   let step = evaluation.next();
   while (step.done !== true) {
-    step = evaluation.next(step.value === null ? NIL : yield* executeWithPages(node, workspace, ...step.value));
+    step = evaluation.next(
+      step.value === null ? NIL : yield* executeWithPages({ node, dispatcher }, workspace, ...step.value),
+    );
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
   if (isUnlogged && workspace.isIncomplete) return INCOMPLETE;
@@ -178,7 +180,7 @@ function countOf({ parts }: Plan, range: number): number {
  * buckets keeps all other writers out. The work reads without further locks, and its transaction is then locked,
  * checked and committed in the same attempt.
  */
-export function* runBucketWork(attempt: Attempt, work: BucketWork): Steps<Ending> {
+export function* runBucketWork(attempt: Attempt, work: BucketWork): Waiting<Ending> {
   const whole = new Plan(attempt.node);
   const ranges = [...work.buckets].map((bucket) => ({ bucket, low: EMPTY_BYTES, high: null, count: 0 }));
   whole.cut(ranges, attempt.partBytesMax);

@@ -13,6 +13,7 @@
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { firstStampAt } from "../../core/stamp.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import {
   commitKey,
   decodeLock,
@@ -21,7 +22,7 @@ import {
   WaitPolicy,
   Wanted,
 } from "../../record/system/commit-format.ts";
-import { errorResult, NIL, type Result } from "../../record/result.ts";
+import { errorAmong, errorResult, NIL, orThrow } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import { CallType } from "../api/operation.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
@@ -33,6 +34,7 @@ import { decodeLockReports, encodeLockReports, type LockReport } from "../locks/
 import type { HeldLock } from "../locks/commit-locks.ts";
 import { ReadResults, TOO_MUCH_READ } from "./read-results.ts";
 import { isFenced } from "../group/step-admission.ts";
+import { askShards } from "./steps.ts";
 
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 /** The most locks and the most parked operations that a shard reports, and the most keys of each. */
@@ -47,15 +49,12 @@ export function serveLockCalls(calls: LeaderCalls): void {
 }
 
 /** Asks the leaders of all shards. */
-export function collectLocks(dispatcher: Dispatcher, done: (reports: readonly LockReport[] | Result) => void): void {
-  const answers = new ReadResults(dispatcher.shardCount, 0, (results) =>
-    done(
-      results.find(({ kind }) => kind === "error") ??
-        results.flatMap((one) => (one.kind === "bytes" ? decodeLockReports(one.bytes) : [])),
-    ),
-  );
-  for (let shard = 0; shard < dispatcher.shardCount; shard++)
-    dispatcher.call(shard, CallType.listLocks, EMPTY_BYTES, (result) => answers.resolve(shard, result));
+export function* collectLocks(dispatcher: Dispatcher): Waiting<readonly LockReport[]> {
+  const work = { kind: "call", type: CallType.listLocks, body: EMPTY_BYTES } as const;
+  const round = Array.from({ length: dispatcher.shardCount }, (_, shard) => ({ shard, work }));
+  const results = yield* askShards(dispatcher, round);
+  orThrow(errorAmong(results));
+  return results.flatMap((one) => (one.kind === "bytes" ? decodeLockReports(one.bytes) : []));
 }
 
 function hold({ group, body, answer }: ArrivedCall): void {

@@ -3,12 +3,12 @@
  * all. No member uses a key that another one writes, so they may take effect at the same instant, and each is evaluated
  * and limited by itself. Main thread only.
  */
+import type { Waiting } from "../../core/waiting.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { type Attempt, done, type Ending } from "./attempt.ts";
 import type { CommitJob, KeyUse } from "./job.ts";
 import { commitPlan, evaluateJob, NO_BUCKET } from "./job-steps.ts";
 import { Plan, type PlannedKey } from "./plan.ts";
-import type { Steps } from "./steps.ts";
 
 /** The result of a member for which nothing was done, so that it can run alone. */
 export const LEFT_OUT = errorResult("UNAVAILABLE", "the transaction could not share a commit; nothing was done");
@@ -19,7 +19,7 @@ export interface Member {
 }
 
 /** After a commit the result is `results`, with one for each member. */
-export function* runMerged(attempt: Attempt, members: readonly Member[]): Steps<Ending> {
+export function* runMerged(attempt: Attempt, members: readonly Member[]): Waiting<Ending> {
   const plan = new Plan(attempt.node);
   const keysOfMembers = members.map((member) => addMember(plan, member));
   plan.cut([], attempt.partBytesMax);

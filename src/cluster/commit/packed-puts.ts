@@ -7,6 +7,7 @@ import { copyBytes } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { slabBytes } from "../../core/bytes/slab-bytes.ts";
 import type { TokenTable } from "../../core/token-table.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
@@ -25,7 +26,6 @@ import { type Attempt, done, type Ending } from "./attempt.ts";
 import { type CommitJob, transactionJob } from "./job.ts";
 import { LEFT_OUT } from "./merged-steps.ts";
 import { newPart, type Part } from "./plan.ts";
-import type { Steps } from "./steps.ts";
 
 type Put = Extract<TransactionOperation, { kind: "write" }>;
 
@@ -125,7 +125,7 @@ export function takesPackedPuts(bucket: BucketRef): boolean {
 }
 
 /** Like `runMerged`. The members have one bucket, and no key in common. */
-export function* runPacked(attempt: Attempt, members: readonly PackedPuts[]): Steps<Ending> {
+export function* runPacked(attempt: Attempt, members: readonly PackedPuts[]): Waiting<Ending> {
   const { bucket } = members[0]!;
   // The bucket or the cluster's limits may have changed since the members were packed.
   const fits = members.reduce((sum, { byteCount }) => sum + byteCount, 0) <= attempt.partBytesMax;

@@ -1,12 +1,13 @@
 /** Gives a workspace the pages of collections that its operations miss. Main thread only. */
 import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { MissingPage, type Surroundings } from "../../keys/loaded-keys.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
-import type { ShardWork, Steps } from "./steps.ts";
+import { askShards, type Shards, type ShardWork } from "./steps.ts";
 import { onlyStringsIn } from "../../keys/collections/only-strings.ts";
 
 type Node = Pick<RoutingParts, "catalog" | "tokens" | "random">;
@@ -34,15 +35,15 @@ export function pagesWork({ catalog, tokens }: Node, missing: MissingPage): Shar
 
 /** Like `Workspace.execute`, with the reads of missing pages. If one fails, the workspace has a `refusal`. */
 export function* executeWithPages(
-  node: Node,
+  { node, dispatcher }: { readonly node: Node; readonly dispatcher: Shards },
   workspace: Workspace,
   bucket: string,
   operation: TransactionOperation,
-): Steps<Result> {
+): Waiting<Result> {
   for (;;) {
     const outcome = workspace.attempt(bucket, operation);
     if (!(outcome instanceof MissingPage)) return outcome;
-    const [pages = NIL] = yield [pagesWork(node, outcome)];
+    const [pages = NIL] = yield* askShards(dispatcher, [pagesWork(node, outcome)]);
     const error = workspace.loadPages(outcome, pages);
     if (error !== null) return error;
   }

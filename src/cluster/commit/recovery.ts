@@ -9,13 +9,14 @@
  *
  * Main thread only.
  */
+import { run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { decodeDecision, encodeReference } from "../../record/system/commit-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { Features } from "../api/features.ts";
 import type { GroupState } from "../group/group-state.ts";
 import type { Aging, HeldLock, KeptDecision } from "../locks/commit-locks.ts";
-import { abortOf, deliver, finishesOf, resolve, runSteps, type Steps, stepCommand } from "./steps.ts";
+import { abortOf, askShards, deliver, finishesOf, resolve, type Shards, stepCommand } from "./steps.ts";
 
 /** A decision is repeated after this time: a finish never does harm. */
 const DECISION_MS = 500;
@@ -34,10 +35,10 @@ export function recoverCommits(
     if (held.state === "hold") {
       table.release(held);
       locks.changed();
-    } else runSteps(dispatcher, recoverLock(shard, held));
+    } else run(recoverLock(dispatcher, shard, held));
   }
   for (const kept of table.decisions.values()) {
-    if (takeIfDue(kept, DECISION_MS, nowMs)) runSteps(dispatcher, completeDecision(shard, kept, features));
+    if (takeIfDue(kept, DECISION_MS, nowMs)) run(completeDecision(dispatcher, shard, kept, features));
   }
 }
 
@@ -50,19 +51,20 @@ function takeIfDue(record: Aging, leaseMs: number, nowMs: number): boolean {
 }
 
 /** After a commit the home shard's leader sends the writes. */
-function* recoverLock(shard: number, held: HeldLock): Steps<void> {
+function* recoverLock(dispatcher: Shards, shard: number, held: HeldLock): Waiting {
   const { lock } = held;
-  const verdict = yield* resolve(lock.home, lock);
-  if (lock.part !== 0 && (verdict === "aborted" || verdict === "unrecorded")) yield [abortOf(shard, lock, lock.part)];
+  const verdict = yield* resolve(dispatcher, lock.home, lock);
+  if (lock.part !== 0 && (verdict === "aborted" || verdict === "unrecorded"))
+    yield* askShards(dispatcher, [abortOf(shard, lock, lock.part)]);
   held.isRecovering = false;
 }
 
-function* completeDecision(shard: number, kept: KeptDecision, features: Features): Steps<void> {
+function* completeDecision(dispatcher: Shards, shard: number, kept: KeptDecision, features: Features): Waiting {
   const decision = decodeDecision(kept.record);
-  const isFinished = yield* deliver(finishesOf(decision, decision.stamp, features));
+  const isFinished = yield* deliver(dispatcher, finishesOf(decision, decision.stamp, features));
   if (isFinished)
-    yield [
+    yield* askShards(dispatcher, [
       { shard, work: stepCommand(CommandType.forgetCommit, decision.stream, 0, encodeReference(decision.sequence)) },
-    ];
+    ]);
   kept.isRecovering = false;
 }

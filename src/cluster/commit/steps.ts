@@ -1,9 +1,6 @@
-/**
- * The steps of two-phase commits. A protocol is a generator that yields the requests of a round and gets their results.
- * Main thread only.
- */
+/** The steps of two-phase commits: rounds of requests to shards. Main thread only. */
 import type { Stamp } from "../../core/stamp.ts";
-import { drive, type Wait } from "../../core/waiting.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import {
   type AttemptId,
@@ -30,21 +27,18 @@ export interface ShardWork {
   readonly bucket?: BucketRef;
 }
 
-/** Requests that are sent at once, or a function that calls back when the protocol may continue. */
-type Round = readonly ShardWork[] | Wait;
-
-export type Steps<Outcome> = Generator<Round, Outcome, readonly Result[]>;
+export type Shards = Pick<Dispatcher, "submit">;
 
 /** An unanswered finish is tried this many times. Then recovery.ts takes over. */
 const FINISH_TRIES = 3;
 /** The most parts that are ended at once. Each may keep its shard busy for some milliseconds. */
 export const ROUND_PARTS_MAX = 8;
 
-export function runSteps(dispatcher: Pick<Dispatcher, "submit">, steps: Steps<void>): void {
-  drive(steps, (round, resume) => {
-    if (typeof round === "function") return round(() => resume([]));
-    if (round.length === 0) return resume([]);
-    const waiter = new ReadResults(round.length, Number.POSITIVE_INFINITY, resume);
+/** Sends the requests at once, and waits for their results. */
+export function askShards(dispatcher: Shards, round: readonly ShardWork[]): Waiting<readonly Result[]> {
+  return awaited((done) => {
+    if (round.length === 0) return done([]);
+    const waiter = new ReadResults(round.length, Number.POSITIVE_INFINITY, done);
     for (let tag = 0; tag < round.length; tag++) {
       const { shard, work, ordering = null, bucket = null } = round[tag]!;
       dispatcher.submit(work, shard, { bucket, ordering, waiter, tag });
@@ -62,12 +56,13 @@ export function stepCommand(type: CommandType, stream: number, part: number, val
  * finished.
  */
 export function* resolve(
+  dispatcher: Shards,
   home: number,
   { stream, sequence }: AttemptId,
-): Steps<Stamp | "aborted" | "unrecorded" | "unanswered"> {
-  const [answer] = yield [
+): Waiting<Stamp | "aborted" | "unrecorded" | "unanswered"> {
+  const [answer] = yield* askShards(dispatcher, [
     { shard: home, work: stepCommand(CommandType.resolveCommit, stream, 0, encodeReference(sequence)) },
-  ];
+  ]);
   if (answer?.kind !== "written") return "unanswered";
   if (answer.result.kind === "ok") return { high: answer.stampHigh, low: answer.stampLow };
   return answer.result.kind === "nil" ? "unrecorded" : "aborted";
@@ -99,12 +94,12 @@ export function commitModifiers(features: Features): number {
 }
 
 /** Sends requests that may be repeated. True if all have succeeded. */
-export function* deliver(requests: readonly ShardWork[]): Steps<boolean> {
+export function* deliver(dispatcher: Shards, requests: readonly ShardWork[]): Waiting<boolean> {
   let isDelivered = true;
   for (let first = 0; first < requests.length; first += ROUND_PARTS_MAX) {
     let left = requests.slice(first, first + ROUND_PARTS_MAX);
     for (let tries = 0; tries < (isDelivered ? FINISH_TRIES : 1) && left.length > 0; tries++) {
-      const results = yield left;
+      const results = yield* askShards(dispatcher, left);
       left = left.filter((_, i) => results[i]!.kind === "error");
     }
     isDelivered &&= left.length === 0;

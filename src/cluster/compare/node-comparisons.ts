@@ -2,13 +2,13 @@
  * Finds out whether replicas differ: on demand, in the background, and by the roots of buckets with integrity. All
  * three compare pages of keys (page-comparison.ts), which also begins the repair. Main thread only.
  */
+import { EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { CheckStep, ReplicaRoots } from "../../core/reports/comparison.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
-import { type ErrorResult, errorResult } from "../../record/result.ts";
+import { type ErrorResult, orThrow } from "../../record/result.ts";
 import { Feature } from "../api/features.ts";
 import type { BucketRef } from "../api/request.ts";
-import type { Outcome } from "../integrity/integrity.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { BackgroundPass } from "./background-pass.ts";
 import { type CheckParts, checkStep } from "./database-check.ts";
@@ -19,7 +19,7 @@ import { replicaRoots } from "./replica-roots.ts";
 import { RootWatch } from "./root-watch.ts";
 import { successorOf } from "../../core/key-bounds.ts";
 
-const NOT_UPGRADED = errorResult("UNAVAILABLE", "comparing replicas needs a newer build on every member");
+const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "comparing replicas needs a newer build on every member");
 
 export class NodeComparisons {
   readonly background: BackgroundPass;
@@ -56,13 +56,13 @@ export class NodeComparisons {
     this.#roots.heard(from, roots);
   }
 
-  roots(bucket: BucketRef, done: Outcome<ReplicaRoots>): void {
-    this.#answer(replicaRoots(this.#parts, bucket), done);
+  roots(bucket: BucketRef): Waiting<ReplicaRoots> {
+    return this.#answer(replicaRoots(this.#parts, bucket));
   }
 
   /** One step of a check of the whole database. `cursor` is null for the first one. */
-  check(cursor: string | null, done: Outcome<CheckStep>): void {
-    this.#answer(checkStep(this.#parts, cursor), done);
+  check(cursor: string | null): Waiting<CheckStep> {
+    return this.#answer(checkStep(this.#parts, cursor));
   }
 
   /** `isRound`: a round of gossip is due. */
@@ -100,8 +100,8 @@ export class NodeComparisons {
     run(work, () => this.#running.delete(kind));
   }
 
-  #answer<Value>(work: Waiting<Value | ErrorResult>, done: Outcome<Value>): void {
-    if (this.#parts.node.features.isAgreed(Feature.compare)) run(work, done);
-    else done(NOT_UPGRADED);
+  *#answer<Value>(work: Waiting<Value | ErrorResult>): Waiting<Value> {
+    if (!this.#parts.node.features.isAgreed(Feature.compare)) throw NOT_UPGRADED;
+    return orThrow(yield* work);
   }
 }

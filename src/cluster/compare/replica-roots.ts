@@ -1,10 +1,11 @@
 /** Reads the root of one bucket with integrity from all its replicas, at one position. Main thread only. */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
 import { stampNumber } from "../../core/stamp.ts";
-import { awaited, type Waiting } from "../../core/waiting.ts";
-import { type ErrorResult, isError } from "../../record/result.ts";
+import { awaited, catching, type Waiting } from "../../core/waiting.ts";
+import { isError } from "../../record/result.ts";
 import type { StateTop } from "../../record/system/prove-format.ts";
 import type { BucketRef } from "../api/request.ts";
 import { readAtLeader, shardWithIntegrity } from "../integrity/integrity-reads.ts";
@@ -17,9 +18,8 @@ interface NodeRoot {
   readonly top: { readonly position: number; readonly root: Uint8Array } | null;
 }
 
-export function* replicaRoots(parts: CheckParts, bucket: BucketRef): Waiting<ReplicaRoots | ErrorResult> {
-  const shard = yield* awaited<number | ErrorResult>((done) => shardWithIntegrity(parts.dispatcher, bucket, done));
-  if (isError(shard)) return shard;
+export function* replicaRoots(parts: CheckParts, bucket: BucketRef): Waiting<ReplicaRoots> {
+  const shard = yield* shardWithIntegrity(parts.dispatcher, bucket);
   const { integrity } = bucket.settings;
   const roots = yield* (integrity === "state" ? stateRoots : ledgerRoots)(parts, shard, bucket);
   const replicas = roots.map(({ node, top }) => ({
@@ -42,9 +42,8 @@ export function logComparedProve(dispatcher: Dispatcher, shard: number, bucket: 
 /** The roots at the smallest size of any replica that has caught up with the leader. */
 function* ledgerRoots({ dispatcher, replicas }: CheckParts, shard: number, bucket: BucketRef): Waiting<NodeRoot[]> {
   const latest = { kind: "ledgerHead", size: null } as const;
-  const minIndex = yield* awaited<number>((done) =>
-    readAtLeader(dispatcher, bucket, latest, (top) => done(isError(top) ? 0 : top.index)),
-  );
+  const top = yield* catching(readAtLeader(dispatcher, bucket, latest));
+  const minIndex = top instanceof EnvelopeError ? 0 : top.index;
   const place = { shard, bucket: bucket.id, minIndex };
   let answers = yield* replicas.readAll({ ...place, query: latest });
   const sizes = new Set(answers.flatMap(({ answer }) => answer?.size ?? []));

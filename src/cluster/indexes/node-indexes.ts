@@ -4,24 +4,24 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
-import { caught, EnvelopeError } from "../../core/errors.ts";
-import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
 import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
 import type { IndexAnswer, IndexQuery } from "../../indexing/index-reads.ts";
 import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { type Done, type ErrorResult, errorResult, isError, type Result } from "../../record/result.ts";
+import { isError, orThrow, type Result } from "../../record/result.ts";
 import { Feature } from "../api/features.ts";
-import { type BucketRef, waiterOf } from "../api/request.ts";
+import { awaitedOk, type BucketRef, resultOf } from "../api/request.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { expiryBy } from "../routing/own-times.ts";
 
 /** A change is tried so often while others change the same bucket. */
 const CHANGE_TRIES = 64;
-const NOT_UPGRADED = errorResult("UNAVAILABLE", "indexes and queries need a newer build on every member");
-const CONTENDED = errorResult("UNAVAILABLE", "others keep changing the bucket; nothing was done");
-const TOO_MANY = errorResult(
+const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "indexes and queries need a newer build on every member");
+const CONTENDED = new EnvelopeError("UNAVAILABLE", "others keep changing the bucket; nothing was done");
+const TOO_MANY = new EnvelopeError(
   "TOO_LARGE",
   `a bucket has at most ${INDEXES_MAX} indexes, whose definitions take at most ${DEFINITIONS_BYTES_MAX} bytes`,
 );
@@ -53,24 +53,35 @@ export class NodeIndexes {
     return { index_builds_unfinished: unfinished, index_build_steps: this.#stepCount, index_reads: this.#readCount };
   }
 
-  /** Result: ok once every shard has the definitions. */
-  change(bucket: BucketRef, change: IndexChange, done: Done): void {
-    if (!this.#node.features.isAgreed(Feature.indexes)) return done(NOT_UPGRADED);
-    run(this.#change(bucket, change, done));
+  /** Returns once every shard has the definitions. */
+  *change(bucket: BucketRef, change: IndexChange): Waiting {
+    const { features } = this.#node;
+    const { buckets } = this.#dispatcher;
+    if (!features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
+    for (let tries = 0; tries < CHANGE_TRIES; tries++) {
+      yield* awaitedOk((done) => buckets.lookUp(bucket.name, done));
+      const { id: ifId, revision: ifRevision } = bucket;
+      const indexes = change(bucket, ifRevision + 1);
+      if (indexes === bucket.indexes) return yield* awaitedOk((done) => buckets.settings.ensure(bucket, done));
+      if (indexes.some(({ on }) => on === "hash") && !features.isAgreed(Feature.collections)) throw NOT_UPGRADED;
+      if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) throw TOO_MANY;
+      const altering = awaitedOk((done) => buckets.alter(bucket.name, { indexes, ifId, ifRevision }, done));
+      const conflict = yield* catching(altering, "CONFLICT");
+      if (conflict === undefined) return;
+    }
+    throw CONTENDED;
   }
 
   /** A linearizable read. It waits for the locks of two-phase commits in the bucket, as a scan does. */
-  read<Query extends IndexQuery>(
-    bucket: BucketRef,
-    shard: number,
-    query: Query,
-    done: (answer: IndexAnswer<Query> | ErrorResult) => void,
-  ): void {
-    if (!this.#node.features.isAgreed(Feature.indexes)) return done(NOT_UPGRADED);
+  *read<Query extends IndexQuery>(bucket: BucketRef, shard: number, query: Query): Waiting<IndexAnswer<Query>> {
+    if (!this.#node.features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
     this.#readCount += 1;
-    const waiter = waiterOf((result) => done(decodeIndexAnswer<Query>(result)));
     const read = { type: "index", bucket: bucket.id, query } as const;
-    this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter, tag: 0 });
+    const answer = yield* resultOf(
+      (waiter, tag) => this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter, tag }),
+      decodeIndexAnswer<Query>,
+    );
+    return orThrow<IndexAnswer<Query>>(answer);
   }
 
   /** Converts the expiry in an answer to this node's clock. */
@@ -97,26 +108,6 @@ export class NodeIndexes {
 
   #tendSoon(): void {
     this.soon(() => this.#node.later(() => this.tend()));
-  }
-
-  *#change(bucket: BucketRef, change: IndexChange, done: Done): Waiting {
-    const { buckets } = this.#dispatcher;
-    for (let tries = 0; tries < CHANGE_TRIES; tries++) {
-      const found = yield* awaited<Result>((answer) => buckets.lookUp(bucket.name, answer));
-      if (isError(found)) return done(found);
-      const { id: ifId, revision: ifRevision } = bucket;
-      const indexes = caught(() => change(bucket, ifRevision + 1));
-      if (indexes instanceof EnvelopeError) return done(errorResult(indexes.code, indexes.message));
-      if (indexes === bucket.indexes) return buckets.settings.ensure(bucket, done);
-      if (indexes.some(({ on }) => on === "hash") && !this.#node.features.isAgreed(Feature.collections))
-        return done(NOT_UPGRADED);
-      if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) return done(TOO_MANY);
-      const result = yield* awaited<Result>((answer) =>
-        buckets.alter(bucket.name, { indexes, ifId, ifRevision }, answer),
-      );
-      if (!isError(result) || result.code !== "CONFLICT") return done(result);
-    }
-    done(CONTENDED);
   }
 
   /**

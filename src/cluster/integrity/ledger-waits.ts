@@ -4,9 +4,10 @@
  * thread only.
  */
 import { decodeWhole, encodeWhole, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { type Done, errorResult, isError, OK } from "../../record/result.ts";
 import { CallType } from "../api/operation.ts";
-import type { BucketRef } from "../api/request.ts";
+import { awaitedOk, type BucketRef } from "../api/request.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { Lane } from "../routing/lane.ts";
@@ -30,13 +31,11 @@ export class LedgerWaits {
     });
   }
 
-  /** Answers ok when the ledger has `size` records or after `waitMs`, but well within `requestTimeoutMs`. */
-  until(bucket: BucketRef, size: number, waitMs: number, done: Done): void {
-    shardWithIntegrity(this.#dispatcher, bucket, (shard) => {
-      if (typeof shard !== "number") return done(shard);
-      const wait = { bucket: bucket.id, size, waitMs: Math.min(waitMs, this.#node.settings.requestTimeoutMs >>> 1) };
-      this.#dispatcher.call(shard, CallType.awaitLedger, encodeWhole(WAIT, wait), done);
-    });
+  /** Returns when the ledger has `size` records or after `waitMs`, but well within `requestTimeoutMs`. */
+  *until(bucket: BucketRef, size: number, waitMs: number): Waiting {
+    const shard = yield* shardWithIntegrity(this.#dispatcher, bucket);
+    const wait = { bucket: bucket.id, size, waitMs: Math.min(waitMs, this.#node.settings.requestTimeoutMs >>> 1) };
+    yield* awaitedOk((done) => this.#dispatcher.call(shard, CallType.awaitLedger, encodeWhole(WAIT, wait), done));
   }
 
   #hold({ group, applyListeners }: Lane, { bucket, size, waitMs }: ValueOf<typeof WAIT>, answer: Done): void {

@@ -4,18 +4,19 @@
  * example while they rebuild a state, the request starts again until its time is over. Main thread only.
  */
 import type { IntegrityAnswer, IntegrityQuery } from "../../bridge/integrity-read-format.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import { nodeId } from "../../core/ids.ts";
 import { firstStampAt, type Stamp, stampNumber } from "../../core/stamp.ts";
-import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { awaited, catching, type Waiting } from "../../core/waiting.ts";
 import { checkpointText, originOf, originsOf, stateText } from "../../proofs/note-format.ts";
 import type { Head, Proof, Trust } from "../../proofs/proof.ts";
-import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
+import { type Done, type ErrorResult, errorResult, isError, orThrow } from "../../record/result.ts";
 import type { KeyList } from "../../record/system/key-list-format.ts";
-import type { BucketRef } from "../api/request.ts";
+import { awaitedValue, type BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { HeadTimes } from "./head-times.ts";
 import { readAtLeader, shardWithIntegrity } from "./integrity-reads.ts";
-import type { Challenge, Integrity, Outcome } from "./integrity.ts";
+import type { Challenge, Integrity } from "./integrity.ts";
 import { KeyLists, trustOf } from "./key-lists.ts";
 import { type HeadAsk, ownHeadText } from "./own-heads.ts";
 import { type Judge, Signatures, type SigningParts } from "./signatures.ts";
@@ -28,8 +29,11 @@ const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 const KEPT_NOTES_MAX = 64;
 const RETRY_MS = 50;
 
-const TOO_MANY = errorResult("OVERLOADED", "too many requests wait for signatures; it is safe to retry");
-const REPLACED = errorResult("UNAVAILABLE", "the bucket was emptied or created anew meanwhile; it is safe to retry");
+const TOO_MANY = new EnvelopeError("OVERLOADED", "too many requests wait for signatures; it is safe to retry");
+const REPLACED = new EnvelopeError(
+  "UNAVAILABLE",
+  "the bucket was emptied or created anew meanwhile; it is safe to retry",
+);
 const NO_LIST = errorResult("UNAVAILABLE", "it cannot read the list of keys");
 
 /** A head or proof that lacks its signatures. `fields` are those of its kind. */
@@ -51,7 +55,7 @@ export class NodeIntegrity implements Integrity {
   readonly #times: HeadTimes;
   readonly #states: StateProofs;
   /** By the number of the list of keys and the text: the requests that wait for a note, and the latest notes. */
-  readonly #signings = new Map<string, Outcome<string>[]>();
+  readonly #signings = new Map<string, Done<string>[]>();
   readonly #notes = new Map<string, string>();
   #requestCount = 0;
   #valueBytes = 0;
@@ -65,33 +69,30 @@ export class NodeIntegrity implements Integrity {
     this.#states = new StateProofs(dispatcher, node.environment.clock, node.settings);
   }
 
-  trust(done: Outcome<Trust>): void {
-    this.keyLists.renewed((list) => done(isError(list) ? list : trustOf(list)));
+  *trust(): Waiting<Trust> {
+    return trustOf(yield* awaitedValue<KeyList>((done) => this.keyLists.renewed(done)));
   }
 
-  clusters(done: Outcome<readonly string[]>): void {
-    run(this.keyLists.forHead(false), (list) => done(isError(list) ? list : [list.cluster, ...list.earlierClusters]));
+  *clusters(): Waiting<readonly string[]> {
+    const list = orThrow(yield* this.keyLists.forHead(false));
+    return [list.cluster, ...list.earlierClusters];
   }
 
-  origins(bucket: BucketRef, done: Outcome<readonly string[]>): void {
-    shardWithIntegrity(this.#dispatcher, bucket, (shard) => {
-      if (isError(shard)) return done(shard);
-      this.clusters((all) =>
-        done(isError(all) ? all : originsOf(all, bucket.name, bucket.seed, bucket.earlierOrigins)),
-      );
-    });
+  *origins(bucket: BucketRef): Waiting<readonly string[]> {
+    yield* shardWithIntegrity(this.#dispatcher, bucket);
+    return originsOf(yield* this.clusters(), bucket.name, bucket.seed, bucket.earlierOrigins);
   }
 
-  head(bucket: BucketRef, challenge: Challenge, done: Outcome<Head>): void {
-    this.#request(bucket, null, challenge, done);
+  head(bucket: BucketRef, challenge: Challenge): Waiting<Head> {
+    return this.#request(bucket, null, challenge);
   }
 
-  prove(bucket: BucketRef, key: Uint8Array, challenge: Challenge, done: Outcome<Proof>): void {
-    this.#request(bucket, key, challenge, done);
+  prove(bucket: BucketRef, key: Uint8Array, challenge: Challenge): Waiting<Proof> {
+    return this.#request(bucket, key, challenge);
   }
 
-  read<Query extends IntegrityQuery>(bucket: BucketRef, query: Query, done: Outcome<IntegrityAnswer<Query>>): void {
-    readAtLeader(this.#dispatcher, bucket, query, done);
+  read<Query extends IntegrityQuery>(bucket: BucketRef, query: Query): Waiting<IntegrityAnswer<Query>> {
+    return readAtLeader(this.#dispatcher, bucket, query);
   }
 
   *#judge(ask: Parameters<Judge>[0]): ReturnType<Judge> {
@@ -100,49 +101,46 @@ export class NodeIntegrity implements Integrity {
     return cluster === null ? NO_LIST : yield* ownHeadText(this.#node, this.#dispatcher, this.#times, cluster, ask);
   }
 
-  /** Makes sure that the bucket has integrity, and gives the list of keys. */
-  *#listFor(bucket: BucketRef, isInDoubt: boolean): Waiting<KeyList | ErrorResult> {
-    const shard = yield* awaited((done) => shardWithIntegrity(this.#dispatcher, bucket, done));
-    return isError(shard) ? shard : yield* this.keyLists.forHead(isInDoubt);
-  }
-
-  #request<Document>(bucket: BucketRef, key: Uint8Array | null, challenge: Challenge, done: Outcome<Document>): void {
-    if (this.#requestCount >= REQUESTS_MAX) return done(TOO_MANY);
+  *#request<Document>(bucket: BucketRef, key: Uint8Array | null, challenge: Challenge): Waiting<Document> {
+    if (this.#requestCount >= REQUESTS_MAX) throw TOO_MANY;
     this.#requestCount += 1;
-    run(this.#document(bucket, key, challenge), (document) => {
+    try {
+      return (yield* this.#document(bucket, key, challenge)) as Document;
+    } finally {
       this.#requestCount -= 1;
-      done(document as Document | ErrorResult);
-    });
+    }
   }
 
-  *#document(bucket: BucketRef, key: Uint8Array | null, challenge: Challenge): Waiting<object | ErrorResult> {
+  *#document(bucket: BucketRef, key: Uint8Array | null, challenge: Challenge): Waiting<object> {
     const { clock } = this.#node.environment;
     const deadlineMs = clock.monotonicMs() + this.#node.settings.requestTimeoutMs;
     for (let isRetry = false; ; isRetry = true) {
-      const list = yield* this.#listFor(bucket, isRetry);
-      if (isError(list)) return list;
+      yield* shardWithIntegrity(this.#dispatcher, bucket);
+      const list = orThrow(yield* this.keyLists.forHead(isRetry));
       const { id } = bucket;
       const isLedger = bucket.settings.integrity === "ledger";
-      const unsigned = yield* isLedger ? this.#ledger(bucket, key, challenge) : this.#state(bucket, key, challenge);
-      if (isError(unsigned) && bucket.id === id) return unsigned;
-      const note = isError(unsigned) || bucket.id !== id ? REPLACED : yield* this.#sign(bucket, unsigned, list);
-      if (isError(note)) {
-        if (note === TOO_MANY || clock.monotonicMs() >= deadlineMs) return note;
+      const unsigned = yield* catching(
+        isLedger ? this.#ledger(bucket, key, challenge) : this.#state(bucket, key, challenge),
+      );
+      const hasFailed = unsigned instanceof EnvelopeError;
+      if (hasFailed && bucket.id === id) throw unsigned;
+      const note = hasFailed || bucket.id !== id ? REPLACED : yield* catching(this.#sign(bucket, unsigned, list));
+      if (note instanceof EnvelopeError) {
+        if (note === TOO_MANY || clock.monotonicMs() >= deadlineMs) throw note;
         yield (resume) => void clock.after(RETRY_MS, resume);
-      } else if (!isError(unsigned)) {
+      } else if (!hasFailed) {
         const head = { version: 1, integrity: unsigned.ask.kind, bucket: bucket.name, note };
         return { ...head, keyLists: list.signedLists, ...unsigned.fields() };
       }
     }
   }
 
-  *#ledger(bucket: BucketRef, key: Uint8Array | null, { since }: Challenge): Waiting<Unsigned | ErrorResult> {
+  *#ledger(bucket: BucketRef, key: Uint8Array | null, { since }: Challenge): Waiting<Unsigned> {
     const query = { kind: "ledgerProof", key, since } as const;
-    const found = yield* awaited<IntegrityAnswer<typeof query> | ErrorResult>((done) => this.read(bucket, query, done));
+    const found = yield* catching(this.read(bucket, query), "INVALID_ARGUMENT");
     // The ledger may be shorter than the client has seen it. The signed head lets the client find that out for itself.
-    if (isError(found) && found.code === "INVALID_ARGUMENT" && since > 0)
-      return yield* this.#ledger(bucket, key, { nonce: null, since: 0 });
-    if (isError(found)) return found;
+    if (found instanceof EnvelopeError && since > 0) return yield* this.#ledger(bucket, key, { nonce: null, since: 0 });
+    if (found instanceof EnvelopeError) throw found;
     const { size, root, index, record, path, consistency } = found;
     return {
       ask: { kind: "ledger", bucket: bucket.name, bucketId: bucket.id, index, size },
@@ -156,9 +154,8 @@ export class NodeIntegrity implements Integrity {
     };
   }
 
-  *#state(bucket: BucketRef, key: Uint8Array | null, { nonce }: Challenge): Waiting<Unsigned | ErrorResult> {
-    const found = yield* awaited<UnsignedProof | ErrorResult>((done) => this.#states.ask(bucket, key, nonce, done));
-    if (isError(found)) return found;
+  *#state(bucket: BucketRef, key: Uint8Array | null, { nonce }: Challenge): Waiting<Unsigned> {
+    const found = yield* awaitedValue<UnsignedProof>((done) => this.#states.ask(bucket, key, nonce, done));
     const { bucketId, index, stamp, root, noncesHash, nonces } = found.head;
     const { value = null, expiryMs, path = [], neighbour } = found.entry ?? {};
     return {
@@ -174,25 +171,28 @@ export class NodeIntegrity implements Integrity {
     };
   }
 
-  *#sign(bucket: BucketRef, unsigned: Unsigned, list: KeyList): Waiting<string | ErrorResult> {
+  *#sign(bucket: BucketRef, unsigned: Unsigned, list: KeyList): Waiting<string> {
     const { ask } = unsigned;
     if (ask.kind !== "state") return yield* this.#note(bucket, unsigned, list);
     const timeMs = this.#times.dateOf(ask.stamp);
     const isAlone = this.#node.health.configurationOf(bucket.shard!).voters.length === 1;
     if (timeMs === null || isAlone) return yield* this.#note(bucket, unsigned, list);
     const text = (origin: string): string => unsigned.text(origin, firstStampAt(timeMs));
-    const dated = yield* this.#note(bucket, { ...unsigned, ask: { ...ask, kind: "datedState", timeMs }, text }, list);
-    if (!isError(dated) || bucket.id !== ask.bucketId) return dated;
+    const dated = yield* catching(
+      this.#note(bucket, { ...unsigned, ask: { ...ask, kind: "datedState", timeMs }, text }, list),
+    );
+    if (typeof dated === "string") return dated;
+    if (bucket.id !== ask.bucketId) throw dated;
     // The clock of this node may be the only one that is behind the stamp.
     return yield* this.#note(bucket, unsigned, list);
   }
 
-  *#note(bucket: BucketRef, unsigned: Unsigned, list: KeyList): Waiting<string | ErrorResult> {
+  *#note(bucket: BucketRef, unsigned: Unsigned, list: KeyList): Waiting<string> {
     const text = unsigned.text(originOf(list.cluster, bucket.name, bucket.seed));
     const name = `${list.number} ${text}`;
     const kept = this.#notes.get(name);
     if (kept !== undefined) return kept;
-    if (this.#valueBytes > VALUE_BYTES_MAX || this.#signings.size >= SIGNINGS_MAX) return TOO_MANY;
+    if (this.#valueBytes > VALUE_BYTES_MAX || this.#signings.size >= SIGNINGS_MAX) throw TOO_MANY;
     this.#valueBytes += unsigned.valueBytes;
     const note = yield* awaited<string | ErrorResult>((done) => {
       const waiting = this.#signings.getOrInsert(name, []);
@@ -207,6 +207,6 @@ export class NodeIntegrity implements Integrity {
       });
     });
     this.#valueBytes -= unsigned.valueBytes;
-    return note;
+    return orThrow(note);
   }
 }

@@ -6,10 +6,11 @@
 import { isState } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
+import { runCatching } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { type ErrorResult, errorResult, isError } from "../../record/result.ts";
+import { type Done, type ErrorResult, errorResult, isError } from "../../record/result.ts";
 import {
   NOT_BUILT,
   PROVE,
@@ -21,7 +22,6 @@ import {
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { shardWithIntegrity } from "./integrity-reads.ts";
-import type { Outcome } from "./integrity.ts";
 
 /** Every proof lists all nonces of its command, so this limit also bounds the size of a proof. */
 const REQUESTS_MAX = 64;
@@ -49,7 +49,7 @@ interface Request {
   readonly key: Uint8Array | null;
   readonly nonce: Uint8Array | null;
   readonly deadlineMs: number;
-  readonly done: Outcome<UnsignedProof>;
+  readonly done: Done<UnsignedProof>;
 }
 
 /** Logs a `prove` in the bucket's shard. The result owns its bytes. */
@@ -57,7 +57,7 @@ export function logProve(
   dispatcher: Pick<Dispatcher, "command">,
   shard: number,
   prove: Prove,
-  done: Outcome<{ readonly head: StateTop; readonly entries: readonly StateEntry[] }>,
+  done: Done<{ readonly head: StateTop; readonly entries: readonly StateEntry[] }>,
 ): void {
   dispatcher.command(shard, CommandType.prove, EMPTY_BYTES, encodeWhole(PROVE, prove), (result) => {
     // The command changes no key, so an unknown outcome is no concern of the client.
@@ -80,7 +80,7 @@ export class StateProofs {
   }
 
   /** The head includes every write that was acknowledged before the call. `key` and `nonce` must not change. */
-  ask(bucket: BucketRef, key: Uint8Array | null, nonce: Uint8Array | null, done: Outcome<UnsignedProof>): void {
+  ask(bucket: BucketRef, key: Uint8Array | null, nonce: Uint8Array | null, done: Done<UnsignedProof>): void {
     if (nonce !== null && nonce.length !== NONCE_BYTES) return done(BAD_NONCE);
     const request = { key, nonce, deadlineMs: this.#clock.monotonicMs() + this.#settings.requestTimeoutMs, done };
     const waiting = this.#waiting.get(bucket);
@@ -94,8 +94,8 @@ export class StateProofs {
   #next(bucket: BucketRef): void {
     const waiting = this.#waiting.get(bucket)!;
     if (waiting.length === 0) return void this.#waiting.delete(bucket);
-    shardWithIntegrity(this.#dispatcher, bucket, (shard) => {
-      if (typeof shard !== "number") this.#fail(bucket, shard);
+    runCatching(shardWithIntegrity(this.#dispatcher, bucket), (shard) => {
+      if (typeof shard !== "number") this.#fail(bucket, errorResult(shard.code, shard.message));
       else if (isState(bucket.settings)) this.#send(bucket, shard, waiting);
       else this.#fail(bucket, errorResult("INVALID_ARGUMENT", `the bucket ${bucket.name} is no state bucket`));
     });

@@ -1,5 +1,6 @@
 /** Runs the operations of one attempt of a transaction in its overlay, within its limits. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { type BucketKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { replyBytes } from "../../record/collections/reply-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -7,7 +8,6 @@ import { errorResult, type Result, type StampedResult } from "../../record/resul
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { isLiveLedger } from "../api/request.ts";
 import { executeWithPages, surroundingsOf } from "../commit/page-steps.ts";
-import type { Steps } from "../commit/steps.ts";
 import { conflict } from "./read-set.ts";
 import { type Host, KEY_COST_BYTES } from "./host.ts";
 
@@ -73,7 +73,7 @@ export class Draft {
     groups: readonly Transaction[],
     resultBytesMax: number,
     onWrite: (key: BucketKey) => void,
-  ): Steps<readonly Result[]> {
+  ): Waiting<readonly Result[]> {
     const valueBytesMax = this.#host.node.commonValueBytesMax;
     const all: Result[] = [];
     let byteCount = 0;
@@ -97,15 +97,15 @@ export class Draft {
     return all;
   }
 
-  *#run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Steps<Result> {
+  *#run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Waiting<Result> {
     const { coordinator, node } = this.#host;
-    if (operation.kind === "read") return yield* executeWithPages(node, this.overlay, bucket, operation);
+    if (operation.kind === "read") return yield* executeWithPages(this.#host, this.overlay, bucket, operation);
     for (const key of keysOf(bucket, operation)) onWrite(key);
     const { expiryMs, key } = operation;
     const ref = coordinator.buckets.ref(bucket);
     const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
     const result = yield* executeWithPages(
-      node,
+      this.#host,
       this.overlay,
       bucket,
       isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation,

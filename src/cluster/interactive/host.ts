@@ -1,8 +1,8 @@
-/** The node, errors and way of waiting that the parts of an interactive transaction share. Main thread only. */
+/** The node and the way of waiting that the parts of an interactive transaction share. Main thread only. */
 import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
-import { type Done, errorAmong, type Result } from "../../record/result.ts";
+import { type Done, errorAmong, orThrow, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { BucketRef, Waiter } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
@@ -37,9 +37,5 @@ export function* askAll(
     };
     ask({ resolve }, tag);
   };
-  throwIfError(errorAmong(yield* awaited<Result[]>((done) => gather(count, start, done))));
-}
-
-export function throwIfError(result: Result | null | undefined): void {
-  if (result?.kind === "error") throw new EnvelopeError(result.code, result.message);
+  orThrow(errorAmong(yield* awaited<Result[]>((done) => gather(count, start, done))));
 }

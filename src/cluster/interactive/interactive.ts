@@ -3,8 +3,9 @@
  * only.
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import type { Once } from "../../record/command-format.ts";
-import type { Done, Result } from "../../record/result.ts";
+import type { Done } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 
 /** A `limit` of 0 asks for as many entries as fit into a page. */
@@ -86,5 +87,5 @@ export interface Interactive {
   /** Integer 1 if the commit with this session and sequence has happened. 0 if it has not, and then it never will. */
   settle(once: Once, done: Done): void;
   /** The locks of all shards, those of commits included, or an error. */
-  locks(done: (locks: readonly ListedLock[] | Result) => void): void;
+  locks(): Waiting<readonly ListedLock[]>;
 }

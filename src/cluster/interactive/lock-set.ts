@@ -5,12 +5,14 @@
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { runAll, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import { type BucketKey, nameOf } from "../../keys/overlay.ts";
+import { orThrow } from "../../record/result.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { CallType } from "../api/operation.ts";
-import type { Steps } from "../commit/steps.ts";
-import { askAll, type Host, KEY_COST_BYTES, raftBucket, throwIfError } from "./host.ts";
+import { askShards } from "../commit/steps.ts";
+import { type Host, KEY_COST_BYTES, raftBucket } from "./host.ts";
 import { LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 
@@ -61,7 +63,7 @@ export class LockSet {
    * Takes the locks. After a conflict it throws DEADLOCK if it held locks before. Otherwise it releases what it has
    * taken, and waits in the shard of the conflict first.
    */
-  *take(locks: readonly WantedLock[], isCommitting: boolean): Steps<void> {
+  *take(locks: readonly WantedLock[], isCommitting: boolean): Waiting {
     const calls = yield* this.#callsFor(locks);
     const wasHolding = this.#isHolding;
     for (let next = 0, count = 1; next < calls.length && !this.#isClosed; count++) {
@@ -75,7 +77,9 @@ export class LockSet {
       });
       this.#shards.add(shard);
       this.#renewal ??= this.#renewLater();
-      const [result] = yield [{ shard, work: { kind: "call", type: CallType.lockKeys, body } }];
+      const [result] = yield* askShards(this.#host.dispatcher, [
+        { shard, work: { kind: "call", type: CallType.lockKeys, body } },
+      ]);
       if (result?.kind === "ok") {
         this.#isHolding = true;
         next += 1;
@@ -83,7 +87,7 @@ export class LockSet {
         this.#release();
         calls.unshift(...calls.splice(next, 1));
         next = 0;
-      } else throwIfError(result);
+      } else orThrow(result);
       if (count % CALLS_PER_TURN === 0) yield (resume) => this.#host.node.later(resume);
     }
   }
@@ -94,12 +98,12 @@ export class LockSet {
     this.#release();
   }
 
-  *#callsFor(locks: readonly WantedLock[]): Steps<ShardKeys[]> {
+  *#callsFor(locks: readonly WantedLock[]): Waiting<ShardKeys[]> {
     const { coordinator, node } = this.#host;
     const unknown = [...new Set(locks.map(({ bucket }) => bucket))].filter(
       (name) => coordinator.buckets.ref(name).id === 0,
     );
-    yield* askAll(unknown.length, (waiter, i) => coordinator.buckets.lookUp(unknown[i]!, waiter, i));
+    yield* runAll(unknown.map((name) => coordinator.buckets.lookUp(name)));
     const calls: ShardKeys[] = [];
     const open = new Map<number, ShardKeys>();
     for (const { bucket, key, isExclusive } of locks) {

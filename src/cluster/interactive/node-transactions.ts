@@ -1,19 +1,19 @@
 /** Begins the interactive transactions of this node's clients, and serves the locks of its shards. Main thread only. */
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
-import { caught, EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
-import { awaited } from "../../core/waiting.ts";
+import { run, type Waiting } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
-import { type Done, errorResult, integerResult, OK, type Result } from "../../record/result.ts";
+import { type Done, integerResult, OK, orThrow, type Result } from "../../record/result.ts";
 import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { encodeTransaction } from "../../record/transaction-format.ts";
 import { CallType } from "../api/operation.ts";
 import type { LockReport } from "../locks/lock-report-format.ts";
-import { runSteps, type Steps } from "../commit/steps.ts";
+import { askShards } from "../commit/steps.ts";
 import { Feature } from "../api/features.ts";
 import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
-import { type Host, throwIfError } from "./host.ts";
+import type { Host } from "./host.ts";
 import type { Interactive, InteractiveTransaction, KeyHold, ListedLock, TransactionTerms } from "./interactive.ts";
 import { decodeBody, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
 import { OpenTransaction } from "./open-transaction.ts";
@@ -55,9 +55,9 @@ export class NodeTransactions implements Interactive {
   }
 
   hold(locks: readonly WantedLock[], delayMs: number): KeyHold {
-    const { node, dispatcher } = this.#host;
+    const { node } = this.#host;
     const set = Object.assign(new LockSet(this.#host, this.#newOwner()), { delayMs });
-    function* take(isCommitting: boolean, done: (isHeld: boolean) => void): Steps<void> {
+    function* take(isCommitting: boolean, done: (isHeld: boolean) => void): Waiting {
       if (!node.features.isAgreed(Feature.interactiveTransactions)) return done(false);
       try {
         yield* set.take(locks, isCommitting);
@@ -67,7 +67,7 @@ export class NodeTransactions implements Interactive {
       }
       done(true);
     }
-    return { take: (isCommitting, done) => runSteps(dispatcher, take(isCommitting, done)), release: () => set.close() };
+    return { take: (isCommitting, done) => run(take(isCommitting, done)), release: () => set.close() };
   }
 
   #newOwner(): LockOwner {
@@ -78,11 +78,7 @@ export class NodeTransactions implements Interactive {
   }
 
   settle(once: Once, done: Done): void {
-    runSteps(this.#host.dispatcher, this.#settle(once, done));
-  }
-
-  locks(done: (locks: readonly ListedLock[] | Result) => void): void {
-    runSteps(this.#host.dispatcher, this.#list(done));
+    run(this.#settle(once, done));
   }
 
   /**
@@ -91,11 +87,14 @@ export class NodeTransactions implements Interactive {
    * later. A commit that already has its locks may still be decided, so the command is repeated when the locks are
    * gone.
    */
-  *#settle(once: Once, done: Done): Steps<void> {
+  *#settle(once: Once, done: Done): Waiting {
     const failing = new Write().set(CommandType.transaction, NO_BYTES, FAILING).with({ once, isVersioned: false });
     failing.bucket = EMPTY_BUCKET;
     for (const work of [failing, AFTER_LOCKS, failing]) {
-      const results = yield this.#host.node.lanes.map((_, shard) => ({ shard, work }));
+      const results = yield* askShards(
+        this.#host.dispatcher,
+        this.#host.node.lanes.map((_, shard) => ({ shard, work })),
+      );
       if (results.some(isCommitted)) return done(integerResult(1));
       const error = results.find((one) => one.kind === "error" && one.code !== "CONFLICT");
       if (error !== undefined) return done(error);
@@ -103,16 +102,13 @@ export class NodeTransactions implements Interactive {
     done(integerResult(0));
   }
 
-  *#list(done: (locks: readonly ListedLock[] | Result) => void): Steps<void> {
-    const { node, coordinator } = this.#host;
+  *locks(): Waiting<readonly ListedLock[]> {
+    const { node, dispatcher, coordinator } = this.#host;
     const work = { kind: "call", type: CallType.listKeyLocks, body: EMPTY_BYTES } as const;
-    const answers = yield node.features.isAgreed(Feature.interactiveTransactions)
-      ? node.lanes.map((_, shard) => ({ shard, work }))
-      : [];
-    const reports = yield* awaited<readonly LockReport[] | Result>((take) => coordinator.status.locks(take));
-    if ("kind" in reports) return done(reports);
-    const own = caught(() => interactiveLocks(answers, node.time.wallMs()));
-    done(own instanceof EnvelopeError ? errorResult(own.code, own.message) : [...own, ...reports.flatMap(commitLocks)]);
+    const round = node.lanes.map((_, shard) => ({ shard, work }));
+    const answers = node.features.isAgreed(Feature.interactiveTransactions) ? yield* askShards(dispatcher, round) : [];
+    const reports = yield* coordinator.status.locks();
+    return [...interactiveLocks(answers, node.time.wallMs()), ...reports.flatMap(commitLocks)];
   }
 
   /** The locks that this node keeps as the leader of a shard, if it ever had any. */
@@ -135,7 +131,7 @@ function isCommitted(outcome: Result): boolean {
 /** Throws the error of a shard. */
 function interactiveLocks(answers: readonly Result[], nowMs: number): readonly ListedLock[] {
   return answers.flatMap((answer, shard) => {
-    throwIfError(answer);
+    orThrow(answer);
     const rows = answer.kind === "bytes" ? decodeBody(LOCK_ROWS, answer.bytes) : [];
     return rows.map(({ name, owner, isExclusive, waitsFor }): ListedLock => {
       const ageMs = Math.max(0, nowMs - owner.beganMs);

@@ -5,18 +5,17 @@
  * true. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { awaited } from "../../core/waiting.ts";
+import { run, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Once } from "../../record/command-format.ts";
 import { shownToWriter } from "../writes/schema-gate.ts";
-import { type Done, errorResult, OK, okAt, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK, okAt, orThrow, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
-import { runSteps, type Steps } from "../commit/steps.ts";
-import { type Ordering, waiterOf } from "../api/request.ts";
+import { type Ordering, resultOf } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
-import { type Host, KEY_COST_BYTES, raftBucket, throwIfError } from "./host.ts";
+import { type Host, KEY_COST_BYTES, raftBucket } from "./host.ts";
 import type { InteractiveTransaction, PageQuery, TransactionTerms } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
@@ -49,7 +48,7 @@ export interface Lineage {
 }
 
 interface Call {
-  readonly steps: Steps<Result>;
+  readonly steps: Waiting<Result>;
   readonly byteCount: number;
   readonly done: Done;
 }
@@ -158,8 +157,8 @@ export class OpenTransaction implements InteractiveTransaction {
 
   // ── the calls ──
 
-  *#start(): Steps<Result> {
-    if (!this.#host.node.features.isAgreed(Feature.interactiveTransactions)) throwIfError(NOT_AGREED);
+  *#start(): Waiting<Result> {
+    if (!this.#host.node.features.isAgreed(Feature.interactiveTransactions)) orThrow(NOT_AGREED);
     const { locks, conflictCount, needsMoment } = this.#lineage;
     if (conflictCount === 0) return OK;
     this.#locks.delayMs = Math.min(DELAY_MS_MAX, DELAY_MS_MIN * 2 ** conflictCount);
@@ -169,7 +168,7 @@ export class OpenTransaction implements InteractiveTransaction {
     return OK;
   }
 
-  *#execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number): Steps<Result> {
+  *#execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number): Waiting<Result> {
     raftBucket(this.#host, bucket);
     const missing = this.#openDraft().missingKeys(bucket, groups);
     for (let start = 0; start < missing.length; start += PORTION_KEYS) {
@@ -185,11 +184,11 @@ export class OpenTransaction implements InteractiveTransaction {
     return { kind: "results", results };
   }
 
-  *#range(bucket: string, query: PageQuery): Steps<Result> {
+  *#range(bucket: string, query: PageQuery): Waiting<Result> {
     return yield* rangePage(this.#reads, raftBucket(this.#host, bucket), query, this.#openDraft().overlay);
   }
 
-  *#lock(locks: readonly WantedLock[]): Steps<Result> {
+  *#lock(locks: readonly WantedLock[]): Waiting<Result> {
     // The call may have waited behind others since its rights were checked.
     if (!locks.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
     for (const lock of locks) this.#locks.want(lock);
@@ -198,10 +197,10 @@ export class OpenTransaction implements InteractiveTransaction {
     return OK;
   }
 
-  *#commit(once: Once | undefined): Steps<Result> {
+  *#commit(once: Once | undefined): Waiting<Result> {
     const { coordinator } = this.#host;
     const { overlay } = this.#openDraft();
-    throwIfError(overlay.refusal);
+    orThrow(overlay.refusal);
     const writes = overlay.plainWrites();
     if (!writes.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
     this.#isCommitting = true;
@@ -217,15 +216,15 @@ export class OpenTransaction implements InteractiveTransaction {
         writes.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
         true,
       );
-      throwIfError(this.#ending);
+      orThrow(this.#ending);
       this.#isCommitSent = true;
       const bucket = coordinator.buckets.ref(writes[0]!.bucket);
-      const result = yield* awaited<Result>((done) =>
+      const result = yield* resultOf((waiter, tag) =>
         coordinator
           .keysOf(bucket)
-          .transact(this.#ordering, bucket, transaction, waiterOf(done), 0, { once, isVersioned: false }),
+          .transact(this.#ordering, bucket, transaction, waiter, tag, { once, isVersioned: false }),
       );
-      throwIfError(shownToWriter(result, () => writes.every((one) => this.#terms.mayRead?.(one.bucket, one.key))));
+      orThrow(shownToWriter(result, () => writes.every((one) => this.#terms.mayRead?.(one.bucket, one.key))));
     }
     this.#timer.cancel();
     this.#end(COMMITTED);
@@ -238,7 +237,7 @@ export class OpenTransaction implements InteractiveTransaction {
   #openDraft(): Draft {
     // Inside a process, a loop of calls that are answered at once would keep the timer from running.
     if (this.#ending === null && this.#host.node.time.monotonicMs() > this.#deadlineMs) this.#expire();
-    throwIfError(this.#ending);
+    orThrow(this.#ending);
     const bytesMax = HELD_BYTES_MAX + HELD_VALUES_MAX * this.#host.node.commonValueBytesMax;
     if (this.heldBytes > bytesMax)
       throw new EnvelopeError("TOO_LARGE", `a transaction takes at most ${bytesMax} bytes of memory`);
@@ -247,7 +246,7 @@ export class OpenTransaction implements InteractiveTransaction {
 
   // ── their order, and the end ──
 
-  #enqueue(steps: Steps<Result>, items: readonly { key: Uint8Array; value?: Uint8Array }[], done: Done): void {
+  #enqueue(steps: Waiting<Result>, items: readonly { key: Uint8Array; value?: Uint8Array }[], done: Done): void {
     const byteCount = items.reduce(
       (sum, { key, value }) => sum + KEY_COST_BYTES + key.length + (value?.length ?? 0),
       0,
@@ -261,11 +260,11 @@ export class OpenTransaction implements InteractiveTransaction {
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    while (!this.#isRunning && this.#calls.length > 0) runSteps(this.#host.dispatcher, this.#run(this.#calls.shift()!));
+    while (!this.#isRunning && this.#calls.length > 0) run(this.#run(this.#calls.shift()!));
     this.#isPumping = false;
   }
 
-  *#run({ steps, byteCount, done }: Call): Steps<void> {
+  *#run({ steps, byteCount, done }: Call): Waiting {
     this.#isRunning = true;
     let result = this.#ending;
     try {

@@ -5,8 +5,8 @@
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { PageMerge } from "../../core/key-merge.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import type { EntriesResult, ScanEntry } from "../../record/result.ts";
-import type { Steps } from "../commit/steps.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { PastView } from "../moments/moments.ts";
 import { askAll } from "./host.ts";
@@ -18,7 +18,7 @@ const PAGE_ENTRIES_MAX = 512;
 const PAGE_BYTES_MAX = 256 * 1024;
 
 /** A page that is cut has at least one entry. Only the range up to its last entry counts as read. */
-export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, own: Overlay): Steps<EntriesResult> {
+export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, own: Overlay): Waiting<EntriesResult> {
   const view = yield* reads.view();
   const { prefix, lower, upper, isReverse } = query;
   const limit = Math.min(query.limit || PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX);
@@ -67,7 +67,7 @@ function askShards(
   bucket: BucketRef,
   { limit, ...range }: PageQuery,
   merge: PageMerge<ScanEntry>,
-): Steps<void> {
+): Waiting {
   const { shardCount } = view;
   const limits = { entriesMax: Math.ceil(limit / shardCount) + 8, bytesMax: Math.ceil(PAGE_BYTES_MAX / shardCount) };
   const wanted = merge.wanted();

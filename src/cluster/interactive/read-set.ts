@@ -7,15 +7,14 @@
  */
 import { compareBytes, equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { awaited } from "../../core/waiting.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { type BucketKey, conditionOn, nameOf } from "../../keys/overlay.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import type { Result, ScanEntry, StampedResult } from "../../record/result.ts";
+import { orThrow, type ScanEntry, type StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
-import type { Steps } from "../commit/steps.ts";
-import { type Ordering, type Waiter, waiterOf } from "../api/request.ts";
+import { type Ordering, resultOf, type Waiter } from "../api/request.ts";
 import type { Moment, PastView } from "../moments/moments.ts";
-import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
+import { askAll, type Host, KEY_COST_BYTES } from "./host.ts";
 import type { TransactionTerms } from "./interactive.ts";
 
 const CHECKED_KEYS_MAX = 16;
@@ -49,7 +48,7 @@ export class ReadSet {
   }
 
   /** Reads keys for the first time. Throws CONFLICT if an earlier read is outdated. */
-  *read(keys: readonly BucketKey[], tries = 1): Steps<readonly Found[]> {
+  *read(keys: readonly BucketKey[], tries = 1): Waiting<readonly Found[]> {
     const isFew = this.#moment === null && this.keys.size + keys.length <= CHECKED_KEYS_MAX;
     const view = isFew ? null : yield* this.view();
     const found = yield* this.#fetch(keys, view, false);
@@ -64,16 +63,12 @@ export class ReadSet {
   }
 
   /** The moment of all further reads. Throws CONFLICT if an earlier read is outdated. */
-  *view(): Steps<PastView> {
+  *view(): Waiting<PastView> {
     const { coordinator, node } = this.#host;
     if (this.#moment !== null) return coordinator.moments.at(this.#moment.stamp, this.#owner);
     const leaseMs = Math.max(1, Math.ceil(this.#deadlineMs - node.time.monotonicMs()));
-    const taken = yield* awaited<Moment | Result>((done) =>
-      coordinator.moments.take({ leaseMs, owner: this.#owner }, done),
-    );
-    if ("kind" in taken) throwIfError(taken);
-    else this.#moment = taken;
-    const view = coordinator.moments.at(this.#moment!.stamp, this.#owner);
+    this.#moment = yield* coordinator.moments.take({ leaseMs, owner: this.#owner });
+    const view = coordinator.moments.at(this.#moment.stamp, this.#owner);
     if (this.#isClosed) this.close();
     if (!(yield* this.#areCurrent([...this.keys.values()], view))) throw conflict();
     return view;
@@ -104,7 +99,7 @@ export class ReadSet {
 
   close(): void {
     this.#isClosed = true;
-    if (this.#moment !== null) this.#host.coordinator.moments.release(this.#moment);
+    if (this.#moment !== null) this.#host.coordinator.moments.releaseSoon(this.#moment);
     this.#moment = null;
     this.keys.clear();
     this.ranges.length = 0;
@@ -123,7 +118,7 @@ export class ReadSet {
     return !this.#isPartial;
   }
 
-  *#fetch(keys: readonly BucketKey[], view: PastView | null, metadataOnly: boolean): Steps<readonly Found[]> {
+  *#fetch(keys: readonly BucketKey[], view: PastView | null, metadataOnly: boolean): Waiting<readonly Found[]> {
     const { coordinator } = this.#host;
     const found = keys.map((): Found => null);
     const ask = (waiter: Waiter, i: number): void => {
@@ -138,7 +133,7 @@ export class ReadSet {
     return found;
   }
 
-  *#areCurrent(reads: readonly Read[], view: PastView | null): Steps<boolean> {
+  *#areCurrent(reads: readonly Read[], view: PastView | null): Waiting<boolean> {
     const found = yield* this.#fetch(reads, view, true);
     return reads.every((read, i) => isCurrent(read, found[i]!));
   }
@@ -147,18 +142,18 @@ export class ReadSet {
    * Whether new and earlier reads were true at one instant. A key that is read twice with the same stamp had it all the
    * time between. An absent key may have come and gone, so that needs a transaction.
    */
-  *#holdTogether(fresh: readonly Read[]): Steps<boolean> {
+  *#holdTogether(fresh: readonly Read[]): Waiting<boolean> {
     const conditions = [...this.keys.values(), ...fresh];
     // The instant of a single new read lies between the two reads of all others.
     const others = fresh.length === 1 ? conditions.slice(0, -1) : conditions;
     if (others.every(({ kind }) => kind === "stamp")) return yield* this.#areCurrent(others, null);
     const { coordinator } = this.#host;
     const bucket = coordinator.buckets.ref(conditions[0]!.bucket);
-    const result = yield* awaited<Result>((done) =>
-      coordinator.keysOf(bucket).transact(this.#ordering, bucket, { conditions, operations: [] }, waiterOf(done), 0),
+    const result = yield* resultOf((waiter, tag) =>
+      coordinator.keysOf(bucket).transact(this.#ordering, bucket, { conditions, operations: [] }, waiter, tag),
     );
     if (result.kind === "error" && result.code === "CONFLICT") return false;
-    throwIfError(result);
+    orThrow(result);
     return true;
   }
 }

@@ -5,7 +5,8 @@
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import type { Done, ErrorResult } from "../../record/result.ts";
+import type { Waiting } from "../../core/waiting.ts";
+import type { Done } from "../../record/result.ts";
 import type { ShardScan, Waiter } from "../api/request.ts";
 
 /** One holder's share of a moment. Any node can read, renew and release it. */
@@ -83,11 +84,12 @@ export interface Moments {
   /** On the only node, no key is written while this stays the same. */
   readonly changeCount: number;
   /** Takes a moment: the state of all shards at one instant between the call and the answer. */
-  take(options: TakeOptions, done: (moment: Moment | ErrorResult) => void): void;
-  /** Restarts the lease; ok or HISTORY_GONE. */
-  renew(moment: Moment, leaseMs: number, done: Done): void;
-  /** Releases a moment. Without `done`, the release waits briefly to share a command with others. */
-  release(moment: Moment, done?: Done): void;
+  take(options: TakeOptions): Waiting<Moment>;
+  /** Restarts the lease. Throws HISTORY_GONE. */
+  renew(moment: Moment, leaseMs: number): Waiting;
+  release(moment: Moment): Waiting;
+  /** Releases a moment in the background, after a short wait to share a command with others. */
+  releaseSoon(moment: Moment): void;
   /** Reads a held moment. A name means the bucket that had it then. The guard checks the reads of an `owner`. */
   at(stamp: Stamp, owner?: string): PastView;
   /** Reads a key of shard 0's system bucket at a held moment, or now if `stamp` is null. Result: stamped or nil. */

@@ -2,14 +2,16 @@
  * Implements Moments. The shards know the holders of each moment, so a holder can continue on any node. Main thread
  * only.
  */
+import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import { firstStampAt, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
-import { type Done, errorResult, type ErrorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK, orThrow, type Result } from "../../record/result.ts";
 import { CallType } from "../api/operation.ts";
-import type { Waiter } from "../api/request.ts";
+import { awaitedOk, type Waiter } from "../api/request.ts";
 import { type Dispatcher, PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -65,7 +67,7 @@ const RELEASES_MAX = 128;
 /** The last millisecond that a stamp can express. */
 const TIME_MS_MAX = 2 ** 48 - 1;
 
-const OWNER_FULL = errorResult(
+const OWNER_FULL = new EnvelopeError(
   "OVERLOADED",
   `a user holds at most ${MOMENTS_OF_OWNER_MAX} snapshots through a node: release one and try again`,
 );
@@ -109,39 +111,40 @@ export class NodeMoments implements Moments {
     );
   }
 
-  take(options: TakeOptions, done: (moment: Moment | ErrorResult) => void): void {
+  *take(options: TakeOptions): Waiting<Moment> {
     const { random, time, features } = this.#node;
     const { isDurable = false, keepsLater = false, isOptional = false, owner = "" } = options;
     const leaseMs = wholeLease(options.leaseMs);
     const id = (random.u32() * 2 ** 19 + random.below(2 ** 19)) * 2 + (isDurable ? 1 : 0);
-    const answered = (result: Result): void => {
-      this.#owners.forget(owner, String(id));
-      if (result.kind === "written") {
-        this.#owners.admits(owner, shareName(stampOf(result), id), time.monotonicMs(), leaseMs);
-        return done({ stamp: stampOf(result), id, owner });
-      }
-      done(result.kind === "error" ? result : { kind: "error", code: "PROTOCOL", message: "a moment without a stamp" });
-    };
-    if (!features.isAgreed(Feature.moments)) return answered(NOT_UPGRADED);
+    if (!features.isAgreed(Feature.moments)) orThrow(NOT_UPGRADED);
     const mayBeAssured = owner !== "" && !isOptional && features.isAgreed(Feature.tenantShares);
     const isAssured = mayBeAssured && this.#owners.isAssured(owner, time.monotonicMs());
-    if (!this.#owners.admits(owner, String(id), time.monotonicMs(), leaseMs)) return answered(OWNER_FULL);
+    if (!this.#owners.admits(owner, String(id), time.monotonicMs(), leaseMs)) throw OWNER_FULL;
     const body = encodeWhole(HOLDER, { holder: holderOf(id, owner), leaseMs, keepsLater, isAssured });
-    this.#dispatcher.call(0, CallType.takeMoment, body, answered);
+    const result = yield* awaited<Result>((done) => this.#dispatcher.call(0, CallType.takeMoment, body, done));
+    this.#owners.forget(owner, String(id));
+    orThrow(result);
+    if (result.kind !== "written") throw new EnvelopeError("PROTOCOL", "a moment without a stamp");
+    this.#owners.admits(owner, shareName(stampOf(result), id), time.monotonicMs(), leaseMs);
+    return { stamp: stampOf(result), id, owner };
   }
 
-  renew({ stamp, id, owner = "" }: Moment, leaseMs: number, done: Done): void {
+  *renew({ stamp, id, owner = "" }: Moment, leaseMs: number): Waiting {
     const { time, features } = this.#node;
-    if (!features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
-    if (!this.#owners.admits(owner, shareName(stamp, id), time.monotonicMs(), leaseMs)) return done(OWNER_FULL);
+    if (!features.isAgreed(Feature.moments)) orThrow(NOT_UPGRADED);
+    if (!this.#owners.admits(owner, shareName(stamp, id), time.monotonicMs(), leaseMs)) throw OWNER_FULL;
     const renewals = [{ stamp, holder: holderOf(id, owner), leaseMs: wholeLease(leaseMs) }];
-    logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), (result) => {
-      if (result.kind === "error" && result.code === "HISTORY_GONE") this.release({ stamp, id, owner });
-      done(result);
-    });
+    const command = renewCommand(renewals, this.#node.settings.syncsAllPins);
+    const result = yield* awaited<Result>((done) => logEverywhere(this.#dispatcher, command, done));
+    if (result.kind === "error" && result.code === "HISTORY_GONE") this.releaseSoon({ stamp, id, owner });
+    orThrow(result);
   }
 
-  release({ stamp, id, owner = "" }: Moment, done?: Done): void {
+  release(moment: Moment): Waiting {
+    return awaitedOk((done) => this.releaseSoon(moment, done));
+  }
+
+  releaseSoon({ stamp, id, owner = "" }: Moment, done?: Done): void {
     const { time, features } = this.#node;
     if (!features.isAgreed(Feature.moments)) return done?.(OK);
     this.#owners.forget(owner, shareName(stamp, id));

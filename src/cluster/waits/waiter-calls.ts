@@ -1,6 +1,6 @@
 /** The reads and commands of a waiter. Only `run` of a writing command enters the log. Main thread only. */
 import { bytesOfString } from "../../core/bytes/bytes.ts";
-import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { runAll, type Waiting } from "../../core/waiting.ts";
 import { type Args, keyPositions } from "../../keys/collections/command.ts";
 import { COLLECTION_ROWS, isWrite } from "../../keys/collections/commands.ts";
 import { readWithoutCollection } from "../../keys/collections/reading.ts";
@@ -9,8 +9,8 @@ import { finishQuery } from "../../keys/query.ts";
 import { encodeArgs } from "../../record/collections/call-format.ts";
 import { type FormedReply, isFormed, type Reply } from "../../record/collections/reply-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import type { Done, Result } from "../../record/result.ts";
-import { type BucketRef, type Ordering, waiterOf } from "../api/request.ts";
+import type { Result } from "../../record/result.ts";
+import { type BucketRef, type Ordering, resultOf, type Waiter } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import type { Coordinator } from "../coordinator.ts";
 
@@ -31,23 +31,21 @@ export class WaiterCalls {
   /** The types and expiries of keys, from their leaders: stamped, nil or an error for each. */
   describe(keys: readonly string[]): Waiting<readonly Result[]> {
     const bucket = this.#bucket;
-    const read = (place: number, done: Done): void => {
-      const key = rangeOf(bytesOfString(keys[place]!));
-      this.#coordinator.keysOf(bucket).readStamped(this.#ordering, bucket, key, true, waiterOf(done), 0);
-    };
-    return awaited((done) => gather(keys.length, read, done));
+    const read = (key: string): Waiting<Result> =>
+      resultOf((waiter, tag) =>
+        this.#coordinator
+          .keysOf(bucket)
+          .readStamped(this.#ordering, bucket, rangeOf(bytesOfString(key)), true, waiter, tag),
+      );
+    return runAll(keys.map(read));
   }
 
   /** Runs valid commands on collections side by side: reply or an error for each. */
   runAll(commands: readonly Args[]): Waiting<readonly Result[]> {
-    return awaited((done) => gather(commands.length, (place, answer) => this.#submit(commands[place]!, answer), done));
+    return runAll(commands.map((args) => this.run(args)));
   }
 
   run(args: Args): Waiting<Result> {
-    return awaited((done) => this.#submit(args, done));
-  }
-
-  #submit(args: Args, done: Done): void {
     const [ordering, bucket] = [this.#ordering, this.#bucket];
     const keys = this.#coordinator.keysOf(bucket);
     const row = COLLECTION_ROWS.get(args[0]!)!;
@@ -59,14 +57,21 @@ export class WaiterCalls {
         type === null
           ? ({ kind: "read", key, metadataOnly: false, query: call } as const)
           : ({ kind: "write", type, modifiers: 0, key, value: call, expiryMs: 0 } as const);
-      const waiter = waiterOf((result) => done(result.kind === "results" ? result.results[0]! : result));
-      keys.transact(ordering, bucket, { conditions: [], operations: [operation] }, waiter, 0);
-    } else if (type === null) {
-      const query = { encoded: call, run: (value: Uint8Array | null) => runWithout(args, value) };
-      const waiter = waiterOf((result) => done(finishQuery(query, result)));
-      keys.read(ordering, bucket, rangeOf(key), false, waiter, 0, call);
+      return resultOf(
+        (waiter, tag) => keys.transact(ordering, bucket, { conditions: [], operations: [operation] }, waiter, tag),
+        (result) => (result.kind === "results" ? result.results[0]! : result),
+      );
+    }
+    if (type !== null) {
+      const write = new Write().set(type, rangeOf(key), rangeOf(call));
+      return resultOf((waiter, tag) => keys.write(ordering, bucket, write, waiter, tag));
+    }
+    const query = { encoded: call, run: (value: Uint8Array | null) => runWithout(args, value) };
+    const read = (waiter: Waiter, tag: number): void => {
+      keys.read(ordering, bucket, rangeOf(key), false, waiter, tag, call);
       this.#coordinator.clients.executeReads();
-    } else keys.write(ordering, bucket, new Write().set(type, rangeOf(key), rangeOf(call)), waiterOf(done), 0);
+    };
+    return resultOf(read, (result) => finishQuery(query, result));
   }
 }
 

@@ -1,10 +1,12 @@
 /** Writes of users, roles and tokens to the catalog, and the rules that they share. Main thread only. */
+import { awaitedOk } from "../../cluster/api/request.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { type AccessKind, type AccessRecord, Right, type UserRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { Principal } from "../access/principal.ts";
 import { allGrants } from "../access/roles.ts";
-import { type Done, failureOf, NotFound } from "./actor.ts";
+import { NotFound } from "./actor.ts";
 import { invalidArgument } from "../../core/errors.ts";
 
 export const NO_USER = new NotFound("there is no such user");
@@ -31,16 +33,15 @@ export function putEntry(
   name: string,
   revision: number,
   record: AccessRecord,
-  done: Done,
-): void {
-  access.admin.change(kind, name, revision, record, (result) => done(failureOf(result)));
+): Waiting {
+  return awaitedOk((done) => access.admin.change(kind, name, revision, record, done));
 }
 
 /** Replaces a user, unless it has changed since `user` was read. */
-export function putUserEntry(access: Access, name: string, user: UserRecord, done: Done): void {
-  putEntry(access, "users", name, user.revision, user, done);
+export function putUserEntry(access: Access, name: string, user: UserRecord): Waiting {
+  return putEntry(access, "users", name, user.revision, user);
 }
 
-export function removeEntry(access: Access, kind: AccessKind, name: string, revision: number, done: Done): void {
-  access.admin.remove(kind, name, revision, (result) => done(failureOf(result)));
+export function removeEntry(access: Access, kind: AccessKind, name: string, revision: number): Waiting {
+  return awaitedOk((done) => access.admin.remove(kind, name, revision, done));
 }

@@ -1,20 +1,16 @@
 /**
  * The common steps of administration. A function describes its task and passes its work to `perform`, which checks the
- * right and writes the audit log. Each protocol supplies an `Actor`. The functions use callbacks, so they run in events
- * of the node's clock and in the simulators. Main thread only.
+ * right and writes the audit log. Each protocol supplies an `Actor`. Main thread only.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Waiter } from "../../cluster/api/request.ts";
 import type { AuditDetails } from "../../core/reports/audit-format.ts";
-import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
 import { Right } from "../../record/system/access-format.ts";
-import type { Result } from "../../record/result.ts";
 import type { Principal } from "../access/principal.ts";
 import { NOT_RECORDED, type RecordedAct } from "../access/audit-log.ts";
+import { ADMIN_RIGHTS, type AdminOperation, meets } from "../command/command-rights.ts";
 import type { Pace } from "../port/turn-shares.ts";
-
-/** Called once with the value or the error, during the call or later. */
-export type Done<Value = null> = (outcome: Value | EnvelopeError) => void;
 
 /** An argument, or the reason why it could not be parsed. That error comes after those about rights and existence. */
 export type Parsed<Value> = Value | EnvelopeError;
@@ -48,35 +44,42 @@ export interface Actor {
 }
 
 /** Runs `work` if the actor has the right. For an act, the audit log gets the request before and the outcome after. */
-export function perform<Value>(actor: Actor, task: Task, done: Done<Value>, work: (done: Done<Value>) => void): void {
-  if (!task.permits(actor.principal)) return done(actor.refuse(task));
-  if (!task.isAct) return work(done);
-  actor.record(task, (act) => {
-    if (act === null || act instanceof EnvelopeError) return done(act ?? NOT_RECORDED);
-    act.begin();
-    const end: Done<Value> = (outcome) => {
-      act.end(outcome instanceof EnvelopeError ? actor.outcomeOf(outcome) : null);
-      done(outcome);
-    };
+export function* perform<Value>(actor: Actor, task: Task, work: () => Waiting<Value>): Waiting<Value> {
+  checkRight(actor, task);
+  if (!task.isAct) return yield* work();
+  const record = yield* awaited<RecordedAct | EnvelopeError | null>((done) => actor.record(task, done));
+  if (record === null || record instanceof EnvelopeError) throw record ?? NOT_RECORDED;
+  record.begin();
+  try {
     // The rights may have changed while the record was written.
-    if (task.permits(actor.principal)) work(end);
-    else end(actor.refuse(task));
-  });
+    checkRight(actor, task);
+    const value = yield* work();
+    record.end(null);
+    return value;
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) record.end(actor.outcomeOf(cause));
+    throw cause;
+  }
 }
 
-/** An act that needs the right `cluster`. */
-export function operatorAct(command: string, target = "", details: AuditDetails | null = null): Task {
-  return { command, target, permits: isOperator, isAct: true, details };
+/** As `perform`, for a query that the node answers from its memory. */
+// biome-ignore lint/correctness/useYield: the ports run all operations in the same way
+export function* inquire<Value>(actor: Actor, task: Task, answer: () => Value): Waiting<Value> {
+  checkRight(actor, task);
+  return answer();
 }
 
-/** A question that needs the right `cluster`. */
-export function operatorQuery(command: string): Task {
-  return { command, permits: isOperator, isAct: false };
+export function checkRight(actor: Actor, task: Task): void {
+  if (!task.permits(actor.principal)) throw actor.refuse(task);
 }
 
-/** A question that needs any right in a bucket. */
-export function bucketQuery(command: string, bucket: string): Task {
-  return { command, permits: (principal) => principal.sees(bucket), isAct: false };
+/** A task that changes nothing. `subject` is the bucket or user on which it needs its right. */
+export function query(command: AdminOperation, subject = ""): Task {
+  return { command, permits: (principal) => meets(principal, ADMIN_RIGHTS[command], subject), isAct: false };
+}
+
+export function act(command: AdminOperation, target = "", details: AuditDetails | null = null): Task {
+  return { ...query(command, target), target, isAct: true, details };
 }
 
 export function isOperator(principal: Principal): boolean {
@@ -99,27 +102,4 @@ export class InUse extends EnvelopeError {
   constructor(message: string) {
     super("CONFLICT", message);
   }
-}
-
-export function failureOf(result: Result | null): EnvelopeError | null {
-  return result?.kind === "error" ? new EnvelopeError(result.code, result.message) : null;
-}
-
-/** Passes the error of one result to `done`. The code `accepted` counts as success. */
-export function waiterFor(done: Done, accepted: ErrorCode | null = null): Waiter {
-  return {
-    resolve: (_tag, result) => done(result.kind === "error" && result.code === accepted ? null : failureOf(result)),
-  };
-}
-
-/** Passes an error on to `done` as it is, and a value in another shape. */
-export function shaping<Value, Shaped>(done: Done<Shaped>, shape: (value: Value) => Shaped): Done<Value> {
-  return (outcome) => done(outcome instanceof EnvelopeError ? outcome : shape(outcome));
-}
-
-/** Runs `step` for one item after another, and stops at the first error. */
-export function inSequence<Item>(items: readonly Item[], step: (item: Item, next: Done) => void, done: Done): void {
-  let index = 0;
-  const next: Done = (error) => (error !== null || index === items.length ? done(error) : step(items[index++]!, next));
-  next(null);
 }

@@ -2,8 +2,9 @@
 import type { ZodType } from "zod";
 import type { Moment } from "../../cluster/moments/moments.ts";
 import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { RUN_ID } from "../../record/system/backup-runs-format.ts";
-import { type Actor, type Done, failureOf, operatorAct, operatorQuery, perform } from "./actor.ts";
+import { act, type Actor, perform, query } from "./actor.ts";
 import { parseIfJson } from "../../core/text/exact-json.ts";
 
 /** A running process reports every few seconds. */
@@ -41,22 +42,18 @@ export function parseRun(json: string): BackupRun | null {
 }
 
 /** Pins the present moment in every shard, until it is released or its lease ends. */
-export function pinBackup(actor: Actor, leaseMs: number, keepsLater: boolean, done: Done<Moment>): void {
-  perform(actor, operatorAct("backup|pin", String(leaseMs)), done, (done) =>
-    actor.coordinator.moments.take({ leaseMs, isDurable: true, keepsLater }, (moment) =>
-      done("kind" in moment ? failureOf(moment)! : moment),
-    ),
+export function pinBackup(actor: Actor, leaseMs: number, keepsLater: boolean): Waiting<Moment> {
+  return perform(actor, act("backup|pin", String(leaseMs)), () =>
+    actor.coordinator.moments.take({ leaseMs, isDurable: true, keepsLater }),
   );
 }
 
 /** The latest runs, newest first. */
-export function listBackups(actor: Actor, done: Done<BackupRun[]>): void {
+export function listBackups(actor: Actor): Waiting<BackupRun[]> {
   const { coordinator } = actor;
-  perform(actor, operatorQuery("backup|runs"), done, (done) =>
-    coordinator.backups.runs((found) =>
-      done(Array.isArray(found) ? listRuns(found, coordinator.wallMs()) : failureOf(found)!),
-    ),
-  );
+  return perform(actor, query("backup|runs"), function* () {
+    return listRuns(yield* coordinator.backups.runs(), coordinator.wallMs());
+  });
 }
 
 function listRuns(reports: readonly string[], nowMs: number): BackupRun[] {

@@ -4,12 +4,13 @@
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EnvelopeError, ERRORS } from "../../core/errors.ts";
+import { runCatching, type Waiting } from "../../core/waiting.ts";
 import type { Access } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import type { Principal } from "../access/principal.ts";
 import { type RecordedAct, UNRECORDED } from "../access/audit-log.ts";
 import type { Pace } from "../port/turn-shares.ts";
-import { type Actor, type Done, InUse, type Task } from "./actor.ts";
+import { type Actor, InUse, type Task } from "./actor.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
 import { type ReplyValue, replyLater, status } from "../command/replies.ts";
 import { HARMLESS_NAME } from "../access/act-details.ts";
@@ -98,22 +99,25 @@ export function actorOf(client: ConnectedClient): LoginActor {
   return new RecordedActor(client, client.session.bucket.name);
 }
 
-/** Reserves the place of the reply. The returned function sends the error, or the value in its shape (default: OK). */
-export function replyOutcome<Value = null>(
+/** Runs the work, and replies with its error or with its value in the given shape (default: OK). */
+export function replyOutcome<Value>(
   client: ConnectedClient,
+  work: Waiting<Value>,
   shape: (value: Value) => ReplyValue = () => status("OK"),
-): Done<Value> {
+  textOf = errorText,
+): void {
   const answer = replyLater(client);
-  return (outcome) =>
-    outcome instanceof EnvelopeError ? answer(errorText(outcome), null) : answer(null, shape(outcome));
+  runCatching(work, (outcome) =>
+    outcome instanceof EnvelopeError ? answer(textOf(outcome), null) : answer(null, shape(outcome)),
+  );
 }
 
 /** Runs a function of server/admin/ with these arguments, and replies with its outcome. */
 export function administer<Args extends unknown[], Value>(
   client: ConnectedClient,
-  task: (actor: LoginActor, ...rest: [...Args, Done<Value>]) => void,
+  task: (actor: LoginActor, ...args: Args) => Waiting<Value>,
   args: NoInfer<Args>,
   shape?: (value: NoInfer<Value>) => ReplyValue,
 ): void {
-  task(actorOf(client), ...args, replyOutcome(client, shape));
+  replyOutcome(client, task(actorOf(client), ...args), shape);
 }

@@ -3,38 +3,34 @@
  * the rights of a connection without a login. After every step some user can manage users, so an interrupted restore
  * can be repeated. Main thread only.
  */
+import { awaitedOk } from "../../cluster/api/request.ts";
 import { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { decodeRows } from "../../core/reports/backup-row-format.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument, caught } from "../../core/errors.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import type { AccessRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
 import { hasUserManager, NO_MANAGER, putEntry } from "./access-entries.ts";
-import { type Done, failureOf, operatorAct, perform, inSequence } from "./actor.ts";
+import { act, perform } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
 type Step = readonly [kind: "users" | "roles", name: string, record: AccessRecord];
 
-/** `done` gets the keys of the entries that were written. Existing entries stay unless `replaces`. */
-export function restoreUsers(actor: LoginActor, rows: Uint8Array, replaces: boolean, done: Done<string[]>): void {
+/** Returns the keys of the entries that were written. Existing entries stay unless `replaces`. */
+export function restoreUsers(actor: LoginActor, rows: Uint8Array, replaces: boolean): Waiting<string[]> {
   const { access } = actor;
-  perform(actor, operatorAct("backup|users", replaces ? "REPLACE" : "KEEP"), done, (done) => {
+  return perform(actor, act("backup|users", replaces ? "REPLACE" : "KEEP"), function* () {
     const saved = decodeSaved(rows);
-    if (saved === null) return done(invalidArgument("these are no users and roles of a backup"));
-    access.admin.refresh((result) => {
-      const steps = plan(access, saved, replaces);
-      if (result.kind === "error" || steps === null) done(failureOf(result) ?? NO_MANAGER);
-      else commit(access, steps, done);
-    });
+    if (saved === null) throw invalidArgument("these are no users and roles of a backup");
+    yield* awaitedOk((done) => access.admin.refresh(done));
+    const steps = plan(access, saved, replaces);
+    if (steps === null) throw NO_MANAGER;
+    for (const [kind, name, record] of steps)
+      yield* putEntry(access, kind, name, access.content[kind].get(name)?.revision ?? 0, record);
+    return [...new Set(steps.map(([kind, name]) => `${kind === "users" ? "user" : "role"}/${name}`))];
   });
-}
-
-function commit(access: Access, steps: readonly Step[], done: Done<string[]>): void {
-  const written = new Set(steps.map(([kind, name]) => `${kind === "users" ? "user" : "role"}/${name}`));
-  const put = ([kind, name, record]: Step, next: Done): void =>
-    putEntry(access, kind, name, access.content[kind].get(name)?.revision ?? 0, record, next);
-  inSequence(steps, put, (error) => done(error ?? [...written]));
 }
 
 function decodeSaved(rows: Uint8Array): AccessContent | null {

@@ -1,12 +1,13 @@
 /** Administration of roles. A change is refused if no user could manage users afterwards. Main thread only. */
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { type Grant, isAccessName } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { grantDetails } from "../access/act-details.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
 import { hasUserManager, INVALID_NAME, NO_MANAGER, putEntry, removeEntry, putUserEntry } from "./access-entries.ts";
-import { type Done, InUse, NotFound, operatorAct, operatorQuery, type Parsed, perform, inSequence } from "./actor.ts";
+import { act, inquire, InUse, NotFound, type Parsed, perform, query } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
 export interface RoleInfo {
@@ -18,55 +19,55 @@ export interface RoleInfo {
 const HOLDERS_SHOWN_MAX = 5;
 
 /** Sorted by name, with the built-in roles. */
-export function listRoles(actor: LoginActor, done: Done<RoleInfo[]>): void {
-  perform(actor, operatorQuery("role|list"), done, (done) => {
+export function listRoles(actor: LoginActor): Waiting<RoleInfo[]> {
+  return inquire(actor, query("role|list"), () => {
     const names = [...BUILT_IN_ROLES.keys(), ...actor.access.content.roles.keys()].sort();
-    done(names.flatMap((name) => infoOf(actor.access, name) ?? []));
+    return names.flatMap((name) => infoOf(actor.access, name) ?? []);
   });
 }
 
-export function describeRole(actor: LoginActor, name: string, done: Done<RoleInfo>): void {
-  perform(actor, operatorQuery("role|info"), done, (done) =>
-    done(infoOf(actor.access, name) ?? new NotFound("there is no such role")),
-  );
-}
-
-export function addRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>, done: Done): void {
-  perform(actor, operatorAct("role|add", name, grantDetails(grants)), done, (done) => {
-    if (actor.access.content.roles.has(name)) done(new InUse("there is such a role already"));
-    else saveRole(actor.access, name, grants, done);
+export function describeRole(actor: LoginActor, name: string): Waiting<RoleInfo> {
+  return inquire(actor, query("role|info"), () => {
+    const info = infoOf(actor.access, name);
+    if (info === null) throw new NotFound("there is no such role");
+    return info;
   });
 }
 
-export function changeRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>, done: Done): void {
-  perform(actor, operatorAct("role|set", name, grantDetails(grants)), done, (done) => {
-    if (actor.access.content.roles.has(name)) saveRole(actor.access, name, grants, done);
-    else done(notChangeable(name));
+export function addRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>): Waiting {
+  return perform(actor, act("role|add", name, grantDetails(grants)), function* () {
+    if (actor.access.content.roles.has(name)) throw new InUse("there is such a role already");
+    yield* saveRole(actor.access, name, grants);
+  });
+}
+
+export function changeRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>): Waiting {
+  return perform(actor, act("role|set", name, grantDetails(grants)), function* () {
+    if (!actor.access.content.roles.has(name)) throw notChangeable(name);
+    yield* saveRole(actor.access, name, grants);
   });
 }
 
 /** A role in use stays unless `isForced`. Then its users lose it first. */
-export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boolean>, done: Done): void {
+export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boolean>): Waiting {
   const { access } = actor;
-  perform(actor, operatorAct("role|del", name), done, (done) => {
+  return perform(actor, act("role|del", name), function* () {
     const rest = new Map(access.content.roles);
     const known = rest.get(name);
-    if (known === undefined) return done(notChangeable(name));
-    if (isForced instanceof EnvelopeError) return done(isForced);
+    if (known === undefined) throw notChangeable(name);
+    if (isForced instanceof EnvelopeError) throw isForced;
     rest.delete(name);
-    if (!isManageable(access, rest)) return done(NO_MANAGER);
+    if (!isManageable(access, rest)) throw NO_MANAGER;
     const holders = holdersOf(access, name);
     if (holders.length > 0 && !isForced) {
-      return done(new InUse(`the role is in use by ${listed(holders)}: ROLE DEL ${name} FORCE takes it from them`));
+      throw new InUse(`the role is in use by ${listed(holders)}: ROLE DEL ${name} FORCE takes it from them`);
     }
-    const takeFrom = (holder: string, next: Done): void => {
+    for (const holder of holders.reverse()) {
       const user = access.content.users.get(holder);
-      if (user === undefined) next(null);
-      else putUserEntry(access, holder, { ...user, roles: user.roles.filter((role) => role !== name) }, next);
-    };
-    inSequence(holders.reverse(), takeFrom, (error) =>
-      error === null ? removeEntry(access, "roles", name, known.revision, done) : done(error),
-    );
+      if (user !== undefined)
+        yield* putUserEntry(access, holder, { ...user, roles: user.roles.filter((role) => role !== name) });
+    }
+    yield* removeEntry(access, "roles", name, known.revision);
   });
 }
 
@@ -80,22 +81,21 @@ function infoOf({ content }: Access, name: string): RoleInfo | null {
   return grants === undefined ? null : { name, builtIn: BUILT_IN_ROLES.has(name), grants };
 }
 
-function saveRole(access: Access, name: string, grants: Parsed<readonly Grant[]>, done: Done): void {
-  if (grants instanceof EnvelopeError) return done(grants);
-  if (!isAccessName(name)) return done(INVALID_NAME);
+function* saveRole(access: Access, name: string, grants: Parsed<readonly Grant[]>): Waiting {
+  if (grants instanceof EnvelopeError) throw grants;
+  if (!isAccessName(name)) throw INVALID_NAME;
   if (BUILT_IN_ROLES.has(name) || name === LEAVES_DEFAULT_OPEN)
-    return done(invalidArgument(`the role '${name}' cannot be changed`));
+    throw invalidArgument(`the role '${name}' cannot be changed`);
   const { roles } = access.content;
   // A role that was deleted while in use is still named by its users, who would get the new rights unasked.
   const holders = roles.has(name) ? [] : holdersOf(access, name);
   if (holders.length > 0) {
     const advice = "had a deleted role of this name and would have this one: give them others first";
-    return done(invalidArgument(`${listed(holders)} ${advice}`));
+    throw invalidArgument(`${listed(holders)} ${advice}`);
   }
   const after = { grants, revision: roles.get(name)?.revision ?? 0 };
-  if (isManageable(access, new Map(roles).set(name, after)))
-    putEntry(access, "roles", name, after.revision, after, done);
-  else done(NO_MANAGER);
+  if (!isManageable(access, new Map(roles).set(name, after))) throw NO_MANAGER;
+  yield* putEntry(access, "roles", name, after.revision, after);
 }
 
 function isManageable(access: Access, roles: AccessContent["roles"]): boolean {

@@ -2,7 +2,8 @@
 import { Feature } from "../../cluster/api/features.ts";
 import type { AccessAdmin } from "../../cluster/catalog/access-admin.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
-import type { Grant, TokenKeyRecord } from "../../record/system/access-format.ts";
+import { awaited, catching, runCatching, type Waiting } from "../../core/waiting.ts";
+import type { Grant } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { grantDetails } from "../access/act-details.ts";
 import {
@@ -16,7 +17,7 @@ import {
   userRevocation,
 } from "../access/tokens.ts";
 import { NO_USER, putEntry, removeEntry } from "./access-entries.ts";
-import { type Done, operatorAct, operatorQuery, type Parsed, perform, inSequence } from "./actor.ts";
+import { act, inquire, type Parsed, perform, query } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
 export interface IssuedToken {
@@ -41,14 +42,14 @@ const FORGET_COUNT = 16;
 const INVALID_TOKEN = invalidArgument("the token is invalid or has expired");
 const NO_TOKEN_ID = invalidArgument(`${INVALID_TOKEN.message}: the id of a token has 32 hexadecimal digits`);
 
-export function listTokens(actor: LoginActor, done: Done<TokenList>): void {
-  perform(actor, operatorQuery("token|list"), done, (done) => {
+export function listTokens(actor: LoginActor): Waiting<TokenList> {
+  return inquire(actor, query("token|list"), () => {
     const { content } = actor.access;
     const signingId = signingKey(content)?.id;
-    done({
+    return {
       keys: [...content.tokenKeys.keys()].sort().map((id) => ({ id, signs: id === signingId })),
       revoked: [...content.revocations.keys()].sort().map((entry) => revocationText(content, entry)),
-    });
+    };
   });
 }
 
@@ -58,89 +59,77 @@ export function issueToken(
   name: string,
   seconds: number,
   limits: Parsed<readonly Grant[]> | null,
-  done: Done<IssuedToken>,
-): void {
+): Waiting<IssuedToken> {
   const { access, coordinator } = actor;
-  perform(actor, operatorAct("token|issue", name, { seconds, ...grantDetails(limits) }), done, (done) => {
+  return perform(actor, act("token|issue", name, { seconds, ...grantDetails(limits) }), function* () {
     const user = access.content.users.get(name);
-    if (user === undefined) return done(NO_USER);
+    if (user === undefined) throw NO_USER;
     if (seconds < 1 || seconds > TOKEN_SECONDS_MAX)
-      return done(invalidArgument(`a token lives 1 to ${TOKEN_SECONDS_MAX} seconds`));
-    if (limits instanceof EnvelopeError) return done(limits);
-    const { act } = actor.client.login;
-    const sign: Done = (error) => {
-      const signing = signingKey(access.content);
-      if (signing === null) return done(error ?? new EnvelopeError("UNAVAILABLE", "the new key is not known here yet"));
-      const [id, keyId, nowMs] = [randomHex(), signing.id, coordinator.wallMs()];
-      const expiresMs = nowMs + seconds * 1000;
-      const revision = access.content.version;
-      const claims = { id, keyId, user: name, userId: user.id, limits: limits ?? [], expiresMs, revision };
-      signToken(keyId, signing.key.secret, claims, nowMs).then(
-        (token) => {
-          act?.add({ token: id });
-          done({ id, token, expires: Math.floor(expiresMs / 1000) });
-        },
-        () => done(invalidArgument("the token could not be signed")),
-      );
-    };
-    if (signingKey(access.content) === null) addKey(actor, sign);
-    else sign(null);
+      throw invalidArgument(`a token lives 1 to ${TOKEN_SECONDS_MAX} seconds`);
+    if (limits instanceof EnvelopeError) throw limits;
+    const record = actor.client.login.act;
+    const error = signingKey(access.content) === null ? yield* catching(addKey(actor)) : null;
+    const signing = signingKey(access.content);
+    if (signing === null) throw error ?? new EnvelopeError("UNAVAILABLE", "the new key is not known here yet");
+    const [id, keyId, nowMs] = [randomHex(), signing.id, coordinator.wallMs()];
+    const expiresMs = nowMs + seconds * 1000;
+    const revision = access.content.version;
+    const claims = { id, keyId, user: name, userId: user.id, limits: limits ?? [], expiresMs, revision };
+    const token = yield* resolved(signToken(keyId, signing.key.secret, claims, nowMs), "the token could not be signed");
+    record?.add({ token: id });
+    return { id, token, expires: Math.floor(expiresMs / 1000) };
   });
 }
 
 /** `given` is a token or its id. The revocation of an id is kept for the longest lifetime of tokens. */
-export function revokeToken(actor: LoginActor, given: string, done: Done): void {
+export function revokeToken(actor: LoginActor, given: string): Waiting {
   const { access } = actor;
-  perform(actor, operatorAct("token|revoke", "", isTokenId(given) ? { token: given } : null), done, (done) => {
-    const revoke = (id: string, expiresMs: number): void =>
-      access.content.revocations.has(id) ? done(null) : putRevocation(access, id, expiresMs, done);
+  return perform(actor, act("token|revoke", "", isTokenId(given) ? { token: given } : null), function* () {
+    function* revoke(id: string, expiresMs: number): Waiting {
+      if (!access.content.revocations.has(id)) yield* putRevocation(access, id, expiresMs);
+    }
     const nowMs = actor.coordinator.wallMs();
-    if (isTokenId(given)) return revoke(given, nowMs + LIFETIME_MS_MAX);
-    if (!given.includes(".")) return done(NO_TOKEN_ID);
-    if (given.length > TOKEN_BYTES_MAX) return done(INVALID_TOKEN);
-    const { act } = actor.client.login;
-    readToken(access.content, given, nowMs).then(
-      (claims) => {
-        if (claims === null) return done(INVALID_TOKEN);
-        act?.add({ token: claims.id });
-        revoke(claims.id, claims.expiresMs);
-      },
-      () => done(invalidArgument("the token could not be read")),
-    );
+    if (isTokenId(given)) return yield* revoke(given, nowMs + LIFETIME_MS_MAX);
+    if (!given.includes(".")) throw NO_TOKEN_ID;
+    if (given.length > TOKEN_BYTES_MAX) throw INVALID_TOKEN;
+    const record = actor.client.login.act;
+    const claims = yield* resolved(readToken(access.content, given, nowMs), "the token could not be read");
+    if (claims === null) throw INVALID_TOKEN;
+    record?.add({ token: claims.id });
+    yield* revoke(claims.id, claims.expiresMs);
   });
 }
 
 /** Revokes all present tokens of the user. Later ones are valid. */
-export function revokeUserTokens(actor: LoginActor, name: string, done: Done): void {
-  perform(actor, operatorAct("token|revoke", "", { user: name }), done, (done) => {
+export function revokeUserTokens(actor: LoginActor, name: string): Waiting {
+  return perform(actor, act("token|revoke", "", { user: name }), function* () {
     const user = actor.access.content.users.get(name);
-    if (user === undefined) done(NO_USER);
-    else revokeAllOf(actor.access, user.id, done);
+    if (user === undefined) throw NO_USER;
+    yield* revokeAllOf(actor.access, user.id);
   });
 }
 
 /** Adds a key first, so that one always signs. Then the old keys retire, or with `isNow` they are removed. */
-export function rotateTokenKey(actor: LoginActor, isNow: boolean, done: Done): void {
+export function rotateTokenKey(actor: LoginActor, isNow: boolean): Waiting {
   const { access } = actor;
-  perform(actor, operatorAct("token|rotate", isNow ? "NOW" : ""), done, (done) => {
+  return perform(actor, act("token|rotate", isNow ? "NOW" : ""), function* () {
     const nowMs = actor.coordinator.wallMs();
     const old = [...access.content.tokenKeys].reverse();
-    const retire = ([id, key]: readonly [string, TokenKeyRecord], next: Done): void => {
+    yield* addKey(actor);
+    for (const [id, key] of old) {
       const isRetired = key.retiredMs > 0;
       if (isNow || (isRetired && nowMs > key.retiredMs + LIFETIME_MS_MAX))
-        removeEntry(access, "tokenKeys", id, key.revision, next);
-      else if (isRetired) next(null);
-      else putEntry(access, "tokenKeys", id, key.revision, { ...key, retiredMs: nowMs }, next);
-    };
-    addKey(actor, (error) => (error === null ? inSequence(old, retire, done) : done(error)));
+        yield* removeEntry(access, "tokenKeys", id, key.revision);
+      else if (!isRetired) yield* putEntry(access, "tokenKeys", id, key.revision, { ...key, retiredMs: nowMs });
+    }
   });
 }
 
 /** A step of an act whose right has been checked. */
-export function revokeAllOf(access: Access, userId: number, done: Done): void {
+export function* revokeAllOf(access: Access, userId: number): Waiting {
   const problem = userRevocationProblem(access.admin);
-  if (problem === null) putRevocation(access, userRevocation(userId), access.wallMs() + LIFETIME_MS_MAX, done);
-  else done(problem);
+  if (problem !== null) throw problem;
+  yield* putRevocation(access, userRevocation(userId), access.wallMs() + LIFETIME_MS_MAX);
 }
 
 export function userRevocationProblem(admin: AccessAdmin): EnvelopeError | null {
@@ -150,22 +139,31 @@ export function userRevocationProblem(admin: AccessAdmin): EnvelopeError | null 
 }
 
 /** Also removes a few revocations whose tokens have expired. */
-function putRevocation(access: Access, entry: string, expiresMs: number, done: Done): void {
+function* putRevocation(access: Access, entry: string, expiresMs: number): Waiting {
   const nowMs = access.wallMs();
   const ended = [...access.content.revocations].filter(([, other]) => nowMs > other.expiresMs + FORGET_MS);
   for (const [other, { revision }] of ended.slice(0, FORGET_COUNT)) {
-    removeEntry(access, "revocations", other, revision, () => undefined);
+    runCatching(removeEntry(access, "revocations", other, revision));
   }
   const known = access.content.revocations.get(entry)?.revision ?? 0;
-  putEntry(access, "revocations", entry, known, { expiresMs, revision: 0 }, done);
+  yield* putEntry(access, "revocations", entry, known, { expiresMs, revision: 0 });
 }
 
-function addKey({ access, coordinator }: LoginActor, done: Done): void {
+function* addKey({ access, coordinator }: LoginActor): Waiting {
   const secret = crypto.getRandomValues(new Uint8Array(SECRET_BYTES));
   const record = { secret, createdMs: coordinator.wallMs(), retiredMs: 0, revision: 0 };
-  putEntry(access, "tokenKeys", `k${randomHex().slice(0, 12)}`, 0, record, done);
+  yield* putEntry(access, "tokenKeys", `k${randomHex().slice(0, 12)}`, 0, record);
 }
 
 function randomHex(): string {
   return crypto.getRandomValues(new Uint8Array(ID_BYTES)).toHex();
+}
+
+/** Waits for a promise. If it is rejected, throws INVALID_ARGUMENT with this message. */
+function* resolved<Value>(promise: Promise<Value>, message: string): Waiting<Value> {
+  const outcome = yield* awaited<Value | EnvelopeError>((done) =>
+    promise.then(done, () => done(invalidArgument(message))),
+  );
+  if (outcome instanceof EnvelopeError) throw outcome;
+  return outcome;
 }

@@ -5,12 +5,14 @@
 import { Feature } from "../../cluster/api/features.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { awaited, catching, type Waiting } from "../../core/waiting.ts";
 import { type Grant, isAccessName, type UserRecord } from "../../record/system/access-format.ts";
-import { type Access, hostOf, TOKEN_USER, tooManyLogins } from "../access/access.ts";
+import { type Access, hostOf, type PasswordOutcome, TOKEN_USER, tooManyLogins } from "../access/access.ts";
 import { userDetails } from "../access/act-details.ts";
-import { ANYBODY, type Principal } from "../access/principal.ts";
+import { ANYBODY } from "../access/principal.ts";
 import { BUILT_IN_ROLES, givenRoles, isDefaultLeftOpen, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
 import type { UserOptions } from "../access/user-options.ts";
+import type { AdminOperation } from "../command/command-rights.ts";
 import {
   hasUserManager,
   INVALID_NAME,
@@ -20,18 +22,7 @@ import {
   removeEntry,
   putUserEntry,
 } from "./access-entries.ts";
-import {
-  type Done,
-  InUse,
-  isLoggedIn,
-  isOperator,
-  operatorAct,
-  operatorQuery,
-  type Parsed,
-  perform,
-  waiterFor,
-  inSequence,
-} from "./actor.ts";
+import { act, inquire, InUse, type Parsed, perform, query, type Task } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 import { revokeAllOf, userRevocationProblem } from "./tokens.ts";
 
@@ -48,93 +39,89 @@ export interface UserInfo {
 const NEW_USER: UserRecord = { id: 0, hash: "", enabled: true, roles: [], grants: [], revision: 0 };
 
 /** Sorted by name. */
-export function listUsers(actor: LoginActor, done: Done<UserInfo[]>): void {
-  perform(actor, operatorQuery("user|list"), done, (done) => {
+export function listUsers(actor: LoginActor): Waiting<UserInfo[]> {
+  return inquire(actor, query("user|list"), () => {
     const { users } = actor.access.content;
-    done([...users.keys()].sort().map((name) => infoOf(name, users.get(name)!)));
+    return [...users.keys()].sort().map((name) => infoOf(name, users.get(name)!));
   });
 }
 
-export function describeUser(actor: LoginActor, name: string, done: Done<UserInfo>): void {
-  const permits = (principal: Principal): boolean =>
-    isOperator(principal) || (principal.isLoggedIn && principal.name === name);
-  perform(actor, { command: "user|info", permits, isAct: false }, done, (done) => {
+export function describeUser(actor: LoginActor, name: string): Waiting<UserInfo> {
+  return inquire(actor, query("user|info", name), () => {
     const user = actor.access.content.users.get(name);
-    done(user === undefined ? NO_USER : infoOf(name, user));
+    if (user === undefined) throw NO_USER;
+    return infoOf(name, user);
   });
 }
 
-export function addUser(actor: LoginActor, name: string, options: Parsed<UserOptions>, done: Done): void {
-  perform(actor, operatorAct("user|add", name, userDetails(options)), wiping(options, done), (done) => {
-    if (actor.access.content.users.has(name)) done(new InUse("there is such a user already"));
-    else if (options instanceof EnvelopeError) done(options);
-    else if (options.password === null) done(invalidArgument("a new user needs a PASSWORD"));
-    else saveUser(actor, name, undefined, options, done);
+export function addUser(actor: LoginActor, name: string, options: Parsed<UserOptions>): Waiting {
+  return performWiping(actor, act("user|add", name, userDetails(options)), options, function* () {
+    if (actor.access.content.users.has(name)) throw new InUse("there is such a user already");
+    if (options instanceof EnvelopeError) throw options;
+    if (options.password === null) throw invalidArgument("a new user needs a PASSWORD");
+    yield* saveUser(actor, name, undefined, options);
   });
 }
 
-export function changeUser(actor: LoginActor, name: string, options: Parsed<UserOptions>, done: Done): void {
-  perform(actor, operatorAct("user|set", name, userDetails(options)), wiping(options, done), (done) => {
+export function changeUser(actor: LoginActor, name: string, options: Parsed<UserOptions>): Waiting {
+  return performWiping(actor, act("user|set", name, userDetails(options)), options, function* () {
     const known = actor.access.content.users.get(name);
-    if (known === undefined) done(NO_USER);
-    else if (options instanceof EnvelopeError) done(options);
-    else saveUser(actor, name, known, options, done);
+    if (known === undefined) throw NO_USER;
+    if (options instanceof EnvelopeError) throw options;
+    yield* saveUser(actor, name, known, options);
   });
 }
 
 /** Adds or changes a user, as the Redis commands ACL SETUSER and CONFIG SET requirepass do. */
-export function putUser(actor: LoginActor, command: string, name: string, options: UserOptions, done: Done): void {
-  perform(actor, operatorAct(command, name), wiping(options, done), (done) =>
-    saveUser(actor, name, actor.access.content.users.get(name), options, done),
+export function putUser(actor: LoginActor, command: AdminOperation, name: string, options: UserOptions): Waiting {
+  return performWiping(actor, act(command, name), options, () =>
+    saveUser(actor, name, actor.access.content.users.get(name), options),
   );
 }
 
 /** The old password is required, so that a stolen connection alone cannot change it. */
-export function changeOwnPassword(
-  actor: LoginActor,
-  oldPassword: Uint8Array,
-  options: Parsed<UserOptions>,
-  done: Done,
-): void {
-  const end: Done = (error) => {
-    oldPassword.fill(0);
-    done(error);
-  };
-  perform(actor, { command: "user|password", permits: isLoggedIn, isAct: true }, wiping(options, end), (done) => {
-    const { name } = actor.principal;
-    if (!actor.access.content.users.has(name)) return done(invalidArgument("this node is open: there is no user yet"));
-    if (options instanceof EnvelopeError) return done(options);
-    actor.access.verify(name, oldPassword, hostOf(actor.client.remoteAddress), (outcome) => {
-      if (outcome.kind === "right") return saveUser(actor, name, outcome.user, options, done);
-      if (outcome.kind === "wrong") return done(new EnvelopeError("BAD_CREDENTIALS", "this is not your password"));
-      done(new EnvelopeError("RATE_LIMITED", tooManyLogins(outcome.waitMs)));
+export function* changeOwnPassword(actor: LoginActor, oldPassword: Uint8Array, options: Parsed<UserOptions>): Waiting {
+  const { access, client } = actor;
+  try {
+    yield* performWiping(actor, act("user|password"), options, function* () {
+      const { name } = actor.principal;
+      if (!access.content.users.has(name)) throw invalidArgument("this node is open: there is no user yet");
+      if (options instanceof EnvelopeError) throw options;
+      const outcome = yield* awaited<PasswordOutcome>((done) =>
+        access.verify(name, oldPassword, hostOf(client.remoteAddress), done),
+      );
+      if (outcome.kind === "right") return yield* saveUser(actor, name, outcome.user, options);
+      if (outcome.kind === "wrong") throw new EnvelopeError("BAD_CREDENTIALS", "this is not your password");
+      throw new EnvelopeError("RATE_LIMITED", tooManyLogins(outcome.waitMs));
     });
-  });
+  } finally {
+    oldPassword.fill(0);
+  }
 }
 
 /** Commits the user unchanged, because any change of a user clears its failed logins on every node. */
-export function unlockUser(actor: LoginActor, name: string, done: Done): void {
-  perform(actor, operatorAct("user|unlock", name), done, (done) => {
+export function unlockUser(actor: LoginActor, name: string): Waiting {
+  return perform(actor, act("user|unlock", name), function* () {
     const known = actor.access.content.users.get(name);
-    if (known === undefined) done(NO_USER);
-    else putUserEntry(actor.access, name, known, done);
+    if (known === undefined) throw NO_USER;
+    yield* putUserEntry(actor.access, name, known);
   });
 }
 
-export function removeUser(actor: LoginActor, name: string, done: Done): void {
-  perform(actor, operatorAct("user|del", name), done, (done) => remove(actor.access, name, done));
+export function removeUser(actor: LoginActor, name: string): Waiting {
+  return perform(actor, act("user|del", name), () => remove(actor.access, name));
 }
 
-/** Skips unknown names and stops at the first error. `done` gets the number of removed users. */
-export function removeUsers(actor: LoginActor, names: readonly string[], done: Done<number>): void {
-  perform(actor, operatorAct("acl|deluser", names[0]), done, (done) => {
+/** Skips unknown names and stops at the first error. Returns the number of removed users. */
+export function removeUsers(actor: LoginActor, names: readonly string[]): Waiting<number> {
+  return perform(actor, act("acl|deluser", names[0]), function* () {
     let count = 0;
-    const removeKnown = (name: string, next: Done): void => {
-      if (!actor.access.content.users.has(name)) return next(null);
+    for (const name of names) {
+      if (!actor.access.content.users.has(name)) continue;
+      yield* remove(actor.access, name);
       count += 1;
-      remove(actor.access, name, next);
-    };
-    inSequence(names, removeKnown, (error) => done(error ?? count));
+    }
+    return count;
   });
 }
 
@@ -143,29 +130,37 @@ function infoOf(name: string, user: UserRecord): UserInfo {
   return { name, enabled, roles: givenRoles(user), grants, rate, bucket };
 }
 
-/** Overwrites the new password before `done` is called. */
-function wiping(options: Parsed<UserOptions>, done: Done): Done {
-  return (error) => {
+/** As `perform`, and overwrites the new password at the end. */
+function* performWiping(actor: LoginActor, task: Task, options: Parsed<UserOptions>, work: () => Waiting): Waiting {
+  try {
+    yield* perform(actor, task, work);
+  } finally {
     if (!(options instanceof EnvelopeError)) options.password?.fill(0);
-    done(error);
-  };
+  }
 }
 
 /** `known` is the user before the change, if it exists. A bucket in the options must exist. */
-function saveUser(
-  actor: LoginActor,
-  name: string,
-  known: UserRecord | undefined,
-  options: UserOptions,
-  done: Done,
-): void {
-  const save: Done = (error) => {
-    const problem = error ?? userProblem(actor.access, name, known, options);
-    if (problem === null) hashAndCommit(actor.access, name, known, options, done);
-    else done(problem);
-  };
-  if (options.bucket === null || options.bucket === "") save(null);
-  else actor.coordinator.buckets.lookUp(options.bucket, waiterFor(save), 0);
+function* saveUser(actor: LoginActor, name: string, known: UserRecord | undefined, options: UserOptions): Waiting {
+  const { access, coordinator } = actor;
+  if (options.bucket !== null && options.bucket !== "") yield* coordinator.buckets.lookUp(options.bucket);
+  const problem = userProblem(access, name, known, options);
+  if (problem !== null) throw problem;
+  const hash = yield* newHash(access, name, options);
+  const before = known ?? NEW_USER;
+  const after = { ...changedUser(before, options, hash), roles: rolesAfter(name, before, options) };
+  if (!isManageable(access, new Map(access.content.users).set(name, after))) throw NO_MANAGER;
+  yield* putEntry(access, "users", name, before.revision, after);
+  if (!options.revokesTokens || known === undefined) return;
+  const error = yield* catching(revokeAllOf(access, known.id));
+  if (error !== undefined) throw new EnvelopeError(error.code, `${error.message}; the user is changed`);
+}
+
+function* newHash(access: Access, name: string, { password, removesPassword }: UserOptions): Waiting<string | null> {
+  if (password === null) return removesPassword ? "" : null;
+  const hash = yield* awaited<string | null>((done) => access.checks.hash(name, password, done));
+  password.fill(0);
+  if (hash !== null) return hash;
+  throw new EnvelopeError("OVERLOADED", "the password could not be hashed, nothing is changed; try again");
 }
 
 function userProblem(
@@ -189,33 +184,6 @@ function userProblem(
     return invalidArgument("nodes of an older version know no bucket of a user: upgrade all nodes first");
   }
   return options.revokesTokens ? userRevocationProblem(admin) : null;
-}
-
-function hashAndCommit(
-  access: Access,
-  name: string,
-  known: UserRecord | undefined,
-  options: UserOptions,
-  done: Done,
-): void {
-  const before = known ?? NEW_USER;
-  const commit = (hash: string | null): void => {
-    const after = { ...changedUser(before, options, hash), roles: rolesAfter(name, before, options) };
-    if (!isManageable(access, new Map(access.content.users).set(name, after))) return done(NO_MANAGER);
-    putEntry(access, "users", name, before.revision, after, (error) => {
-      if (error !== null || !options.revokesTokens || known === undefined) return done(error);
-      revokeAllOf(access, known.id, (late) =>
-        done(late && new EnvelopeError(late.code, `${late.message}; the user is changed`)),
-      );
-    });
-  };
-  const { password } = options;
-  if (password === null) return commit(options.removesPassword ? "" : null);
-  access.checks.hash(name, password, (hash) => {
-    password.fill(0);
-    if (hash !== null) commit(hash);
-    else done(new EnvelopeError("OVERLOADED", "the password could not be hashed, nothing is changed; try again"));
-  });
 }
 
 /** `hash` is that of the new password, or empty for no password. With null the password stays. */
@@ -252,24 +220,20 @@ function formerHashOf({ hash, formerHash = "" }: UserRecord, { formerPassword }:
   return formerPassword === "drop" ? "" : formerHash;
 }
 
-function remove(access: Access, name: string, done: Done): void {
+function* remove(access: Access, name: string): Waiting {
   const rest = new Map(access.content.users);
   const known = rest.get(name);
-  if (known === undefined) return done(NO_USER);
+  if (known === undefined) throw NO_USER;
   rest.delete(name);
-  const finish: Done = (error) =>
-    error === null ? removeEntry(access, "users", name, known.revision, done) : done(error);
   if (rest.size === 0 && access.isOpen && name !== ANYBODY.name) {
     // The catalog keeps its last user, so `default` takes the place.
-    return putEntry(access, "users", ANYBODY.name, 0, { ...NEW_USER, roles: [LEAVES_DEFAULT_OPEN] }, finish);
+    yield* putEntry(access, "users", ANYBODY.name, 0, { ...NEW_USER, roles: [LEAVES_DEFAULT_OPEN] });
+  } else if (!isManageable(access, rest)) {
+    throw NO_MANAGER;
+  } else if (!isDefaultLeftOpen(access.content)) {
+    // This user may be the one that closed `default`. It must stay closed, so the others lose their marks first.
+    const marked = [...rest].filter(([, { roles }]) => roles.includes(LEAVES_DEFAULT_OPEN));
+    for (const [other, user] of marked) yield* putUserEntry(access, other, { ...user, roles: givenRoles(user) });
   }
-  if (!isManageable(access, rest)) return done(NO_MANAGER);
-  if (isDefaultLeftOpen(access.content)) return finish(null);
-  // This user may be the one that closed `default`. It must stay closed, so the others lose their marks first.
-  const marked = [...rest].filter(([, { roles }]) => roles.includes(LEAVES_DEFAULT_OPEN));
-  inSequence(
-    marked,
-    ([other, user], next) => putUserEntry(access, other, { ...user, roles: givenRoles(user) }, next),
-    finish,
-  );
+  yield* removeEntry(access, "users", name, known.revision);
 }

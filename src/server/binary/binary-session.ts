@@ -12,8 +12,8 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/sessions.ts";
+import { runCatching } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { Result } from "../../record/result.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN, NO_REQUEST } from "../../wire/binary-format.ts";
 import type { BinaryLimits, BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
 import {
@@ -26,7 +26,7 @@ import {
 } from "../../wire/binary-request-format.ts";
 import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
-import { type BucketRequest, bucketRequest } from "./bucket-requests.ts";
+import { actorOf, failureOf, type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWatches } from "./client-watches.ts";
@@ -37,10 +37,9 @@ import { PastRequests } from "./past-requests.ts";
 import { type PendingRequest, PendingRequests, type ReplySink } from "./pending-requests.ts";
 import type { Guard } from "./guard.ts";
 import { mayWrite } from "./rights.ts";
-import { failure } from "./replies.ts";
+import { DONE, failure } from "./replies.ts";
 import { TopologyWatch } from "./topology-watch.ts";
 import { type ClientPortSettings, respLimits } from "../port/settings.ts";
-import type { Waiter } from "../../cluster/api/request.ts";
 
 const NOT_GREETED = failure("PROTOCOL", "the first request of a connection is a hello");
 /** Longest shown text of a client's name. */
@@ -223,12 +222,13 @@ export class BinarySession {
       case "openSession":
       case "closeSession": {
         const pending = this.#pending.beginOther(id, deadlineMs, true);
-        const waiter: Waiter = { resolve: (_, result) => this.#pending.finish(pending, sessionReply(result)) };
+        const { clients } = this.#coordinator;
         const { sessionOwner } = this.#guard;
-        if (request.type === "openSession")
-          this.#coordinator.clients.openSession(sessionOwner, request.ttlMs, waiter, 0);
-        else this.#coordinator.clients.closeSession(ownedSession(sessionOwner, request.session), waiter, 0);
-        return;
+        const work =
+          request.type === "openSession"
+            ? clients.openSession(sessionOwner, request.ttlMs)
+            : clients.closeSession(ownedSession(sessionOwner, request.session));
+        return runCatching<unknown>(work, (outcome) => this.#pending.finish(pending, sessionReply(outcome)));
       }
       default:
         if (isIn(BUCKET_REQUESTS, request)) return this.#bucketRequest(id, request, deadlineMs);
@@ -241,9 +241,13 @@ export class BinarySession {
 
   #bucketRequest(id: number, request: BucketRequest, deadlineMs: number): void {
     const pending = this.#pending.beginOther(id, deadlineMs, mayWrite(request));
-    const answer = (reply: BinaryReply): void => this.#pending.finish(pending, reply);
-    const isAnswered = (): boolean => pending.isAnswered;
-    bucketRequest({ coordinator: this.#coordinator, guard: this.#guard, isAnswered, answer }, request);
+    const actor = actorOf(
+      { coordinator: this.#coordinator, guard: this.#guard, isAnswered: () => pending.isAnswered },
+      request,
+    );
+    runCatching(bucketRequest(actor, request), (outcome) =>
+      this.#pending.finish(pending, outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome),
+    );
   }
 
   #status(): BinaryReply {
@@ -260,11 +264,9 @@ function shown(name: string): string {
   return name.slice(0, SHOWN_LENGTH_MAX).replace(/[^!-~]/g, "_");
 }
 
-function sessionReply(result: Result): BinaryReply {
-  if (result.kind === "error") return failure(result.code, result.message);
-  return result.kind === "integer"
-    ? { type: "session", session: Number(result.value) }
-    : { type: "done", durability: "sync" };
+function sessionReply(outcome: unknown): BinaryReply {
+  if (outcome instanceof EnvelopeError) return failure(outcome.code, outcome.message);
+  return typeof outcome === "number" ? { type: "session", session: outcome } : DONE.sync;
 }
 
 const OPERATIONS_MAX = 65_536;

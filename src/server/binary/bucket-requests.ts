@@ -2,14 +2,16 @@
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
-import { type GivenSettings, isSet, settingsWhere, settingTexts } from "../../core/bucket-settings.ts";
+import { isSet, settingsWhere, settingTexts } from "../../core/bucket-settings.ts";
 import { durabilityText } from "../../core/durability.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
-import type { BinaryRequest, BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
+import { type BinaryRequest, BUCKET_REQUESTS, type RequestOf } from "../../wire/binary-request-format.ts";
+import { isIn } from "../../wire/pack-fields.ts";
 import type { RecordedAct } from "../access/audit-log.ts";
-import { type Actor, type Done, shaping, type Task } from "../admin/actor.ts";
+import type { Actor, Task } from "../admin/actor.ts";
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
 import {
   alterBucket,
@@ -20,16 +22,14 @@ import {
   listBuckets,
   measureBucket,
   shownShard,
-  type CountedBucket,
 } from "../admin/buckets.ts";
 import type { Guard } from "./guard.ts";
-import { failure } from "./replies.ts";
-import { NOT_RECORDED } from "../access/audit-log.ts";
+import { DONE, failure, readFailure } from "./replies.ts";
+import { mayWrite } from "./rights.ts";
 import { addSchema, checkValues, disableSchema, listSchemas } from "../schemas/schemas.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
-/** Only REST sets `ifId`: dropping or emptying is a CONFLICT unless the bucket has this id. */
-export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS> & { readonly ifId?: number };
+export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS>;
 
 /** One request under way. */
 export interface BucketCall {
@@ -38,11 +38,10 @@ export interface BucketCall {
   readonly pace?: Pace | undefined;
   /** Whether the client has disconnected, or has been told that the deadline has passed. */
   isAnswered(): boolean;
-  answer(reply: BinaryReply): void;
 }
 
 const NOT_COUNTED = -1;
-const NOT_IN_TIME = failure("CANCELLED", "it was not done: the client had gone or had been answered", "safe");
+const NOT_IN_TIME = new EnvelopeError("CANCELLED", "it was not done: the client had gone or had been answered");
 const NAME_RULES = failure(
   "INVALID_ARGUMENT",
   "invalid bucket name: 1 to 255 bytes of UTF-8 in normal form C, without slashes and control characters",
@@ -53,20 +52,11 @@ export function bucketNameProblem(name: string): BinaryReply | null {
   return isBucketName(name) ? null : NAME_RULES;
 }
 
-export function bucketRequest(call: BucketCall, request: BucketRequest): void {
-  const actor = actorOf(call, request);
-  const answer: Done<BinaryReply> = (outcome) =>
-    call.answer(outcome instanceof EnvelopeError ? errorReply(outcome) : outcome);
-  const reply = <Value>(shape: (value: Value) => BinaryReply): Done<Value> => shaping(answer, shape);
-  const done = reply<null>(() => ({ type: "done", durability: "sync" }));
-  const oneBucket = reply<BucketRef>((bucket) => described([bucket]));
-  const counted = reply<CountedBucket>(({ bucket, keys }) => described([bucket], keys));
-  const set = (creates: boolean, bucket: string, given: GivenSettings): void =>
-    (creates ? createBucket : alterBucket)(actor, bucket, given, done);
-  // biome-ignore format: one case for each request
+export function* bucketRequest(actor: Actor, request: BucketRequest): Waiting<BinaryReply> {
   switch (request.type) {
     case "createBucket":
-      return set(true, request.bucket, { durability: request.durability || undefined });
+      yield* createBucket(actor, request.bucket, { durability: request.durability || undefined });
+      return DONE.sync;
     case "configureBucket": {
       const { durability, historyMs, changesMs } = request;
       const given = {
@@ -74,44 +64,54 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
         history: historyMs ?? undefined,
         changes: changesMs ?? undefined,
       };
-      return set(durability !== null, request.bucket, given);
+      yield* (durability === null ? alterBucket : createBucket)(actor, request.bucket, given);
+      return DONE.sync;
     }
     case "setBucket":
-      return set(request.creates, request.bucket, Object.fromEntries(request.settings));
+      yield* (request.creates ? createBucket : alterBucket)(
+        actor,
+        request.bucket,
+        Object.fromEntries(request.settings),
+      );
+      return DONE.sync;
     case "dropBucket":
-      return dropBucket(actor, request.bucket, done, { ifId: request.ifId });
+      yield* dropBucket(actor, request.bucket);
+      return DONE.sync;
     case "forceDropBucket":
-      return dropBucket(actor, request.bucket, done, { ifId: request.ifId, isForced: true });
+      yield* dropBucket(actor, request.bucket, { isForced: true });
+      return DONE.sync;
     case "confirmedDropBucket":
-      return dropBucket(actor, request.bucket, done,
-        { ifId: request.ifId, isForced: request.isForced, isConfirmed: true });
+      yield* dropBucket(actor, request.bucket, { isForced: request.isForced, isConfirmed: true });
+      return DONE.sync;
     case "emptyBucket":
-      return emptyBucket(actor, request.bucket, done, request.ifId);
+      yield* emptyBucket(actor, request.bucket);
+      return DONE.sync;
     case "listBuckets":
-      return listBuckets(actor, reply<readonly BucketRef[]>(described));
-    case "describeBucket":
-      if (request.countKeys) return measureBucket(actor, request.bucket, counted);
-      return describeBucket(actor, request.bucket, oneBucket);
+      return described(yield* listBuckets(actor));
+    case "describeBucket": {
+      if (!request.countKeys) return described([yield* describeBucket(actor, request.bucket)]);
+      const { bucket, keys } = yield* measureBucket(actor, request.bucket);
+      return described([bucket], keys);
+    }
     case "addSchema":
-      return addSchema(actor, request.bucket, request.json, 0,
-        reply((n) => ({ type: "integer", value: BigInt(n) })));
+      return { type: "integer", value: BigInt(yield* addSchema(actor, request.bucket, request.json, 0)) };
     case "disableSchema":
-      return disableSchema(actor, request.bucket, false, done);
+      yield* disableSchema(actor, request.bucket, false);
+      return DONE.sync;
     case "listSchemas":
-      return listSchemas(actor, request.bucket, request.version,
-        reply((versions) => ({ type: "schemas", versions })));
+      return { type: "schemas", versions: yield* listSchemas(actor, request.bucket, request.version) };
     case "checkSchema":
-      return checkValues(actor, request.bucket, request, reply((page) => ({ type: "violations", ...page })));
+      return { type: "violations", ...(yield* checkValues(actor, request.bucket, request)) };
     default:
-      unreachable(request);
+      return unreachable(request);
   }
 }
 
 /** The audit log names an act as it does for RESP, and any other request by its type. */
-export function actorOf({ coordinator, guard, isAnswered, answer, pace }: BucketCall, request: BinaryRequest): Actor {
+export function actorOf({ coordinator, guard, isAnswered, pace }: BucketCall, request: BinaryRequest): Actor {
   const bucket = "bucket" in request ? request.bucket : "";
   const actName = ({ command, target }: Task): string => (target === undefined ? command : `${command} ${target}`);
-  const textOf = ({ code, message }: ErrorReply): string => `${code} ${message}`;
+  const textOf = ({ code, message }: ErrorReply | EnvelopeError): string => `${code} ${message}`;
   return {
     coordinator,
     get principal() {
@@ -126,12 +126,18 @@ export function actorOf({ coordinator, guard, isAnswered, answer, pace }: Bucket
       const recorded = (act: RecordedAct | null): void => {
         if (act !== null && !isAnswered()) return next(act);
         act?.end(textOf(NOT_IN_TIME));
-        answer(act === null ? errorReply(NOT_RECORDED) : NOT_IN_TIME);
+        next(act && NOT_IN_TIME);
       };
       guard.record(actName(task), bucket, recorded, task.details);
     },
     outcomeOf: (error) => textOf(errorReply(error)),
   };
+}
+
+/** The reply to a request about a bucket or its indexes that has failed. */
+export function failureOf(request: BinaryRequest, error: EnvelopeError): ErrorReply {
+  if (isIn(BUCKET_REQUESTS, request)) return errorReply(error);
+  return mayWrite(request) ? failure(error.code, error.message) : readFailure(error);
 }
 
 function errorReply(error: EnvelopeError): ErrorReply {

@@ -2,17 +2,17 @@
 import { unreachable } from "../../core/assert.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { parseExact } from "../../core/text/exact-json.ts";
+import { runCatching, type Waiting } from "../../core/waiting.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import { type FindRequest, unpackVector } from "../../wire/find-request-format.ts";
-import { type Done, shaping } from "../admin/actor.ts";
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "../find/indexes.ts";
 import { nearest } from "../find/nearest.ts";
 import { countFound, find } from "../find/queries.ts";
 import type { Asker } from "../find/shard-reads.ts";
 import { bytesIn, ReadEstimate } from "../port/read-estimate.ts";
-import { actorOf } from "./bucket-requests.ts";
+import { actorOf, failureOf } from "./bucket-requests.ts";
 import type { SessionParts } from "./pending-requests.ts";
-import { failure, readRetry } from "./replies.ts";
+import { DONE, failure } from "./replies.ts";
 import { mayWrite } from "./rights.ts";
 
 const OPTIONS_LENGTH_MAX = 1024 * 1024;
@@ -37,49 +37,45 @@ export class FindRequests {
     const options = caught(() => optionsOf(request));
     if (options instanceof EnvelopeError) return sink.reply(id, failure(options.code, options.message));
     const isWrite = mayWrite(request);
-    const answer = (reply: BinaryReply): void => {
+    const isAnswered = (): boolean => begun.isAnswered;
+    const actor = actorOf({ coordinator, guard, isAnswered, pace: sink.pace }, request);
+    const asker = { actor, bucket: request.bucket, isAbandoned: isAnswered };
+    const begun = pending.beginOther(id, deadlineMs, isWrite);
+    const done = (outcome: BinaryReply | EnvelopeError): void => {
+      const reply = outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome;
       this.#reads.answered(bytesIn(reply));
       pending.finish(begun, reply);
     };
-    const isAnswered = (): boolean => begun.isAnswered;
-    const actor = actorOf({ coordinator, guard, isAnswered, answer, pace: sink.pace }, request);
-    const asker = { actor, bucket: request.bucket, isAbandoned: isAnswered };
-    const begun = pending.beginOther(id, deadlineMs, isWrite);
-    const done: Done<BinaryReply> = (outcome) => {
-      if (!(outcome instanceof EnvelopeError)) return answer(outcome);
-      answer(failure(outcome.code, outcome.message, isWrite ? undefined : readRetry(outcome.code)));
-    };
     this.#reads.opened();
-    if (isWrite) carryOut(asker, request, options, done);
-    else pending.afterWrites(() => carryOut(asker, request, options, done));
+    if (isWrite) runCatching(findRequest(asker, request, options), done);
+    else pending.afterWrites(() => runCatching(findRequest(asker, request, options), done));
   }
 }
 
-function carryOut(asker: Asker, request: FindRequest, options: object, done: Done<BinaryReply>): void {
-  const reply = <Value>(shape: (value: Value) => BinaryReply): Done<Value> => shaping(done, shape);
-  // biome-ignore format: one case for each request
+export function* findRequest(asker: Asker, request: FindRequest, options: object): Waiting<BinaryReply> {
   switch (request.type) {
     case "createIndex":
-      return createIndex(asker, request.name, options, reply((index) => indexesReply([index])));
+      return indexesReply([yield* createIndex(asker, request.name, options)]);
     case "dropIndex":
-      return dropIndex(asker, request.name, reply(() => ({ type: "done", durability: "sync" })));
+      yield* dropIndex(asker, request.name);
+      return DONE.sync;
     case "listIndexes":
-      return listIndexes(asker, reply(indexesReply));
+      return indexesReply(yield* listIndexes(asker));
     case "verifyIndex":
-      return checkIndex(asker, request.name, "verify", reply((check) => ({ type: "indexReport", ...check })));
+      return { type: "indexReport", ...(yield* checkIndex(asker, request.name, "verify")) };
     case "find":
-      return find(asker, options, reply((found) => ({ type: "found", ...found })));
+      return { type: "found", ...(yield* find(asker, options)) };
     case "countFound":
-      return countFound(asker, options, reply((counted) => ({ type: "counted", ...counted })));
+      return { type: "counted", ...(yield* countFound(asker, options)) };
     case "nearest":
-      return nearest(asker, options, reply((near) => ({ type: "neighbours", ...near })));
+      return { type: "neighbours", ...(yield* nearest(asker, options)) };
     default:
-      unreachable(request);
+      return unreachable(request);
   }
 }
 
 /** Throws INVALID_ARGUMENT and TOO_LARGE. */
-function optionsOf(request: FindRequest): object {
+export function optionsOf(request: FindRequest): object {
   if (!("options" in request)) return {};
   const { options, prefixes } = request;
   if (options.length > OPTIONS_LENGTH_MAX)

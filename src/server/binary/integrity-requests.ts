@@ -1,5 +1,6 @@
 /** Passes one client's requests for heads, proofs and ledgers to server/integrity/. Main thread only. */
-import { type ErrorResult, isError } from "../../record/result.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { runCatching } from "../../core/waiting.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { IntegrityRequest } from "../../wire/binary-request-format.ts";
 import { answerIntegrity } from "../integrity/integrity-answers.ts";
@@ -7,7 +8,7 @@ import { bytesIn, ReadEstimate } from "../port/read-estimate.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { problemWith } from "./key-commands.ts";
 import type { SessionParts } from "./pending-requests.ts";
-import { failure, readRetry } from "./replies.ts";
+import { DONE, readFailure } from "./replies.ts";
 
 export class IntegrityRequests {
   readonly #session: SessionParts;
@@ -27,15 +28,12 @@ export class IntegrityRequests {
     const problem = this.#problem(request);
     if (problem !== null) return sink.reply(id, problem);
     const begun = pending.beginOther(id, deadlineMs, false);
-    const done = (outcome: BinaryReply | ErrorResult): void =>
-      pending.finish(
-        begun,
-        isError(outcome) ? failure(outcome.code, outcome.message, readRetry(outcome.code)) : outcome,
-      );
+    const done = (outcome: BinaryReply | EnvelopeError): void =>
+      pending.finish(begun, outcome instanceof EnvelopeError ? readFailure(outcome) : outcome);
     if (request.type === "ledgerWait") {
       const bucket = coordinator.buckets.ref(request.bucket);
-      return coordinator.ledgerWaits.until(bucket, request.size, request.waitMs, (result) =>
-        done(isError(result) ? result : { type: "done", durability: "sync" }),
+      return runCatching(coordinator.ledgerWaits.until(bucket, request.size, request.waitMs), (error) =>
+        done(error ?? DONE.sync),
       );
     }
     // The bytes of a request are valid only during this call.
@@ -43,7 +41,7 @@ export class IntegrityRequests {
     const question = own.type === "prove" ? { ...own, key: new Uint8Array(own.key) } : own;
     this.#reads.opened();
     pending.afterWrites(() =>
-      answerIntegrity(coordinator, question, (outcome) => {
+      runCatching(answerIntegrity(coordinator, question), (outcome) => {
         this.#reads.answered(bytesIn(outcome));
         done(outcome);
       }),

@@ -7,6 +7,8 @@
 import type { BucketRef, ShardScan, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Moment } from "../../cluster/moments/moments.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { runCatching } from "../../core/waiting.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { detached } from "./scan-stream.ts";
@@ -44,7 +46,7 @@ export class OneMomentScan {
 
   /** Call it when no question is open any more. */
   end(): void {
-    if (this.#moment !== null) this.#coordinator.moments.release(this.#moment);
+    if (this.#moment !== null) this.#coordinator.moments.releaseSoon(this.#moment);
     this.#moment = null;
   }
 
@@ -82,8 +84,8 @@ export class OneMomentScan {
   }
 
   #takeMoment(then: () => void): void {
-    this.#coordinator.moments.take({ leaseMs: LEASE_MS, owner: OWNER, isOptional: true }, (taken) => {
-      if (!("kind" in taken)) this.#moment = taken;
+    runCatching(this.#coordinator.moments.take({ leaseMs: LEASE_MS, owner: OWNER, isOptional: true }), (taken) => {
+      if (!(taken instanceof EnvelopeError)) this.#moment = taken;
       then();
     });
   }

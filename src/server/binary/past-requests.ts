@@ -1,6 +1,8 @@
 /** Executes one client's requests about snapshots, and its counts and versions of the past. Main thread only. */
 import { unreachable } from "../../core/assert.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import { stampNumber, stampOfNumber } from "../../core/stamp.ts";
+import { runCatching } from "../../core/waiting.ts";
 import type { Done, Result } from "../../record/result.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { PastRequest } from "../../wire/binary-request-format.ts";
@@ -9,7 +11,7 @@ import { bucketNameProblem } from "./bucket-requests.ts";
 import { detachedRange } from "./client-scans.ts";
 import { problemWith } from "./key-commands.ts";
 import type { PendingRequest, SessionParts } from "./pending-requests.ts";
-import { failure, readRetry } from "./replies.ts";
+import { DONE, failure, readFailure } from "./replies.ts";
 import { replyEntry } from "./scan-stream.ts";
 
 /** Counts and pages of versions that one connection may have under way; each is much work or memory. */
@@ -34,13 +36,18 @@ export class PastRequests {
     const { moments } = this.#session.coordinator;
     const pending = this.#session.pending.beginOther(id, deadlineMs, false);
     const done: Done = (result) => this.#session.pending.finish(pending, replyOf(result));
+    const ended = (outcome: unknown): void =>
+      this.#session.pending.finish(pending, outcome instanceof EnvelopeError ? readFailure(outcome) : DONE.sync);
     switch (request.type) {
       case "takeSnapshot":
         return this.#take(pending, request.leaseMs, owner);
       case "renewSnapshot":
-        return moments.renew({ stamp: stampOfNumber(request.version), id: request.id, owner }, request.leaseMs, done);
+        return runCatching(
+          moments.renew({ stamp: stampOfNumber(request.version), id: request.id, owner }, request.leaseMs),
+          ended,
+        );
       case "releaseSnapshot":
-        return moments.release({ stamp: stampOfNumber(request.version), id: request.id, owner }, done);
+        return runCatching(moments.release({ stamp: stampOfNumber(request.version), id: request.id, owner }), ended);
       case "countAt":
       case "versions":
         return this.#walk(request, owner, done);
@@ -64,11 +71,11 @@ export class PastRequests {
     const { moments } = this.#session.coordinator;
     const node = this.#session.coordinator.status.nodeName;
     const answer = (reply: BinaryReply): void => this.#session.pending.finish(pending, reply);
-    moments.take({ leaseMs, owner }, (taken) => {
+    runCatching(moments.take({ leaseMs, owner }), (taken) => {
       // At a limit, waiting does not help: the program has to release snapshots.
-      if ("kind" in taken)
-        return answer(taken.code === "OVERLOADED" ? failure(taken.code, taken.message, "never") : replyOf(taken));
-      if (pending.isAnswered) moments.release(taken);
+      if (taken instanceof EnvelopeError)
+        return answer(taken.code === "OVERLOADED" ? failure(taken.code, taken.message, "never") : readFailure(taken));
+      if (pending.isAnswered) moments.releaseSoon(taken);
       answer({ type: "snapshot", version: stampNumber(taken.stamp), id: taken.id, node });
     });
   }
@@ -90,8 +97,8 @@ export class PastRequests {
 }
 
 function replyOf(result: Result): BinaryReply {
-  if (result.kind === "error") return failure(result.code, result.message, readRetry(result.code));
+  if (result.kind === "error") return readFailure(result);
   if (result.kind === "entries")
     return { type: "versions", entries: result.entries.map(replyEntry), isLast: !result.isCut };
-  return result.kind === "integer" ? { type: "integer", value: result.value } : { type: "done", durability: "sync" };
+  return result.kind === "integer" ? { type: "integer", value: result.value } : DONE.sync;
 }

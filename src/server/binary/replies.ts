@@ -57,7 +57,7 @@ const PUT_IF_PRESENT_RETURNING: ReplyForm = { ...RETURNING, nilIsConflict: true 
 const ABSENT: OperationReply = { type: "absent" };
 const YES: OperationReply = { type: "flag", value: true };
 const NO: OperationReply = { type: "flag", value: false };
-const DONE = {
+export const DONE = {
   sync: { type: "done", durability: "sync" },
   interval: { type: "done", durability: "interval" },
   os: { type: "done", durability: "os" },
@@ -166,6 +166,10 @@ function versionOf({ stampHigh, stampLow }: StampedResult | WrittenResult): bigi
 export function readRetry(code: ErrorCode): Retry {
   const retry = retryOf(code);
   return retry === "unknown" ? "safe" : retry;
+}
+
+export function readFailure({ code, message }: Pick<ErrorReply, "code" | "message">): ErrorReply {
+  return failure(code, message, readRetry(code));
 }
 
 function versionReply(form: ReplyForm, found: VersionResult | StampedResult, version: bigint): OperationReply {

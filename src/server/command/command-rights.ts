@@ -48,8 +48,77 @@ export function onBucket(operation: BucketOperationName): Need {
   return { kind: "bucket", rights: bucketRights(operation) };
 }
 
-export function onNamedBucket(operation: BucketOperationName): Need {
+function onNamedBucket(operation: BucketOperationName): Need {
   return { kind: "named", rights: bucketRights(operation), at: 2 };
+}
+
+const SEES_BUCKET: Need = { kind: "seen", at: 2 };
+
+/**
+ * The right of each administrative operation, by its name in the audit log. The operation checks it for all ports
+ * (admin/actor.ts), and a RESP subcommand of the same name gets it for its row.
+ */
+export const ADMIN_RIGHTS = {
+  "acl|deluser": CLUSTER,
+  "acl|setuser": CLUSTER,
+  "backup|pin": CLUSTER,
+  "backup|runs": CLUSTER,
+  "backup|users": CLUSTER,
+  "bucket|alter": onNamedBucket("configureBucket"),
+  "bucket|create": onNamedBucket("createBucket"),
+  "bucket|describe": SEES_BUCKET,
+  "bucket|drop": onNamedBucket("dropBucket"),
+  "bucket|hotkeys": onNamedBucket("scan"),
+  "bucket|info": onNamedBucket("countKeys"),
+  // Limits are set by other users than those whom they affect.
+  "bucket|quota": CLUSTER,
+  "bucket|schema|add": onBucket("configureBucket"),
+  "bucket|schema|disable": onBucket("configureBucket"),
+  "bucket|schema|purge": onBucket("configureBucket"),
+  "bucket|schema|check": onBucket("scan"),
+  "bucket|schema|list": SEES_BUCKET,
+  "config|set": CLUSTER,
+  flushdb: onBucket("emptyBucket"),
+  "index|create": onBucket("configureBucket"),
+  "index|drop": onBucket("configureBucket"),
+  "index|count": SEES_BUCKET,
+  "index|list": SEES_BUCKET,
+  "index|verify": SEES_BUCKET,
+  "member|add": CLUSTER,
+  "member|check": CLUSTER,
+  "member|remove": CLUSTER,
+  "member|repair": CLUSTER,
+  "member|replicas": CLUSTER,
+  "member|roots": CLUSTER,
+  "member|transfer": CLUSTER,
+  "role|add": CLUSTER,
+  "role|del": CLUSTER,
+  "role|info": CLUSTER,
+  "role|list": CLUSTER,
+  "role|set": CLUSTER,
+  "token|issue": CLUSTER,
+  "token|list": CLUSTER,
+  "token|revoke": CLUSTER,
+  "token|rotate": CLUSTER,
+  "user|add": CLUSTER,
+  "user|del": CLUSTER,
+  "user|list": CLUSTER,
+  "user|set": CLUSTER,
+  "user|unlock": CLUSTER,
+  "user|info": OWN_USER,
+  "user|password": LOGIN,
+} as const;
+
+export type AdminOperation = keyof typeof ADMIN_RIGHTS;
+
+/** Whether a user has the right of an operation. `subject` is the bucket or the user that the operation is about. */
+export function meets(principal: Principal, need: Need, subject: string): boolean {
+  if (need.kind === "everywhere") return principal.mayEverywhere(need.rights);
+  if (need.kind === "bucket" || need.kind === "named") return principal.may(need.rights, subject, null);
+  if (need.kind === "seen") return principal.sees(subject);
+  if (need.kind === "self")
+    return (principal.isLoggedIn && principal.name === subject) || principal.mayEverywhere(Right.cluster);
+  return need.kind === "login" && principal.isLoggedIn;
 }
 
 type BucketNumbers = Pick<Coordinator, "buckets">;
@@ -108,8 +177,8 @@ export function judge(
     case "everywhere":
       return principal.mayEverywhere(need.rights) ? "allowed" : "command";
     case "self": {
-      const isSelf = principal.isLoggedIn && (request.count <= need.at || request.text(need.at) === principal.name);
-      return isSelf || principal.mayEverywhere(Right.cluster) ? "allowed" : "command";
+      const user = request.count > need.at ? request.text(need.at) : principal.name;
+      return meets(principal, need, user) ? "allowed" : "command";
     }
     default:
       return unreachable(need);

@@ -6,7 +6,8 @@ import { assert } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandClient, ConnectedClient } from "./command-client.ts";
-import type { CommandFacts, CommandInfo, CommandKeys, CommandList, SubcommandInfo } from "./command-info.ts";
+import type { CommandFacts, CommandInfo, CommandKeys, CommandList, Need, SubcommandInfo } from "./command-info.ts";
+import { ADMIN_RIGHTS, type AdminOperation } from "./command-rights.ts";
 import { unknownSubcommand, wrongArity } from "./texts.ts";
 import { reply, status } from "./replies.ts";
 import { hasArity } from "../../keys/command.ts";
@@ -80,8 +81,12 @@ export function keyCommand(
 
 function completeRow(row: Subcommand & CommandFacts, given: readonly Subcommand[]): CommandEntry {
   const { rights, flags } = row;
-  const subcommands = given.map((inner) => completeRow({ rights, flags, ...inner }, []));
-  const forms = row.forms ?? given;
+  const withRights = <Form extends SubcommandInfo>(form: Form): Form => {
+    const need: Need | undefined = ADMIN_RIGHTS[`${row.name}|${form.name}` as AdminOperation];
+    return need === undefined ? form : { ...form, rights: need };
+  };
+  const subcommands = given.map(withRights).map((inner) => completeRow({ rights, flags, ...inner }, []));
+  const forms = (row.forms ?? given).map(withRights);
   return {
     ...ABSENT_FACTS,
     ...row,

@@ -17,9 +17,6 @@ export interface ReplyMap {
   readonly [field: string]: ReplyValue | undefined;
 }
 
-/** Ends an operation of several steps, with null or an error reply. */
-export type Done = (error: string | null) => void;
-
 export const NULL_ARRAY: ReplyValue = (to) => to.nullArray();
 
 export function status(text: string): ReplyValue {
@@ -69,7 +66,7 @@ export function replyLater(client: CommandClient): (error: string | null, value:
 }
 
 /** Answers with OK or the error. */
-export function replyWhenDone(client: CommandClient): Done {
+export function replyWhenDone(client: CommandClient): (error: string | null) => void {
   const answer = replyLater(client);
   return (error) => answer(error, status("OK"));
 }

@@ -2,10 +2,9 @@
 import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
-import type { IndexChange } from "../../cluster/indexes/node-indexes.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
-import { awaited, type Waiting } from "../../core/waiting.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { type AuditCounts, type AuditStep, noCounts } from "../../indexing/audit.ts";
 import {
   commonPrefixes,
@@ -18,11 +17,10 @@ import {
 } from "../../indexing/definition.ts";
 import { isUnready } from "../../indexing/index-reads.ts";
 import { indexNamed } from "../../indexing/planner.ts";
-import type { Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
-import { bucketQuery, type Done, failureOf, type Task } from "../admin/actor.ts";
+import { act, query, type Task } from "../admin/actor.ts";
+import type { AdminOperation } from "../command/command-rights.ts";
 import { type Asker, lookUp, performing, readShards, shardsOf, unreadyError } from "./shard-reads.ts";
-import { need } from "../admin/buckets.ts";
 
 export interface IndexStatus {
   readonly name: string;
@@ -49,20 +47,14 @@ const HIDDEN_REASON = "the stored values break the rule of the unique index";
  * Answers when every shard has the definition; the build continues. An equal definition changes nothing, unless its
  * build has failed: then it begins again. With `mustBeNew`, any index of this name is a CONFLICT.
  */
-export function createIndex(
-  asker: Asker,
-  name: string,
-  given: unknown,
-  done: Done<IndexStatus>,
-  mustBeNew = false,
-): void {
-  performing(asker, act(asker, "index|create", name), done, function* (bucket) {
+export function createIndex(asker: Asker, name: string, given: unknown, mustBeNew = false): Waiting<IndexStatus> {
+  return performing(asker, indexAct(asker, "index|create", name), function* (bucket) {
     const definition = parseDefinition(name, given);
     const listsStrays = definition.on === "json" && asker.actor.coordinator.status.features.isAgreed(Feature.strays);
     const failed = (yield* statuses(asker, bucket)).find(
       (one) => one.status.name === name && one.status.state === "failed",
     );
-    yield* change(asker, bucket, ({ indexes, shard, settings }, number) => {
+    yield* asker.actor.coordinator.indexes.change(bucket, ({ indexes, shard, settings }, number) => {
       const refusal = definition.on === "hash" ? kindRefusal(settings, "collections", "an index on hashes") : null;
       if (refusal !== null) throw invalidArgument(`${refusal}; index JSON (ON JSON)`);
       if (definition.isUnique && shard === null)
@@ -88,17 +80,18 @@ export function createIndex(
 }
 
 /** The entries are removed in the background. Fails with NO_INDEX. */
-export function dropIndex(asker: Asker, name: string, done: Done): void {
-  performing(asker, act(asker, "index|drop", name), done, function* (bucket) {
-    yield* change(asker, bucket, ({ indexes }) => indexes.toSpliced(indexes.indexOf(indexNamed(indexes, name)), 1));
-    return null;
+export function dropIndex(asker: Asker, name: string): Waiting {
+  return performing(asker, indexAct(asker, "index|drop", name), function* (bucket) {
+    yield* asker.actor.coordinator.indexes.change(bucket, ({ indexes }) =>
+      indexes.toSpliced(indexes.indexOf(indexNamed(indexes, name)), 1),
+    );
   });
 }
 
-/** Needs any right in the bucket, and leaves out indexes on keys that do not concern the user. */
-export function listIndexes(asker: Asker, done: Done<readonly IndexStatus[]>): void {
-  const task = bucketQuery("index|list", asker.bucket);
-  performing(asker, task, done, function* (bucket) {
+/** Leaves out indexes on keys that do not concern the user. */
+export function listIndexes(asker: Asker): Waiting<readonly IndexStatus[]> {
+  const task = query("index|list", asker.bucket);
+  return performing(asker, task, function* (bucket) {
     const all = yield* statuses(asker, bucket);
     const { principal } = asker.actor;
     const readable = principal.readablePrefixes(bucket.name);
@@ -113,10 +106,10 @@ export function listIndexes(asker: Asker, done: Done<readonly IndexStatus[]>): v
  * Reads all values that the index covers, and needs the right to. `count` fills only `keys`, `documents` and
  * `notIndexed`. `verify` also compares the entries with the values, at the leader of each shard.
  */
-export function checkIndex(asker: Asker, name: string, depth: "count" | "verify", done: Done<IndexCheck>): void {
+export function checkIndex(asker: Asker, name: string, depth: "count" | "verify"): Waiting<IndexCheck> {
   const { actor } = asker;
-  const task = bucketQuery(`index|${depth}`, asker.bucket);
-  performing(asker, task, done, function* (bucket) {
+  const task = query(`index|${depth}`, asker.bucket);
+  return performing(asker, task, function* (bucket) {
     yield* lookUp(asker, bucket);
     const index = indexNamed(bucket.indexes, name);
     if (!mayReadAll(asker, index)) throw actor.refuse(task);
@@ -168,16 +161,11 @@ function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: 
   });
 }
 
-function* change({ actor }: Asker, bucket: BucketRef, changed: IndexChange): Waiting {
-  const error = failureOf(yield* awaited<Result>((done) => actor.coordinator.indexes.change(bucket, changed, done)));
-  if (error !== null) throw error;
-}
-
 function mayReadAll({ actor, bucket }: Asker, { prefixes }: IndexDefinition): boolean {
   const readable = actor.principal.readablePrefixes(bucket);
   return prefixes.every((prefix) => covers(readable, prefix));
 }
 
-function act({ bucket }: Asker, command: string, name: string): Task {
-  return { ...need(command, "configureBucket", bucket), target: name, isAct: true };
+function indexAct({ bucket }: Asker, command: AdminOperation, name: string): Task {
+  return { ...act(command, bucket), target: name };
 }

@@ -29,7 +29,6 @@ import { LIMIT_MAX, planQuery, usableIndexes } from "../../indexing/planner.ts";
 import { PAGE_BYTES_MAX } from "../../indexing/query-run.ts";
 import { rangeOfPrefix } from "../../indexing/rows.ts";
 import type { ScanEntry } from "../../record/result.ts";
-import type { Done } from "../admin/actor.ts";
 import { readingTask } from "./queries.ts";
 import { type Asker, performing, readShards, shardsOf, unreadyError, withDefinitions } from "./shard-reads.ts";
 
@@ -56,8 +55,8 @@ interface Search {
 
 type Asking<Value> = Generator<(visitsMax: number) => NearestQuery, Value, unknown>;
 
-export function nearest(asker: Asker, options: unknown, done: Done<Nearest>): void {
-  performing(asker, readingTask(asker, "find|nearest"), done, function* (bucket) {
+export function nearest(asker: Asker, options: unknown): Waiting<Nearest> {
+  return performing(asker, readingTask(asker, "find|nearest"), function* (bucket) {
     const plan = (): Search => planSearch(bucket.indexes, options, asker);
     return yield* withDefinitions(asker, bucket, plan, (search) => runSearch(asker, bucket, search));
   });

@@ -8,7 +8,7 @@ import { cursorAt, planQuery, type Query } from "../../indexing/planner.ts";
 import { type Page, type PageTerms, runQuery } from "../../indexing/query-run.ts";
 import type { Plan, QueryAnswer } from "../../indexing/query-step.ts";
 import type { ScanEntry } from "../../record/result.ts";
-import type { Done, Task } from "../admin/actor.ts";
+import type { Task } from "../admin/actor.ts";
 import { type Asker, performing, readShards, shardsOf, unreadyError, withDefinitions } from "./shard-reads.ts";
 
 export interface Found {
@@ -32,8 +32,8 @@ interface Answered {
 }
 
 /** One page. indexing/planner.ts checks the options. */
-export function find(asker: Asker, options: unknown, done: Done<Found>): void {
-  performing(asker, readingTask(asker, "find"), done, function* (bucket) {
+export function find(asker: Asker, options: unknown): Waiting<Found> {
+  return performing(asker, readingTask(asker, "find"), function* (bucket) {
     return foundOf(yield* answer(asker, bucket, options, false), asker.actor.coordinator);
   });
 }
@@ -44,8 +44,8 @@ export function foundOf({ page, plan, index }: Answered, { indexes }: Coordinato
 }
 
 /** Counts the documents that `find` would give on all its pages. */
-export function countFound(asker: Asker, options: unknown, done: Done<Counted>): void {
-  performing(asker, readingTask(asker, "find|count"), done, function* (bucket) {
+export function countFound(asker: Asker, options: unknown): Waiting<Counted> {
+  return performing(asker, readingTask(asker, "find|count"), function* (bucket) {
     const { page, index } = yield* answer(asker, bucket, options, true);
     return { count: page.matchCount, index };
   });

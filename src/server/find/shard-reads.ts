@@ -3,11 +3,10 @@ import { kindRefusal, supports } from "../../core/bucket-kinds.ts";
 import type { IndexAnswer, IndexQuery, Unready } from "../../indexing/index-reads.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
-import { awaited, gather, run, type Waiting } from "../../core/waiting.ts";
+import { runAll, type Waiting } from "../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
 import type { HitFields } from "../../indexing/hash-document.ts";
-import { type ErrorResult, isError } from "../../record/result.ts";
-import { type Actor, type Done, type Task, waiterFor } from "../admin/actor.ts";
+import type { Actor, Task } from "../admin/actor.ts";
 import { pagedKeys, untilShare } from "../scan/key-walk.ts";
 import { onBucket } from "../admin/buckets.ts";
 
@@ -29,37 +28,19 @@ export interface ShardQuery<Query> {
   readonly query: (visitsMax: number) => Query;
 }
 
-/** Runs `work` if the actor has the right. An EnvelopeError that it throws is the outcome. */
+/** Runs `work` if the actor has the right. */
 export function performing<Value>(
   asker: Asker,
   task: Task,
-  done: Done<Value>,
   work: (bucket: BucketRef) => Waiting<Value>,
-): void {
+): Waiting<Value> {
   const { actor, bucket: name } = asker;
-  function* working(done: Done<Value>): Waiting {
-    let outcome: Value | EnvelopeError;
-    try {
-      outcome = yield* work(actor.coordinator.buckets.ref(name));
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      outcome = cause;
-    }
-    done(outcome);
-  }
-  onBucket(actor, name, { ...task, bucket: name }, done, (done) => run(working(done)));
-}
-
-/** Waits for a function with a callback, and throws its error. */
-export function* outcomeOf<Value>(start: (done: Done<Value>) => void): Waiting<Value> {
-  const outcome = yield* awaited<Value | EnvelopeError>(start);
-  if (outcome instanceof EnvelopeError) throw outcome;
-  return outcome;
+  return onBucket(actor, name, { ...task, bucket: name }, () => work(actor.coordinator.buckets.ref(name)));
 }
 
 /** Brings the bucket's definitions up to date. Throws NO_BUCKET, and refuses a quorum bucket. */
 export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
-  yield* outcomeOf<null>((done) => actor.coordinator.buckets.lookUp(bucket.name, waiterFor(done), 0));
+  yield* actor.coordinator.buckets.lookUp(bucket.name);
   const refusal = kindRefusal(bucket.settings, "indexes");
   if (refusal !== null) throw invalidArgument(refusal);
 }
@@ -100,19 +81,13 @@ export function* readShards<Query extends IndexQuery>(
   yield* untilShare(pace);
   if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
-  const ask = (at: number, answer: (answer: IndexAnswer<Query> | ErrorResult) => void): void =>
-    coordinator.indexes.read(
-      bucket,
-      queries[at]!.shard,
-      queries[at]!.query(pagedKeys(pace, coordinator.indexes.visitsMax)),
-      answer,
-    );
-  const answers = yield* awaited<(IndexAnswer<Query> | ErrorResult)[]>((done) => gather(queries.length, ask, done));
-  const error = answers.find(isError);
-  if (error !== undefined) throw new EnvelopeError(error.code, error.message);
+  const { indexes } = coordinator;
+  const answers = yield* runAll(
+    queries.map((one) => indexes.read(bucket, one.shard, one.query(pagedKeys(pace, indexes.visitsMax)))),
+  );
   // Another bucket of the same name may have other indexes with the same numbers.
   if (bucket.seed !== seed) throw new EnvelopeError("UNAVAILABLE", "the bucket was created anew; it is safe to retry");
-  return answers as IndexAnswer<Query>[];
+  return answers;
 }
 
 export function unreadyError({ name }: IndexDefinition, { unready }: Unready): EnvelopeError {

@@ -6,7 +6,6 @@ import {
   proto,
   type ServiceImpl,
 } from "../../../lib/vendor/connect.js";
-import { dropRequest } from "../../wire/binary-request-format.ts";
 import { BUCKET_SETTINGS, type GivenSettings } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../core/errors.ts";
@@ -16,6 +15,8 @@ import {
   changeBucket,
   createBucket,
   describeBucket,
+  dropBucket,
+  emptyBucket,
   listBuckets,
 } from "../http/calls/bucket-calls.ts";
 import type { Caller } from "../http/calls/caller.ts";
@@ -108,12 +109,8 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
     return createBucket(callerOf(context), request.bucket, settings).then(done);
   },
   changeBucket: (request, context) => changeBucket(callerOf(context), request.bucket, settingsOf(request)).then(done),
-  emptyBucket: ({ bucket }, context) =>
-    callerOf(context).ask({ type: "emptyBucket", deadlineMs: 0, bucket }).then(done),
-  dropBucket: ({ bucket, force, confirmed }, context) =>
-    callerOf(context)
-      .ask({ ...dropRequest(bucket, { force, confirmed }), deadlineMs: 0 })
-      .then(done),
+  emptyBucket: ({ bucket }, context) => emptyBucket(callerOf(context), bucket).then(done),
+  dropBucket: (request, context) => dropBucket(callerOf(context), request.bucket, request).then(done),
 };
 
 function callerOf({ values }: HandlerContext): Caller {

@@ -3,14 +3,13 @@
  * `INTEGRITY_RIGHTS` first, and gives the reply its own shape. Main thread only.
  */
 import { isQuorum, whyRefused } from "../../core/bucket-kinds.ts";
-import { type BucketRef, isLiveLedger, waiterOf } from "../../cluster/api/request.ts";
+import { type BucketRef, isLiveLedger } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Outcome } from "../../cluster/integrity/integrity.ts";
-import { unreachable } from "../../core/assert.ts";
 import { DEFAULT_BATCH } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { invalidArgument } from "../../core/errors.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { NONCE_BYTES } from "../../proofs/note-format.ts";
-import { errorResult, isError } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { IntegrityReply } from "../../wire/binary-reply-format.ts";
 import type { IntegrityRequest, RequestOf } from "../../wire/binary-request-format.ts";
@@ -21,13 +20,13 @@ export const INTEGRITY_RIGHTS: number = Right.read;
 const LEDGER_PAGE_MAX = 1000;
 
 const NONCE_TEXT = /^[\w+/-]{22}(?:==)?$/;
-const INVALID_NONCE = errorResult("INVALID_ARGUMENT", `a nonce has ${NONCE_BYTES} bytes, written in base64`);
+const INVALID_NONCE = invalidArgument(`a nonce has ${NONCE_BYTES} bytes, written in base64`);
 
 /** A wait has no content, so a port passes it to `coordinator.ledgerWaits` itself. */
 export type IntegrityQuestion = Exclude<IntegrityRequest, { readonly type: "ledgerWait" }>;
-type LedgerRequest = RequestOf<"ledgerInfo" | "ledgerRecords" | "ledgerBlocks">;
+type LedgerRequest = RequestOf<"ledgerRecords" | "ledgerBlocks">;
 
-const NO_INTEGRITY = errorResult("INVALID_ARGUMENT", whyRefused("quorum", "proofs"));
+const NO_INTEGRITY = invalidArgument(whyRefused("quorum", "proofs"));
 
 /** Reads either alphabet of base64. Any other text gives a nonce that `answerIntegrity` refuses. */
 export function nonceFrom(text: string): Uint8Array {
@@ -35,74 +34,51 @@ export function nonceFrom(text: string): Uint8Array {
 }
 
 /** The caller must not change the bytes of the request afterwards. The reply owns its bytes. */
-export function answerIntegrity(coordinator: Coordinator, request: IntegrityQuestion, done: Outcome<IntegrityReply>) {
+export function* answerIntegrity(coordinator: Coordinator, request: IntegrityQuestion): Waiting<IntegrityReply> {
   const { integrity, buckets } = coordinator;
-  const asDocument = then<object>(done, (value) => done({ type: "document", json: utf8(JSON.stringify(value)) }));
-  if (request.type === "trust") return integrity.trust(asDocument);
+  if (request.type === "trust") return documentOf(yield* integrity.trust());
   const bucket = buckets.ref(request.bucket);
-  if (isQuorum(bucket.settings)) return done(NO_INTEGRITY);
+  if (isQuorum(bucket.settings)) throw NO_INTEGRITY;
   if (request.type === "root" || request.type === "prove") {
-    if (request.nonce !== null && request.nonce.length !== NONCE_BYTES) return done(INVALID_NONCE);
+    if (request.nonce !== null && request.nonce.length !== NONCE_BYTES) throw INVALID_NONCE;
     const challenge = { nonce: request.nonce, since: request.since };
-    if (request.type === "root") return integrity.head(bucket, challenge, asDocument);
-    return integrity.prove(bucket, request.key, challenge, asDocument);
+    if (request.type === "root") return documentOf(yield* integrity.head(bucket, challenge));
+    return documentOf(yield* integrity.prove(bucket, request.key, challenge));
   }
-  if (isLiveLedger(bucket)) return readLedger(coordinator, bucket, request, done);
-  const lookedUp = then(done, () => {
-    if (isLiveLedger(bucket)) readLedger(coordinator, bucket, request, done);
-    else done(errorResult("INVALID_ARGUMENT", `the bucket ${bucket.name} was not created with INTEGRITY ledger`));
-  });
-  buckets.lookUp(bucket.name, waiterOf(lookedUp), 0);
+  if (!isLiveLedger(bucket)) yield* buckets.lookUp(bucket.name);
+  if (!isLiveLedger(bucket)) throw invalidArgument(`the bucket ${bucket.name} was not created with INTEGRITY ledger`);
+  return yield* request.type === "ledgerInfo"
+    ? describeLedger(coordinator, bucket)
+    : readLedger(coordinator, bucket, request);
 }
 
-function readLedger(
-  coordinator: Coordinator,
-  bucket: BucketRef,
-  request: LedgerRequest,
-  done: Outcome<IntegrityReply>,
-) {
-  const { integrity } = coordinator;
-  if (request.type === "ledgerInfo") return describeLedger(coordinator, bucket, done);
+function* readLedger({ integrity }: Coordinator, bucket: BucketRef, request: LedgerRequest): Waiting<IntegrityReply> {
   const page = { from: request.from, count: Math.min(request.limit || LEDGER_PAGE_MAX, LEDGER_PAGE_MAX) };
-  switch (request.type) {
-    case "ledgerRecords":
-      return integrity.read(bucket, { kind: request.type, ...page, withValues: true }, (answer) => {
-        if (isError(answer)) return done(answer);
-        const records = answer.records.map((record) => ({ ...record, value: record.value ?? EMPTY_BYTES }));
-        done({ type: "records", size: answer.size, records, bucketId: bucket.id });
-      });
-    case "ledgerBlocks":
-      return integrity.read(bucket, { kind: request.type, ...page }, (answer) => {
-        if (isError(answer)) return done(answer);
-        const count = batchOf(bucket);
-        const blocks = answer.blocks.map((block) => ({ ...block, first: block.number * count, count }));
-        done({ type: "blocks", size: answer.size, batch: count, blocks, bucketId: bucket.id });
-      });
-    default:
-      unreachable(request);
+  if (request.type === "ledgerRecords") {
+    const answer = yield* integrity.read(bucket, { kind: request.type, ...page, withValues: true });
+    const records = answer.records.map((record) => ({ ...record, value: record.value ?? EMPTY_BYTES }));
+    return { type: "records", size: answer.size, records, bucketId: bucket.id };
   }
+  const answer = yield* integrity.read(bucket, { kind: request.type, ...page });
+  const count = batchOf(bucket);
+  const blocks = answer.blocks.map((block) => ({ ...block, first: block.number * count, count }));
+  return { type: "blocks", size: answer.size, batch: count, blocks, bucketId: bucket.id };
 }
 
-function describeLedger({ integrity }: Coordinator, bucket: BucketRef, done: Outcome<IntegrityReply>): void {
-  integrity.read(bucket, { kind: "ledgerHead", size: null }, (head) => {
-    if (isError(head)) return done(head);
-    const batch = batchOf(bucket);
-    const blocks = Math.floor(head.size / batch);
-    const lastBlock = { kind: "ledgerBlocks", from: Math.max(0, blocks - 1), count: 1 } as const;
-    integrity.read(bucket, lastBlock, (last) => {
-      if (isError(last)) return done(last);
-      const lastBlockHash = blocks === 0 ? null : (last.blocks[0]?.hash ?? null);
-      const info = { type: "ledger", records: head.size, blocks, batch, root: head.root, lastBlockHash } as const;
-      integrity.origins(bucket, (origins) => done(isError(origins) ? origins : { ...info, origins }));
-    });
-  });
+function* describeLedger({ integrity }: Coordinator, bucket: BucketRef): Waiting<IntegrityReply> {
+  const head = yield* integrity.read(bucket, { kind: "ledgerHead", size: null });
+  const batch = batchOf(bucket);
+  const blocks = Math.floor(head.size / batch);
+  const last = yield* integrity.read(bucket, { kind: "ledgerBlocks", from: Math.max(0, blocks - 1), count: 1 });
+  const lastBlockHash = blocks === 0 ? null : (last.blocks[0]?.hash ?? null);
+  const origins = yield* integrity.origins(bucket);
+  return { type: "ledger", records: head.size, blocks, batch, root: head.root, lastBlockHash, origins };
 }
 
 function batchOf({ settings }: BucketRef): number {
   return settings.batch || DEFAULT_BATCH;
 }
 
-/** Passes an error on to `done`, and a value to `next`. */
-function then<Value>(done: Outcome<never>, next: (value: Value) => void): Outcome<Value> {
-  return (outcome) => (isError(outcome) ? done(outcome) : next(outcome));
+function documentOf(value: object): IntegrityReply {
+  return { type: "document", json: utf8(JSON.stringify(value)) };
 }

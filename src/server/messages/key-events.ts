@@ -5,6 +5,7 @@
  */
 import type { NoticeListener } from "../../cluster/changes/notice-streams.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
+import { runCatching } from "../../core/waiting.ts";
 import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
 
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
@@ -83,17 +84,16 @@ export class KeyEvents implements NoticeListener {
   }
 
   #askNames(): void {
-    const resolve = (_: number, { kind }: { readonly kind: string }): void => {
+    runCatching(this.#coordinator.buckets.refresh(), (error) => {
       const batches = this.#waiting;
       this.#waiting = [];
       this.#waitingBytes = 0;
-      if (kind === "error") return this.#sink.lost?.();
+      if (error !== undefined) return this.#sink.lost?.();
       this.#learnNames();
       // The first batch is older than the question, so its unknown buckets are gone.
       for (const id of this.#unknownIn(batches[0]!)) this.#names.set(id, null);
       for (const batch of batches) this.notices(0, batch);
-    };
-    this.#coordinator.buckets.refresh({ resolve }, 0);
+    });
   }
 
   #learnNames(): void {

@@ -2,6 +2,7 @@
  * The commands that a client has queued between MULTI and EXEC, with their own bytes, because the parser continues.
  * Limited in number and bytes; after one refused command the whole transaction fails. Main thread only.
  */
+import { catching, type Waiting } from "../../core/waiting.ts";
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient, QueuedCommands } from "../command/command-client.ts";
@@ -10,7 +11,6 @@ import { pastKeyCount } from "../commands/keys/read-past.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { bucketName, selectedName } from "../access/bucket-name.ts";
 import { status } from "../command/replies.ts";
-import { type Done, waiterFor } from "../admin/actor.ts";
 import { replyOutcome, selectionProblem } from "../admin/login-actor.ts";
 
 /** Memory of a command besides its arguments and their offsets. */
@@ -81,18 +81,23 @@ export class CommandQueue implements QueuedCommands {
  * one.
  */
 export function queueSelection(client: ConnectedClient, queue: CommandQueue, request: RequestArguments): void {
-  const { coordinator, login } = client;
-  const done = replyOutcome(client, () => status("QUEUED"));
+  replyOutcome(client, checkSelection(client, queue, request), () => status("QUEUED"));
+}
+
+function* checkSelection(
+  { coordinator, login }: ConnectedClient,
+  queue: CommandQueue,
+  request: RequestArguments,
+): Waiting {
   const isNumber = request.word(0) === "select";
   const name = isNumber ? NUMBERED_BUCKETS[Number(request.integer(1) ?? -1)] : bucketName(request.view(1));
   // As in Redis, an invalid argument is an error of this command alone, at EXEC.
-  if (name === undefined || name === null) return done(null);
+  if (name === undefined || name === null) return;
   const chosen = (): string => (isNumber ? selectedName(coordinator, name) : name);
-  const found: Done = (error) => {
-    const problem = selectionProblem(login, chosen()) ?? error;
-    if (problem !== null) queue.isSpoiled = true;
-    done(problem);
-  };
   queue.bucket = chosen();
-  coordinator.buckets.lookUp(name, waiterFor(found), 0);
+  const error = yield* catching(coordinator.buckets.lookUp(name));
+  const problem = selectionProblem(login, chosen()) ?? error;
+  if (problem === undefined) return;
+  queue.isSpoiled = true;
+  throw problem;
 }

@@ -4,13 +4,13 @@
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { Feature } from "../../cluster/api/features.ts";
-import type { BucketRef, ShardPage, Waiter } from "../../cluster/api/request.ts";
+import { type BucketRef, resultOf, type ShardPage, type Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { type Level, NO_PARTITIONS } from "../../core/levels.ts";
 import { addKeyCounts, type KeyCount, NO_KEY_COUNT } from "../../record/key-count.ts";
-import { errorResult, type PageResult, type Result, type ErrorResult } from "../../record/result.ts";
+import { errorResult, type ErrorResult, orThrow, type PageResult, type Result } from "../../record/result.ts";
 import type { Pace } from "../port/turn-shares.ts";
-import { type Waiting, run } from "../../core/waiting.ts";
+import type { Waiting } from "../../core/waiting.ts";
 
 /** Keys that a page examines in a few milliseconds. */
 const EXAMINE_MAX = { keys: 4096, count: 16_384, expiries: 16_384 } as const;
@@ -34,56 +34,39 @@ export interface KeyWalk {
   readonly partition?: number | undefined;
 }
 
-/** A page is valid only during `onPage`, which returns false to end the walk. `done` gets null or the error. */
-export function walkKeys(
-  walk: KeyWalk,
-  onPage: (page: PageResult) => boolean,
-  done: (error: ErrorResult | null) => void,
-): void {
-  run(walking(walk, onPage, done));
-}
-
-function* walking(
-  walk: KeyWalk,
-  onPage: (page: PageResult) => boolean,
-  done: (error: ErrorResult | null) => void,
-): Waiting {
+/** A page is valid only during `onPage`, which returns false to end the walk. */
+export function* walkKeys(walk: KeyWalk, onPage: (page: PageResult) => boolean): Waiting {
   const { coordinator, bucket, pattern, mode, only, pace, level, partition } = walk;
   const lastShard = walk.shard ?? coordinator.status.shardCount - 1;
   let shard = walk.shard ?? 0;
   let after: Uint8Array | null = null;
-  let error: ErrorResult | null = null;
-  let isOver = false;
-  while (!isOver) {
+  for (let isOver = false; !isOver; ) {
     yield* untilShare(pace);
     const asked = bucket.shard ?? shard;
     const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX[mode]), pattern, mode, only, level, partition };
-    yield (resume) => {
-      const resolve = (_: number, result: Result): void => {
-        const page = result.kind === "page" ? result : null;
-        if (result.kind === "error") error = result;
-        after = page?.next?.slice() ?? null;
-        // The node may have learned only with this page that the bucket lies in a single shard.
-        const isLast = bucket.shard === null ? shard >= lastShard : bucket.shard === asked;
-        isOver = error !== null || (page !== null && !onPage(page)) || (after === null && isLast);
-        resume();
-      };
+    const ask = (waiter: Waiter, tag: number): void =>
       coordinator
         .keysOf(bucket)
-        .page(bucket, asked, query, partition === undefined ? { resolve } : onlyInRing(bucket, { resolve }), 0);
+        .page(bucket, asked, query, partition === undefined ? waiter : onlyInRing(bucket, waiter), tag);
+    const take = (result: Result): boolean | ErrorResult => {
+      if (result.kind === "error") return result;
+      const page = result.kind === "page" ? result : null;
+      after = page?.next?.slice() ?? null;
+      // The node may have learned only with this page that the bucket lies in a single shard.
+      const isLast = bucket.shard === null ? shard >= lastShard : bucket.shard === asked;
+      return (page !== null && !onPage(page)) || (after === null && isLast);
     };
+    isOver = orThrow(yield* resultOf(ask, take));
     if (after === null) shard += 1;
   }
-  done(error);
 }
 
-export function countBucket(
+export function* countBucket(
   coordinator: Coordinator,
   bucket: BucketRef,
   pace: Pace | null,
-  done: (error: ErrorResult | null, count: KeyCount, byteCount: number) => void,
   level?: Level,
-): void {
+): Waiting<KeyCount & { readonly bytes: number }> {
   const mode = coordinator.status.features.isAgreed(Feature.keyCounts) ? "expiries" : "count";
   let count = NO_KEY_COUNT;
   let byteCount = 0;
@@ -92,7 +75,8 @@ export function countBucket(
     byteCount += page.byteCount;
     return true;
   };
-  walkKeys({ coordinator, bucket, pattern: null, mode, pace, level }, add, (error) => done(error, count, byteCount));
+  yield* walkKeys({ coordinator, bucket, pattern: null, mode, pace, level }, add);
+  return { ...count, bytes: byteCount };
 }
 
 /** Refuses a page of a partition of a Raft bucket. The node may learn the kind of the bucket only with the page. */

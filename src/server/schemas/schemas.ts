@@ -1,15 +1,15 @@
 /** The schemas of buckets, as functions that all ports call. Main thread only. */
-import { waiterOf } from "../../cluster/api/request.ts";
+import { resultOf } from "../../cluster/api/request.ts";
 import type { SchemaVersion } from "../../cluster/routing/schema-admin.ts";
 import { compiledSchema } from "../../cluster/writes/schema-gate.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
-import { awaited, run, type Waiting } from "../../core/waiting.ts";
-import type { Result } from "../../record/result.ts";
+import { invalidArgument } from "../../core/errors.ts";
+import type { Waiting } from "../../core/waiting.ts";
+import { type ErrorResult, orThrow, type Result } from "../../record/result.ts";
 import { SchemaChange } from "../../record/system/schema-format.ts";
 import type { Schema, Violation } from "../../schema/schema.ts";
-import { type Actor, bucketQuery, type Done, failureOf, NotFound } from "../admin/actor.ts";
-import { act, describeBucket, need, onBucket } from "../admin/buckets.ts";
+import { type Actor, NotFound, query } from "../admin/actor.ts";
+import { bucketAct, describeBucket, onBucket } from "../admin/buckets.ts";
 import { untilShare } from "../scan/key-walk.ts";
 
 const SCAN = { prefix: EMPTY_BYTES, upper: null, isReverse: false, keysOnly: false };
@@ -42,75 +42,66 @@ export interface CheckPage {
   readonly cursor: string;
 }
 
-/** `done` gets the number of the version. A restore chooses it, and all others pass 0. */
-export function addSchema(actor: Actor, name: string, json: string, version: number, done: Done<number>): void {
-  onBucket(actor, name, act("bucket|schema|add", "configureBucket", name), done, (done) => {
+/** Returns the number of the version. A restore chooses it, and all others pass 0. */
+export function addSchema(actor: Actor, name: string, json: string, version: number): Waiting<number> {
+  return onBucket(actor, name, bucketAct("bucket|schema|add", name), function* () {
     const schema = compiled(actor, json);
-    if (schema instanceof EnvelopeError) return done(schema);
-    if (version > VERSION_MAX) return done(invalidArgument(`a version is at most ${VERSION_MAX}`));
-    actor.coordinator.schemas.change(name, { kind: SchemaChange.add, version, text: schema.text }, (result) =>
-      done(result.kind === "integer" ? Number(result.value) : failureOf(result)!),
-    );
+    if (version > VERSION_MAX) throw invalidArgument(`a version is at most ${VERSION_MAX}`);
+    return yield* actor.coordinator.schemas.change(name, { kind: SchemaChange.add, version, text: schema.text });
   });
 }
 
 /** The bucket accepts any value again. `purges` also removes the versions, so that their numbers begin at 1 again. */
-export function disableSchema(actor: Actor, name: string, purges: boolean, done: Done): void {
+export function disableSchema(actor: Actor, name: string, purges: boolean): Waiting {
   const change = { kind: purges ? SchemaChange.purge : SchemaChange.disable, version: 0, text: "" };
-  onBucket(actor, name, act(`bucket|schema|${purges ? "purge" : "disable"}`, "configureBucket", name), done, (done) =>
-    actor.coordinator.schemas.change(name, change, (result) => done(failureOf(result))),
-  );
+  return onBucket(actor, name, bucketAct(`bucket|schema|${purges ? "purge" : "disable"}`, name), function* () {
+    yield* actor.coordinator.schemas.change(name, change);
+  });
 }
 
-/** Lists one version, the newest one for 0, or all for null. Needs any right in the bucket. */
-export function listSchemas(actor: Actor, name: string, version: number | null, done: Done<SchemaVersion[]>): void {
-  const task = bucketQuery("bucket|schema|list", name);
-  onBucket(actor, name, task, done, (done) =>
-    actor.coordinator.schemas.versions(name, version === null ? "all" : version || "newest", (found) =>
-      done(Array.isArray(found) ? found : failureOf(found)!),
-    ),
+/** Lists one version, the newest one for 0, or all for null. */
+export function listSchemas(actor: Actor, name: string, version: number | null): Waiting<SchemaVersion[]> {
+  const task = query("bucket|schema|list", name);
+  return onBucket(actor, name, task, () =>
+    actor.coordinator.schemas.versions(name, version === null ? "all" : version || "newest"),
   );
 }
 
 /** As `listSchemas`, for one version that must exist. */
-export function getSchema(actor: Actor, name: string, version: number, done: Done<SchemaVersion>): void {
-  const absent = new NotFound(`the bucket has no ${version === 0 ? "" : `version ${version} of a `}schema`);
-  listSchemas(actor, name, version, (found) => done(found instanceof EnvelopeError ? found : (found[0] ?? absent)));
+export function* getSchema(actor: Actor, name: string, version: number): Waiting<SchemaVersion> {
+  const [found] = yield* listSchemas(actor, name, version);
+  if (found !== undefined) return found;
+  throw new NotFound(`the bucket has no ${version === 0 ? "" : `version ${version} of a `}schema`);
 }
 
 /** One page of the stored values that a schema would refuse, shard by shard. It changes nothing. */
-export function checkValues(actor: Actor, name: string, request: CheckRequest, done: Done<CheckPage>): void {
-  onBucket(actor, name, need("bucket|schema|check", "scan", name), done, (done) => {
-    const begin: Done<{ readonly json: string }> = (found) => {
-      const schema = found instanceof EnvelopeError ? found : compiled(actor, found.json);
-      if (schema instanceof EnvelopeError) done(schema);
-      else run(checking(actor, name, schema, request.cursor, done));
-    };
-    const { json, version } = request;
-    if (json === null) getSchema(actor, name, version, begin);
-    else if (version !== 0) done(invalidArgument("give a version or a schema, not both"));
-    else describeBucket(actor, name, (bucket) => begin(bucket instanceof EnvelopeError ? bucket : { json }));
+export function checkValues(actor: Actor, name: string, { json, version, cursor }: CheckRequest): Waiting<CheckPage> {
+  return onBucket(actor, name, query("bucket|schema|check", name), function* () {
+    if (json !== null && version !== 0) throw invalidArgument("give a version or a schema, not both");
+    if (json !== null) yield* describeBucket(actor, name);
+    const schema = compiled(actor, json ?? (yield* getSchema(actor, name, version)).json);
+    return yield* checking(actor, name, schema, cursor);
   });
 }
 
-function compiled({ pace }: Actor, json: string): Schema | EnvelopeError {
+function compiled({ pace }: Actor, json: string): Schema {
   pace?.shares.charge(pace.tenant, json.length * COMPILE_MICROS);
-  return caught(() => compiledSchema(json));
+  return compiledSchema(json);
 }
 
 /** A cursor is the shard. Within a shard, a dot and the last checked key as hex follow. */
-function* checking(actor: Actor, name: string, schema: Schema, cursor: string, done: Done<CheckPage>): Waiting {
+function* checking(actor: Actor, name: string, schema: Schema, cursor: string): Waiting<CheckPage> {
   const { coordinator, pace } = actor;
   const bucket = coordinator.buckets.ref(name);
   const end = bucket.shard === null ? coordinator.status.shardCount : bucket.shard + 1;
   const [isCursor, shardText, hex] = /^(\d{1,5})(?:\.((?:[0-9a-f]{2})*))?$/.exec(cursor || "0") ?? [];
-  if (isCursor === undefined) return done(invalidArgument("this is no cursor of a check"));
+  if (isCursor === undefined) throw invalidArgument("this is no cursor of a check");
   let shard = Math.max(Number(shardText), bucket.shard ?? 0);
   let after: Uint8Array | null = hex === undefined ? null : Uint8Array.fromHex(hex);
   const violations: CheckPage["violations"][number][] = [];
   let checked = 0;
-  const take = (result: Result): EnvelopeError | null => {
-    if (result.kind === "error") return failureOf(result);
+  const take = (result: Result): ErrorResult | null => {
+    if (result.kind === "error") return result;
     const entries = result.kind === "entries" ? result.entries : [];
     const before = schema.stepCount;
     let [count, byteCount] = [0, 0];
@@ -130,11 +121,7 @@ function* checking(actor: Actor, name: string, schema: Schema, cursor: string, d
   for (let count = 0; shard < end && count < PAGE_PORTIONS_MAX && violations.length < PAGE_VIOLATIONS; count++) {
     yield* untilShare(pace);
     const scan = { ...SCAN, ...PORTION, lower: after && { key: after, isInclusive: false } };
-    const error = yield* awaited<EnvelopeError | null>((resume) => {
-      const waiter = waiterOf((result) => resume(take(result)));
-      coordinator.keysOf(bucket).scan(bucket, shard, scan, waiter, 0);
-    });
-    if (error !== null) return done(error);
+    orThrow(yield* resultOf((waiter, tag) => coordinator.keysOf(bucket).scan(bucket, shard, scan, waiter, tag), take));
   }
-  done({ violations, checked, cursor: shard >= end ? "" : after === null ? `${shard}` : `${shard}.${after.toHex()}` });
+  return { violations, checked, cursor: shard >= end ? "" : after === null ? `${shard}` : `${shard}.${after.toHex()}` };
 }

@@ -2,7 +2,7 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
-import { awaited, type Waiting } from "../../core/waiting.ts";
+import { catching, type Waiting } from "../../core/waiting.ts";
 import type { BucketKey, Overlay } from "../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { errorResult, type PageResult, type Result } from "../../record/result.ts";
@@ -101,8 +101,8 @@ export class Listings {
     };
     const pattern = bytesOf(`${prefix.replace(/[*?[\\]/g, "\\$&")}*`);
     const walk: KeyWalk = { coordinator, bucket: coordinator.buckets.ref(bucket), pattern, mode: "keys", pace: null };
-    const error = yield* awaited<Result | null>((done) => walkKeys(walk, onPage, done));
-    this.#view.failure ??= error;
+    const error = yield* catching(walkKeys(walk, onPage));
+    if (error !== undefined) this.#view.failure ??= errorResult(error.code, error.message);
     return this.#view.fits(keys.length, byteCount) ? keys : null;
   }
 }

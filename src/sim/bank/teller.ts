@@ -13,16 +13,17 @@ import type { Condition, TransactionOperation } from "../../record/transaction-f
 import type { Books } from "./books.ts";
 import { AUDIT_SCRIPT, pipeline, ROUND_SCRIPT, TRANSFER_SCRIPT } from "./script-requests.ts";
 import {
+  atNode,
   readAtOnce,
   reading,
   readStamped,
+  resolveWith,
   transact,
   transactBulk,
   unchanged,
   write,
   type WriteOperation,
   writing,
-  atNode,
 } from "../requests.ts";
 import { type Task, takeMoment } from "../tasks.ts";
 import { gather } from "../../core/waiting.ts";
@@ -101,7 +102,7 @@ export function* transferAndDoubt(teller: Pick<Teller, "books" | "random">, ackn
 /** Repeats a transfer whose outcome is unknown. */
 function* transferOnce(teller: Teller): Task {
   if (teller.once === null) {
-    const opened = yield (coordinator, waiter) => coordinator.clients.openSession("", SESSION_MS, waiter, 0);
+    const opened = yield (coordinator, waiter) => resolveWith(coordinator.clients.openSession("", SESSION_MS), waiter);
     if (opened.kind !== "integer") return;
     teller.once = { session: Number(opened.value), sequence: 0 };
   }
@@ -264,7 +265,7 @@ export function* backUp({ books }: Teller): Task {
     books.checkTotal(accountsIn(journals), askedAt, how);
     books.work.backups += 1;
   }
-  for (const pin of pins) yield ({ moments }, waiter) => moments.release(pin, (result) => waiter.resolve(0, result));
+  for (const pin of pins) yield ({ moments }, waiter) => resolveWith(moments.release(pin), waiter);
 }
 
 /** Reads the rows of both buckets; null after an error. */
@@ -276,9 +277,7 @@ function* backupRows(stamp: Stamp, since: Stamp | null): Task<Row[] | null> {
       const read = { type: "backup", stamp, since, place, bytesMax: BACKUP_PAGE_BYTES } as const;
       const result: Result = yield (coordinator, waiter) => {
         shardCount = coordinator.status.shardCount;
-        coordinator.backups.read(shard, { ...read, bucket: coordinator.buckets.ref(name).id }, (page) =>
-          waiter.resolve(0, page),
-        );
+        resolveWith(coordinator.backups.read(shard, { ...read, bucket: coordinator.buckets.ref(name).id }), waiter);
       };
       if (result.kind !== "bytes") return null;
       const page = decodePage(result.bytes);

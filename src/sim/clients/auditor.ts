@@ -1,14 +1,16 @@
 /** What the clients of ledgers and states share: they create their buckets, ask for proofs, and compare replicas. */
+import { awaitedValue } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Outcome } from "../../cluster/integrity/integrity.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { parseKey, parseKeyList, parseNote } from "../../proofs/note-format.ts";
 import type { Head, Proof, Trust, VerifiedHead } from "../../proofs/proof.ts";
 import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { type ErrorResult, errorResult, isError, OK } from "../../record/result.ts";
 import type { Witness } from "../checks/witness.ts";
+import { outcomeOfWork, resolveWith } from "../requests.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 
 /** Transactions write this bucket together with a ledger or a state. No other client of the simulation uses it. */
@@ -38,10 +40,10 @@ export class Auditor {
   /** Returns the id. Several clients do this at once, so one often finds a ledger that another has not revealed. */
   *create(bucket: string, settings: Partial<BucketSettings>): Task<number> {
     for (;;) {
-      const result = yield (node, waiter) => node.buckets.create(bucket, settings, waiter, 0);
+      const result = yield (node, waiter) => resolveWith(node.buckets.create(bucket, settings), waiter);
       if (result.kind === "error" && result.code !== "BUCKET_EXISTS") continue;
-      const id = yield* asked<number>(({ buckets }, done) =>
-        done(buckets.list().find(({ name }) => name === bucket)?.id ?? 0),
+      const id = yield* asked(({ buckets }) =>
+        awaitedValue<number>((done) => done(buckets.list().find(({ name }) => name === bucket)?.id ?? 0)),
       );
       if (!isError(id) && id !== 0) return id;
     }
@@ -49,15 +51,16 @@ export class Auditor {
 
   /** Asks for the proof of a key, or without one for the head. The witness verifies it later. */
   *prove(bucket: string, key: string | null, after?: VerifiedHead): Task<Head | Proof | ErrorResult> {
-    const trust = this.#trust ?? (yield* asked<Trust>(({ integrity }, done) => integrity.trust(done)));
+    const trust = this.#trust ?? (yield* asked(({ integrity }) => integrity.trust()));
     if (isError(trust)) return trust;
     this.#trust ??= trust;
     const nonce = utf8(String(this.tick()).padEnd(NONCE_BYTES));
     const challenge = { nonce, since: after?.size ?? 0 };
-    const document = yield* asked<Head | Proof>(({ integrity, buckets }, done) => {
-      if (key === null) integrity.head(buckets.ref(bucket), challenge, done);
-      else integrity.prove(buckets.ref(bucket), utf8(key), challenge, done);
-    });
+    const document = yield* asked<Head | Proof>(({ integrity, buckets }) =>
+      key === null
+        ? integrity.head(buckets.ref(bucket), challenge)
+        : integrity.prove(buckets.ref(bucket), utf8(key), challenge),
+    );
     const expected = { bucket, nonce: nonce.toBase64(), ...(key !== null && { key }), ...(after && { after }) };
     if (isError(document)) return document;
     // A lost key can break the chain of lists. The operator then hands out a new trust file.
@@ -71,7 +74,7 @@ export class Auditor {
    * also to sign its successor. If one of them is lost then, only an operator can help.
    */
   *maySign(): Task<boolean> {
-    const trust = yield* asked<Trust>(({ integrity }, done) => integrity.trust(done));
+    const trust = yield* asked(({ integrity }) => integrity.trust());
     if (isError(trust)) return true;
     return trust.keys.filter((key) => !this.tasks.isRetired(parseKey(key).name)).length >= trust.threshold;
   }
@@ -93,14 +96,14 @@ function isAfterBreak({ note, keyLists: [first] }: Head, trust: Trust): boolean 
 }
 
 export function rootsOf(bucket: string): Task<ReplicaRoots | ErrorResult> {
-  return asked((node, done) => node.comparisons.roots(node.buckets.ref(bucket), done));
+  return asked((node) => node.comparisons.roots(node.buckets.ref(bucket)));
 }
 
 /** Makes a request whose answer is no `Result`. */
-export function* asked<Value>(ask: (node: Coordinator, done: Outcome<Value>) => void): Task<Value | ErrorResult> {
+export function* asked<Value>(ask: (node: Coordinator) => Waiting<Value>): Task<Value | ErrorResult> {
   let answer: Value | ErrorResult = errorResult("UNAVAILABLE", "the client has given up");
   yield (node, waiter) =>
-    ask(node, (outcome) => {
+    outcomeOfWork(ask(node), (outcome) => {
       answer = outcome;
       waiter.resolve(0, isError(outcome) ? outcome : OK);
     });

@@ -20,7 +20,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { encodeBit } from "../../record/strings/part-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import { takeMoment, type Task, type Tasks } from "../tasks.ts";
-import { write, writing } from "../requests.ts";
+import { resolveWith, write, writing } from "../requests.ts";
 
 const KEPT = { name: "13" };
 const KEYS = Array.from({ length: 8 }, (_, i) => utf8(`chronicle${i}`));
@@ -70,7 +70,10 @@ export class Chronicle {
 
   /** After the last fault a reader must get one more moment. Then it reads its first moment again. */
   *#read(): Task {
-    while ((yield (node, waiter) => node.buckets.alter(KEPT.name, { historyMs: LONG_MS }, waiter, 0)).kind === "error");
+    while (
+      (yield (node, waiter) => resolveWith(node.buckets.alter(KEPT.name, { historyMs: LONG_MS }), waiter)).kind ===
+      "error"
+    );
     let first: Seen | null = null;
     for (let isLast = false; !isLast; ) {
       const mayEnd = this.#tasks.isClosing;
@@ -83,7 +86,7 @@ export class Chronicle {
       if (dice === 0) yield* this.#scanAgain(this.#tasks.random.chance(0.5) ? seen : first);
       if (seen !== first)
         yield (node, waiter) => {
-          node.moments.release(seen.moment);
+          node.moments.releaseSoon(seen.moment);
           waiter.resolve(0, OK);
         };
       if (dice === 1) yield* this.#readHistory(this.#tasks.random.pick(this.#seen));

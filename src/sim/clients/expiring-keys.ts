@@ -14,11 +14,13 @@ import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import {
-  type ClientWaiter,
   atNode,
+  type ClientWaiter,
+  outcomeOfWork,
   readAtOnce,
   reading,
   type Request,
+  resolveWith,
   transact,
   transactBulk,
   write,
@@ -53,7 +55,7 @@ export class ExpiringKeys {
 
   *#hold(holder: number): Task {
     const settings = { historyMs: KEPT_MS, changesMs: KEPT_MS };
-    while ((yield (node, waiter) => node.buckets.alter(BUCKET.name, settings, waiter, 0)).kind === "error");
+    while ((yield (node, waiter) => resolveWith(node.buckets.alter(BUCKET.name, settings), waiter)).kind === "error");
     if (holder === 0) yield (node, waiter) => this.#watch(node, waiter);
     const { random } = this.#tasks;
     while (!this.#tasks.isClosing) {
@@ -176,7 +178,7 @@ function expire(key: Uint8Array, lifeMs: number): Request {
 
 function getAtMoment(key: Uint8Array): Request {
   return ({ moments }, waiter) =>
-    moments.take({ leaseMs: 500 }, (moment) => {
+    outcomeOfWork(moments.take({ leaseMs: 500 }), (moment) => {
       if ("kind" in moment) waiter.resolve(0, moment);
       else moments.at(moment.stamp).get(BUCKET, key, true, waiter, 0);
     });

@@ -10,22 +10,17 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { type ErrorResult, errorResult, isError, type Result } from "../../record/result.ts";
+import type { Waiting } from "../../core/waiting.ts";
+import { type ErrorResult, isError, type Result } from "../../record/result.ts";
 import { UNRECORDED } from "../../server/access/audit-log.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
-import type { Actor, Done } from "../../server/admin/actor.ts";
-import {
-  checkIndex,
-  createIndex,
-  dropIndex,
-  type IndexCheck,
-  type IndexStatus,
-  listIndexes,
-} from "../../server/find/indexes.ts";
+import type { Actor } from "../../server/admin/actor.ts";
+import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "../../server/find/indexes.ts";
 import { type Nearest, nearest } from "../../server/find/nearest.ts";
-import { type Counted, countFound, type Found, find } from "../../server/find/queries.ts";
+import { countFound, type Found, find } from "../../server/find/queries.ts";
 import type { Asker } from "../../server/find/shard-reads.ts";
 import { type Doc, DocumentHistory, valuesOf } from "../checks/document-history.ts";
+import { resolveWith } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { type Auditor, asked } from "./auditor.ts";
 import { type DocumentWrite, DocumentWriter } from "./document-writer.ts";
@@ -78,7 +73,7 @@ export class IndexClients {
     yield* auditor.create(GOODS, {});
     yield* auditor.create(PEOPLE, { placement: "single" });
     const email = { fields: { email: "string" }, unique: true };
-    while (isError(yield* call<IndexStatus>(PEOPLE, (asker, done) => createIndex(asker, "email", email, done))));
+    while (isError(yield* call(PEOPLE, (asker) => createIndex(asker, "email", email))));
     const writer = (): Task =>
       new DocumentWriter(auditor, this.#histories).task((...answered) => this.#judge(...answered));
     const tasks = [
@@ -120,7 +115,7 @@ export class IndexClients {
     const { random } = tasks;
     for (;;) {
       const wasClosing = tasks.isClosing;
-      const indexes = yield* call<readonly IndexStatus[]>(bucket, listIndexes);
+      const indexes = yield* call(bucket, listIndexes);
       if (isError(indexes)) continue;
       for (const status of indexes) this.#note(status);
       if (wasClosing && indexes.every(({ state }) => state !== "building")) return;
@@ -149,21 +144,19 @@ export class IndexClients {
       : { fields: random.pick(FIELD_SETS), prefix: random.pick(["", "", ...PREFIXES]), separate: random.chance(0.2) };
     const index = { field: "badge", isInForce: false, goneAt: Infinity, isAnswered: false };
     if (unique) this.#unique.set(name, index);
-    index.isAnswered = !isError(
-      yield* call<IndexStatus>(bucket, (asker, done) => createIndex(asker, name, definition, done)),
-    );
+    index.isAnswered = !isError(yield* call(bucket, (asker) => createIndex(asker, name, definition)));
   }
 
   *#drop(bucket: string, name: string): Task {
     const index = this.#unique.get(name);
     const wasAnswered = index?.isAnswered === true;
     if (index !== undefined) Object.assign(index, { isInForce: false, isAnswered: false });
-    const dropped = yield* call<true>(bucket, (asker, done) => dropIndex(asker, name, (error) => done(error ?? true)));
-    if (wasAnswered && dropped === true) index.goneAt = this.#auditor.tick();
+    const dropped = yield* call(bucket, (asker) => dropIndex(asker, name));
+    if (wasAnswered && !isError(dropped)) index.goneAt = this.#auditor.tick();
   }
 
   *#verify(bucket: string, name: string): Task {
-    const check = yield* call<IndexCheck>(bucket, (asker, done) => checkIndex(asker, name, "verify", done));
+    const check = yield* call(bucket, (asker) => checkIndex(asker, name, "verify"));
     if (!isError(check) && check.faultyKey !== null)
       this.#violations.push(
         `verify finds a fault in ${name}: ${JSON.stringify({ ...check, faultyKey: text(check.faultyKey) })}`,
@@ -175,12 +168,16 @@ export class IndexClients {
     const { tasks } = this.#auditor;
     while (!tasks.isClosing) {
       const [bucket, history] = tasks.random.pick([...this.#histories]);
-      yield (node, waiter) => node.buckets.lookUp(bucket, waiter, 0);
+      yield (node, waiter) => resolveWith(node.buckets.lookUp(bucket), waiter);
       if (!tasks.random.chance(0.04)) continue;
       const emptying = { sentAt: this.#auditor.tick(), endedAt: Infinity };
       history.emptyings.push(emptying);
-      while (isError(yield ({ buckets }, waiter) => buckets.renew(bucket, waiter, 0, { ifId: buckets.ref(bucket).id })))
-        yield (node, waiter) => node.buckets.lookUp(bucket, waiter, 0);
+      while (
+        isError(
+          yield ({ buckets }, waiter) => resolveWith(buckets.renew(bucket, { ifId: buckets.ref(bucket).id }), waiter),
+        )
+      )
+        yield (node, waiter) => resolveWith(node.buckets.lookUp(bucket), waiter);
       emptying.endedAt = this.#auditor.tick();
     }
   }
@@ -208,11 +205,10 @@ export class IndexClients {
     const { tasks } = this.#auditor;
     const { random } = tasks;
     // A crowded run creates too few indexes to be sure of one with vectors.
-    if (tasks.isCrowded)
-      yield* call<IndexStatus>(GOODS, (asker, done) => createIndex(asker, "near", { fields: FIELD_SETS[6] }, done));
+    if (tasks.isCrowded) yield* call(GOODS, (asker) => createIndex(asker, "near", { fields: FIELD_SETS[6] }));
     for (let left = this.#size.finalQueryCount; left > 0; left -= Number(tasks.isClosing)) {
       const [bucket, history] = random.pick([...this.#histories]);
-      const indexes = yield* call<readonly IndexStatus[]>(bucket, listIndexes);
+      const indexes = yield* call(bucket, listIndexes);
       const withPoint = isError(indexes)
         ? []
         : indexes.filter(({ definition }) => definition.fields.some(({ name }) => name === "point"));
@@ -221,9 +217,7 @@ export class IndexClients {
       const [prefix, where] = [text(index.definition.prefix[0]!), random.chance(0.3) ? randomQuery(random).where : {}];
       const search = { vector: randomPoint(random), k: random.pick([1, 1, 3, 20]), where, prefix };
       const from = this.#auditor.tick();
-      const found = yield* call<Nearest>(bucket, (asker, done) =>
-        nearest(asker, { ...search, field: "point", index: index.name }, done),
-      );
+      const found = yield* call(bucket, (asker) => nearest(asker, { ...search, field: "point", index: index.name }));
       if (isError(found)) continue;
       tasks.work["vector searches"] += 1;
       const to = this.#auditor.tick();
@@ -284,7 +278,7 @@ function wrongNearest(
 
 /** Null after an error. */
 function* counted(bucket: string, options: object): Task<number | null> {
-  const found = yield* call<Counted>(bucket, (asker, done) => countFound(asker, options, done));
+  const found = yield* call(bucket, (asker) => countFound(asker, options));
   return isError(found) ? null : found.count;
 }
 
@@ -292,9 +286,7 @@ function* counted(bucket: string, options: object): Task<number | null> {
 function* allHits(bucket: string, options: object): Task<readonly Hit[] | null> {
   const hits: Hit[] = [];
   for (let after: string | null = null; ; ) {
-    const page: Found | ErrorResult = yield* call<Found>(bucket, (asker, done) =>
-      find(asker, { ...options, after }, done),
-    );
+    const page: Found | ErrorResult = yield* call(bucket, (asker) => find(asker, { ...options, after }));
     if (isError(page)) return null;
     hits.push(...page.entries.map(({ key, value }) => ({ key: text(key), value: text(value) })));
     if (page.cursor === null) return hits;
@@ -303,15 +295,8 @@ function* allHits(bucket: string, options: object): Task<readonly Hit[] | null> 
 }
 
 /** Calls a function of server/find/ as a port does. */
-export function call<Value>(
-  bucket: string,
-  work: (asker: Asker, done: Done<Value>) => void,
-): Task<Value | ErrorResult> {
-  return asked<Value>((node, done) =>
-    work({ actor: actorAt(node), bucket, isAbandoned: () => false }, (outcome) =>
-      done(outcome instanceof EnvelopeError ? errorResult(outcome.code, outcome.message) : outcome),
-    ),
-  );
+export function call<Value>(bucket: string, work: (asker: Asker) => Waiting<Value>): Task<Value | ErrorResult> {
+  return asked((node) => work({ actor: actorAt(node), bucket, isAbandoned: () => false }));
 }
 
 function actorAt(coordinator: Coordinator): Actor {

@@ -7,7 +7,7 @@
  *   - every head is the root of a prefix of the records, so it extends all earlier heads
  *   - a head includes every write that was acknowledged before it was asked for
  */
-import type { IntegrityAnswers, LedgerRecord } from "../../bridge/integrity-read-format.ts";
+import type { LedgerRecord } from "../../bridge/integrity-read-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { sha256 } from "../../core/bytes/sha256.ts";
 import type { VerifiedHead } from "../../proofs/proof.ts";
@@ -15,7 +15,7 @@ import { readCheckpoint } from "../../proofs/verifier.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import { encodeRecord, nodeHash, recordHash } from "../../record/ledger/ledger-format.ts";
 import { type ErrorResult, isError, type Result } from "../../record/result.ts";
-import { readAtOnce, type Request, transact, write, writing } from "../requests.ts";
+import { readAtOnce, type Request, resolveWith, transact, write, writing } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { asked, type Auditor, PLAIN_BUCKET } from "./auditor.ts";
 
@@ -53,7 +53,7 @@ export class LedgerClients {
   *#write(): Task {
     const { tasks } = this.#auditor;
     yield* this.#auditor.create(LEDGER, SETTINGS);
-    const opened = yield (node, waiter) => node.clients.openSession("", SESSION_MS, waiter, 0);
+    const opened = yield (node, waiter) => resolveWith(node.clients.openSession("", SESSION_MS), waiter);
     for (let sequence = 1; !tasks.isClosing; sequence++) {
       const isOnce = opened.kind === "integer" && tasks.random.chance(0.4);
       yield* this.#add(isOnce ? { session: Number(opened.value), sequence } : undefined);
@@ -165,9 +165,7 @@ function* allRecords(): Task<readonly LedgerRecord[] | ErrorResult> {
   const records: LedgerRecord[] = [];
   for (;;) {
     const query = { kind: "ledgerRecords", from: records.length, count: 1000, withValues: true } as const;
-    const page = yield* asked<IntegrityAnswers["ledgerRecords"]>(({ integrity, buckets }, done) =>
-      integrity.read(buckets.ref(LEDGER), query, done),
-    );
+    const page = yield* asked(({ integrity, buckets }) => integrity.read(buckets.ref(LEDGER), query));
     if (isError(page) && page.code === "CORRUPTION") return page;
     if (!isError(page) && records.push(...page.records) >= page.size) return records;
   }

@@ -11,7 +11,7 @@ import { waiterOf } from "../../cluster/api/request.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { type Request, readStamped, write, writing } from "../requests.ts";
+import { readStamped, type Request, resolveWith, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Task, Tasks } from "../tasks.ts";
 
@@ -42,7 +42,7 @@ export class QuorumResets {
       const step = this.#tasks.random.weighted<(typeof STEPS)[number][1]>(STEPS);
       yield (node, waiter, tag, ordering) => {
         const { id } = node.buckets.ref(BUCKET);
-        if (id === 0) return node.buckets.create(BUCKET, { consistency: "quorum" }, waiter, tag);
+        if (id === 0) return resolveWith(node.buckets.create(BUCKET, { consistency: "quorum" }), waiter, tag);
         const request = step === "put" ? this.#put(`k${count}`) : step === "get" ? this.#get() : this.#reset(step, id);
         request(node, waiter, tag, ordering);
       };
@@ -72,7 +72,9 @@ export class QuorumResets {
   #reset(step: "flush" | "drop", id: number): Request {
     const isConfirmed = step === "flush" || this.#tasks.random.chance(0.5);
     const request: Request = ({ buckets }, waiter, tag) =>
-      step === "flush" ? buckets.renew(BUCKET, waiter, tag) : buckets.drop(BUCKET, waiter, tag, { isConfirmed });
+      step === "flush"
+        ? resolveWith(buckets.renew(BUCKET), waiter, tag)
+        : resolveWith(buckets.drop(BUCKET, { isConfirmed }), waiter, tag);
     return observed(request, (result) => {
       if (result.kind === "error") return;
       this.#tasks.work["quorum resets"] += 1;

@@ -28,7 +28,7 @@ import { describeResult, type KeyInput, swapOutput } from "../checks/key-model.t
 import type { Range, Scheduler, SimProcess } from "../world/scheduler.ts";
 import { CLOCK_DRIFT_MAX, type SimNode } from "../sim-node.ts";
 import { SINGLE_BUCKET, type PlannedCall, type Workload } from "./workload.ts";
-import { read, readPage, readStamped, type Request, transact, unchanged, writing } from "../requests.ts";
+import { read, readPage, readStamped, type Request, resolveWith, transact, unchanged, writing } from "../requests.ts";
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { unexplainedErrors } from "../checks/client-errors.ts";
@@ -308,7 +308,7 @@ export class SimClient implements SessionHost<Connection> {
       else if (isRefused(result)) renewal.void = true;
     };
     this.send(connection, { answered }, (node, waiter, tag) => {
-      node.buckets.renew(bucket, waiter, tag);
+      resolveWith(node.buckets.renew(bucket), waiter, tag);
       this.onRenewal(connection.process);
     });
   }
@@ -318,7 +318,9 @@ export class SimClient implements SessionHost<Connection> {
       if (result.kind === "ok" || isError(result, "BUCKET_EXISTS")) this.#created.add(bucket);
     };
     const settings = bucket === SINGLE_BUCKET ? ({ placement: "single" } as const) : {};
-    this.send(connection, { answered }, (node, waiter, tag) => node.buckets.create(bucket, settings, waiter, tag));
+    this.send(connection, { answered }, (node, waiter, tag) =>
+      resolveWith(node.buckets.create(bucket, settings), waiter, tag),
+    );
   }
 
   send(connection: Connection, expectation: Expectation, request: Request): void {

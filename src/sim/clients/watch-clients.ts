@@ -6,7 +6,7 @@ import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { loggedChanges, WATCHED_BUCKET, type WatchedLog } from "../changes/logged-changes.ts";
 import { SimWatcher } from "../changes/sim-watcher.ts";
-import { submit, write, writing } from "../requests.ts";
+import { resolveWith, submit, write, writing } from "../requests.ts";
 import { unexplainedErrors } from "../checks/client-errors.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
 import type { Result } from "../../record/result.ts";
@@ -69,7 +69,7 @@ export class WatchClients {
     if (this.isClosing) return;
     scheduler.schedule(0, process, () => {
       if (hasFeed) this.#write(coordinator);
-      else coordinator.buckets.alter(WATCHED_BUCKET.name, { changesMs: KEPT_MS }, waiterOf(this.#judge), 0);
+      else resolveWith(coordinator.buckets.alter(WATCHED_BUCKET.name, { changesMs: KEPT_MS }), waiterOf(this.#judge));
     });
   }
 

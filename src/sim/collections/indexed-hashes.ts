@@ -5,7 +5,7 @@
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isError } from "../../record/result.ts";
-import { checkIndex, createIndex, type IndexCheck, type IndexStatus } from "../../server/find/indexes.ts";
+import { checkIndex, createIndex } from "../../server/find/indexes.ts";
 import { call } from "../clients/index-clients.ts";
 import { atNode, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
@@ -47,9 +47,9 @@ export function* changeHashes(tasks: Tasks, bucket: string): Task {
 }
 
 export function* verifyHashes(tasks: Tasks, bucket: string): Task {
-  while (isError(yield* call<IndexStatus>(bucket, (asker, done) => createIndex(asker, INDEX, DEFINITION, done))));
+  while (isError(yield* call(bucket, (asker) => createIndex(asker, INDEX, DEFINITION))));
   while (!tasks.isClosing) {
-    const check = yield* call<IndexCheck>(bucket, (asker, done) => checkIndex(asker, INDEX, "verify", done));
+    const check = yield* call(bucket, (asker) => checkIndex(asker, INDEX, "verify"));
     if (isError(check)) continue;
     tasks.work["indexed hashes"] += check.entries;
     if (check.faultyKey !== null)

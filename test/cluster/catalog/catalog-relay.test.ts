@@ -61,12 +61,12 @@ test("a removal travels over several nodes, also after the majority is lost", ()
 test("new buckets, quotas and drops arrive through a peer", () => {
   const { cluster, nodeOf, leader, others, cut } = prepared(3);
   const [far, between] = others;
-  cluster.must(between, ({ buckets }, waiter) => buckets.create("old", {}, waiter, 0));
+  cluster.must(between, ({ buckets }) => buckets.create("old", {}));
   cluster.settle(500);
   cut(far, [leader]);
-  cluster.must(between, ({ buckets }, waiter) => buckets.create("new", {}, waiter, 0));
-  cluster.must(between, ({ buckets }, waiter) => buckets.alter("0", { quotaKeys: 7 }, waiter, 0));
-  for (const name of ["old", "carts"]) cluster.must(between, ({ buckets }, waiter) => buckets.drop(name, waiter, 0));
+  cluster.must(between, ({ buckets }) => buckets.create("new", {}));
+  cluster.must(between, ({ buckets }) => buckets.alter("0", { quotaKeys: 7 }));
+  for (const name of ["old", "carts"]) cluster.must(between, ({ buckets }) => buckets.drop(name));
   cluster.settle(6_000);
   const { catalog } = nodeOf(far);
   expect(["new", "old", "carts"].filter((name) => catalog.has(name))).toEqual(["new"]);

@@ -4,6 +4,7 @@ import { Signatures } from "../../../src/cluster/integrity/signatures.ts";
 import { SigningKey } from "../../../src/cluster/integrity/signing-key.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { OS_DECIDES } from "../../../src/core/durability.ts";
+import { runCatching } from "../../../src/core/waiting.ts";
 import { checkpointText, keyListText } from "../../../src/proofs/note-format.ts";
 import { verifyProof } from "../../../src/verify.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -84,7 +85,7 @@ test("concurrent requests share their signatures, and too many are refused", () 
     cluster.call("n2", ({ integrity, buckets }, done) => {
       const heads = [];
       const add = (head) => heads.push(head) === count && done(heads);
-      for (let n = 0; n < count; n++) integrity.head(buckets.ref(bucket), { nonce: NONCE, since: 0 }, add);
+      for (let n = 0; n < count; n++) runCatching(integrity.head(buckets.ref(bucket), { nonce: NONCE, since: 0 }), add);
     });
   const sign = spyOn(SigningKey.prototype, "sign");
   for (const bucket of [LEDGER, STATE, LEDGER]) expect(askAll(bucket, 50).filter(({ note }) => note)).toHaveLength(50);
@@ -93,8 +94,8 @@ test("concurrent requests share their signatures, and too many are refused", () 
   const { integrity, buckets } = cluster.nodes.n2.coordinator;
   const refused = [];
   const add = ({ code }) => refused.push(code);
-  for (let n = 0; n < 16_384; n++) integrity.head(buckets.ref(STATE), { nonce: null, since: 0 }, add);
-  integrity.head(buckets.ref(LEDGER), { nonce: null, since: 0 }, add);
+  for (let n = 0; n < 16_384; n++) runCatching(integrity.head(buckets.ref(STATE), { nonce: null, since: 0 }), add);
+  runCatching(integrity.head(buckets.ref(LEDGER), { nonce: null, since: 0 }), add);
   expect(refused).toEqual(["OVERLOADED"]);
 });
 
@@ -132,7 +133,7 @@ test("the threshold follows the replicas from one node to three and back to anot
   const cluster = filled(1);
   const trust = cluster.trust("n1");
   const thresholds = [trust.threshold];
-  const setReplicas = (count) => cluster.must("n2", ({ members }, waiter) => members.setReplicas(count, waiter, 0));
+  const setReplicas = (count) => cluster.must("n2", ({ members }) => members.setReplicas(count));
   for (const change of [
     () => ["n2", "n3"].map((name) => cluster.start(name)),
     () => setReplicas(1),
@@ -153,7 +154,7 @@ test("a member without a replica of the catalog follows the lists", async () => 
   const cluster = filled(5, { replicationFactor: 1 });
   const trust = cluster.trust("n5");
   await expectProofs(cluster, trust);
-  cluster.must("n1", ({ members }, waiter) => members.setReplicas(3, waiter, 0));
+  cluster.must("n1", ({ members }) => members.setReplicas(3));
   cluster.settle();
   await expectProofs(cluster, cluster.trust("n1"));
   await expectProofs(cluster, trust);
@@ -183,9 +184,9 @@ test("a bucket that is created again has another origin, and an emptied state ke
   const cluster = filled(3);
   const trust = cluster.trust("n1");
   const { head: after } = await verifyProof(cluster.prove("n2", STATE, "a"), trust);
-  cluster.must("n1", ({ buckets }, waiter) => buckets.renew(STATE, waiter, 0));
+  cluster.must("n1", ({ buckets }) => buckets.renew(STATE));
   expect((await verifyProof(cluster.prove("n2", STATE, "a"), trust, { after })).value).toBeNull();
-  cluster.must("n1", ({ buckets }, waiter) => buckets.drop(STATE, waiter, 0));
+  cluster.must("n1", ({ buckets }) => buckets.drop(STATE));
   expect(cluster.prove("n2", STATE, "a").code).toBe("NO_BUCKET");
   cluster.create("n1", STATE, "state");
   await expect(verifyProof(cluster.prove("n2", STATE, "a"), trust, { after })).rejects.toThrow("another origin");
@@ -284,7 +285,7 @@ test("one node gets no signatures for a root, an origin or a list of keys of its
 test("a single node loses no signed record in a power failure, even if its catalog asks for no syncs", async () => {
   const cluster = new SimulatedCluster(1);
   const settings = { integrity: "ledger", placement: "single", durability: OS_DECIDES };
-  cluster.must("n1", ({ buckets }, waiter) => buckets.create(LEDGER, settings, waiter, 0));
+  cluster.must("n1", ({ buckets }) => buckets.create(LEDGER, settings));
   const trust = cluster.trust("n1");
   for (const key of ["a", "b"]) cluster.put("n1", LEDGER, key, "1");
   const { head } = await verifyProof(cluster.prove("n1", LEDGER, "b"), trust);
@@ -296,7 +297,8 @@ test("a single node loses no signed record in a power failure, even if its catal
 test("nodes that are asked for the first trust file at once give the same one", () => {
   const cluster = new SimulatedCluster(3);
   const trusts = [];
-  for (const { coordinator } of cluster.running) coordinator.integrity.trust((trust) => trusts.push(trust));
+  for (const { coordinator } of cluster.running)
+    runCatching(coordinator.integrity.trust(), (trust) => trusts.push(trust));
   cluster.until(() => trusts.length === 3);
   expect(trusts).toEqual(Array(3).fill({ ...cluster.trust("n1"), number: 1 }));
 });

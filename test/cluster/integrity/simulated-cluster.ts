@@ -3,7 +3,9 @@ import { waiterOf } from "../../../src/cluster/api/request.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
+import { OK } from "../../../src/record/result.ts";
 import { RaftRules } from "../../../src/sim/checks/raft-rules.ts";
+import { outcomeOfWork } from "../../../src/sim/requests.ts";
 import { SimNode } from "../../../src/sim/sim-node.ts";
 import { Scheduler } from "../../../src/sim/world/scheduler.ts";
 import { Wire } from "../../../src/sim/world/sim-network.ts";
@@ -59,24 +61,27 @@ export class SimulatedCluster {
     while (!holds()) if (!this.scheduler.step(endMs)) throw new Error(`it never came: ${holds}`);
   }
 
-  /** Runs `ask(coordinator, done, waiter)` on a node, and returns its outcome. */
+  /** Runs `ask(coordinator, done, waiter)` on a node, and returns its outcome. `ask` may return work to run. */
   call(name, ask) {
     const outcomes = [];
     const done = (outcome) => outcomes.push(outcome);
     const { coordinator, process } = this.nodes[name];
-    this.scheduler.schedule(0, process, () => ask(coordinator, done, waiterOf(done)));
+    this.scheduler.schedule(0, process, () => {
+      const work = ask(coordinator, done, waiterOf(done));
+      if (work instanceof Iterator) outcomeOfWork(work, (outcome) => done(outcome ?? OK));
+    });
     this.until(() => outcomes.length > 0);
     return outcomes[0];
   }
 
-  /** As `call`, for a request that takes a waiter and must succeed. */
+  /** As `call`, for a request that must succeed. */
   must(name, ask) {
     const result = this.call(name, (coordinator, _, waiter) => ask(coordinator, waiter));
     if (result.kind === "error") throw new Error(result.message);
   }
 
   create(name, bucket, integrity) {
-    this.must(name, ({ buckets }, waiter) => buckets.create(bucket, { integrity, placement: "single" }, waiter, 0));
+    this.must(name, ({ buckets }) => buckets.create(bucket, { integrity, placement: "single" }));
   }
 
   put(name, bucket, key, value) {
@@ -88,17 +93,17 @@ export class SimulatedCluster {
   }
 
   remove(name, member, forced = false) {
-    this.must(name, ({ members }, waiter) => members.remove(member, forced, waiter, 0));
+    this.must(name, ({ members }) => members.remove(member, forced));
     this.until(() => this.nodes[name].members.every((one) => one.name !== member));
   }
 
   trust(name) {
-    return this.call(name, ({ integrity }, done) => integrity.trust(done));
+    return this.call(name, ({ integrity }) => integrity.trust());
   }
 
   prove(name, bucket, key, { nonce = null, since = 0 } = {}) {
-    return this.call(name, ({ integrity, buckets }, done) =>
-      integrity.prove(buckets.ref(bucket), utf8(key), { nonce, since }, done),
+    return this.call(name, ({ integrity, buckets }) =>
+      integrity.prove(buckets.ref(bucket), utf8(key), { nonce, since }),
     );
   }
 }

@@ -35,7 +35,7 @@ test("a node that has not heard of the emptying of a bucket proves the new bucke
   cluster.put("n1", "config", "k", "old");
   const trust = cluster.trust("n1");
   for (const name of ["n1", "n2", "n3"]) expect(cluster.prove(name, "config", "k").value).toBe(btoa("old"));
-  cluster.must("n1", ({ buckets }, waiter) => buckets.renew("config", waiter, 0));
+  cluster.must("n1", ({ buckets }) => buckets.renew("config"));
   for (const name of ["n3", "n2", "n1"])
     expect((await verifyProof(cluster.prove(name, "config", "k"), trust)).value).toBeNull();
 });

@@ -103,7 +103,7 @@ test.each([
   expect(new Set(answers.map((answer) => answer.split(" ")[0])).difference(new Set([LONG]))).toEqual(
     new Set(["CORRUPTION"]),
   );
-  cluster.must("n1", ({ buckets }, waiter) => buckets.renew("carts", waiter, 0));
+  cluster.must("n1", ({ buckets }) => buckets.renew("carts"));
   cluster.until(() => isWhole(cluster, "n1"));
   expect(cluster.pipeline("n1", ["set k v", "get k"])).toEqual(["ok", "v"]);
 });

@@ -18,7 +18,7 @@ function partitioned() {
 }
 
 const retire = (cluster, action, terms = {}) =>
-  shown(cluster.call("n1", ({ buckets }, _, waiter) => buckets[action]("carts", waiter, 0, terms)));
+  shown(cluster.call("n1", ({ buckets }) => buckets[action]("carts", terms)));
 const logged = (cluster, text) => cluster.lines.filter((line) => line.includes(text));
 const unconfirmed = (cluster, name) => cluster.nodes[name].quorum.retired.unconfirmed;
 

@@ -150,7 +150,7 @@ test("scans merge the nodes' pages, skip deleted keys, and fail if a partition l
 
 test("emptying a bucket is confirmed only by all nodes, and removes the old keys from their disks", () => {
   const cluster = new QuorumCluster(3);
-  const flush = () => shown(cluster.call("n1", ({ buckets }, _, waiter) => buckets.renew("carts", waiter, 0)));
+  const flush = () => shown(cluster.call("n1", ({ buckets }) => buckets.renew("carts")));
   const { id } = cluster.nodes.n1.coordinator.buckets.ref("carts");
   cluster.ask("n1", "set k v", "all");
   expect(flush()).toBe("ok");

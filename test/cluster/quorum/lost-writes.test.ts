@@ -97,7 +97,7 @@ test("a client's stamp moves no clock, also when its key is written again", () =
 
 test("a write with a fast clock does not move the stamps of another bucket", () => {
   const cluster = new QuorumCluster(3);
-  cluster.must("n1", ({ buckets }, waiter) => buckets.create("other", { consistency: "quorum" }, waiter, 0));
+  cluster.must("n1", ({ buckets }) => buckets.create("other", { consistency: "quorum" }));
   cluster.nodes.n1.jumpClock(10 * MINUTE_MS);
   cluster.put("n1", "other", "k", "v");
   cluster.nodes.n1.jumpClock(-10 * MINUTE_MS);

@@ -17,9 +17,7 @@ export function shown(result) {
 export class QuorumCluster extends SimulatedCluster {
   constructor(nodeCount, { settings = {}, ...options } = {}) {
     super(nodeCount, options);
-    this.must("n1", ({ buckets }, waiter) =>
-      buckets.create("carts", { consistency: "quorum", ...settings }, waiter, 0),
-    );
+    this.must("n1", ({ buckets }) => buckets.create("carts", { consistency: "quorum", ...settings }));
   }
 
   /** Sends requests like "set k v" over one connection without waiting in between, and returns their results. */

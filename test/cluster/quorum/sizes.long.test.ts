@@ -63,8 +63,7 @@ test("a burst of large writes does not make a healthy owner count as unreachable
 
 test("the largest ring fits, and buckets cannot grow beyond it", () => {
   const cluster = new QuorumCluster(1);
-  const change = (verb, name, settings) =>
-    shown(cluster.call("n1", ({ buckets }, done) => buckets[verb](name, settings, waiterOf(done), 0)));
+  const change = (verb, name, settings) => shown(cluster.call("n1", ({ buckets }) => buckets[verb](name, settings)));
   const names = [];
   while (change("create", `${names.length}`.padEnd(200, "b"), { consistency: "quorum" }) === "ok")
     names.push(`${names.length}`.padEnd(200, "b"));

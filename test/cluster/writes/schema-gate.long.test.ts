@@ -4,6 +4,7 @@ import { waiterOf } from "../../../src/cluster/api/request.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
+import { runCatching } from "../../../src/core/waiting.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { SchemaChange } from "../../../src/record/system/schema-format.ts";
@@ -26,8 +27,8 @@ function send(coordinator, way: "put" | "append" | "spread", value: string, done
 
 function guarded(nodeCount: number, seed = 1) {
   const cluster = new SimulatedCluster(nodeCount, { seed });
-  cluster.must("n1", ({ buckets }, waiter) => buckets.create("b", {}, waiter, 0));
-  expect(cluster.call("n1", ({ schemas }, done) => schemas.change("b", NUMBERS, done)).kind).toBe("integer");
+  cluster.must("n1", ({ buckets }) => buckets.create("b", {}));
+  expect(cluster.call("n1", ({ schemas }) => schemas.change("b", NUMBERS))).toBe(1);
   return cluster;
 }
 
@@ -56,7 +57,7 @@ test("an emptied bucket keeps its schema even while no shard has got its setting
   const cluster = guarded(3);
   for (const { coordinator } of cluster.running)
     coordinator.dispatcher.buckets.settings.send = (_, done) => done(errorResult("UNKNOWN_OUTCOME", "lost"));
-  cluster.call("n1", ({ buckets }, _, waiter) => buckets.renew("b", waiter, 0));
+  cluster.call("n1", ({ buckets }) => buckets.renew("b"));
   for (const name of ["n1", "n2", "n3"]) {
     const ask = (way) => cluster.call(name, (coordinator, done) => send(coordinator, way, "x", done));
     expect(new Set(["put", "append", "spread"].map(ask))).toEqual(new Set(["SCHEMA_VIOLATION"]));
@@ -70,8 +71,7 @@ test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))("a bucket is emptied u
   const on = (node, work) => cluster.scheduler.schedule(0, node.process, () => work(node.coordinator));
   const outcomes = new Set();
   for (let round = 0; round < 6; round++) {
-    const ignored = waiterOf(() => {});
-    on(pick(cluster.running), ({ buckets }) => buckets.renew("b", ignored, 0));
+    on(pick(cluster.running), ({ buckets }) => runCatching(buckets.renew("b")));
     const faultStep = random.below(12);
     const victim = pick(cluster.running);
     for (let step = 0; step < 40; step++) {

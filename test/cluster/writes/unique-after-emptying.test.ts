@@ -4,7 +4,7 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
-import { readAtOnce, submit, transact, write, writing } from "../../../src/sim/requests.ts";
+import { readAtOnce, resolveWith, submit, transact, write, writing } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
 
 setDefaultTimeout(30_000);
@@ -22,10 +22,8 @@ test.each(Object.keys(WAYS))("a %s waits until the shard of an emptied bucket ha
   const ask = (name, request) =>
     cluster.call(name, (node, done) => submit(request, node, (one) => done(one.code ?? "ok")));
   const index = parseDefinition("email", { fields: { email: "string" }, unique: true });
-  cluster.must("n1", ({ buckets }, waiter) => buckets.create("b", { placement: "single" }, waiter, 0));
-  cluster.call("n1", ({ buckets, indexes }, done) =>
-    indexes.change(buckets.ref("b"), (_, number) => [{ ...index, number }], done),
-  );
+  cluster.must("n1", ({ buckets }) => buckets.create("b", { placement: "single" }));
+  cluster.call("n1", ({ buckets, indexes }) => indexes.change(buckets.ref("b"), (_, number) => [{ ...index, number }]));
 
   let areLost = true;
   for (const { coordinator } of cluster.running) {
@@ -35,7 +33,7 @@ test.each(Object.keys(WAYS))("a %s waits until the shard of an emptied bucket ha
         ? done(errorResult("UNKNOWN_OUTCOME", "lost"))
         : command(shard, type, key, value, done);
   }
-  ask("n1", ({ buckets }, waiter) => buckets.renew("b", waiter, 0));
+  ask("n1", ({ buckets }, waiter) => resolveWith(buckets.renew("b"), waiter));
   expect(names.map((name) => ask(name, WAYS[way](name)))).toEqual(["UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE"]);
   expect(ask("n2", readAtOnce("b", utf8("n1"), "linearizable", false))).toBe("ok");
   areLost = false;

@@ -5,9 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../../src/client.ts";
 import type { EnvelopeError } from "../../../src/core/errors.ts";
+import { awaited, runCatching, type Waiting } from "../../../src/core/waiting.ts";
 import { ConnectionLogin } from "../../../src/server/access/connection-login.ts";
 import { ANYBODY, NOBODY } from "../../../src/server/access/principal.ts";
-import { type Done, operatorAct, perform } from "../../../src/server/admin/actor.ts";
+import { isOperator, perform } from "../../../src/server/admin/actor.ts";
 import { LoginActor } from "../../../src/server/admin/login-actor.ts";
 import { asker, basic, type Served, serve, until } from "../http/served.ts";
 import { startClosedPort } from "./closed-port.ts";
@@ -152,6 +153,8 @@ test("calls of administration count against the user's rate", async () => {
   expect(new Set(replies.map(({ outcome }) => outcome))).toEqual(new Set(["200", "429 RATE_LIMITED"]));
 });
 
+const task = (command: string) => ({ command, permits: isOperator, isAct: true });
+
 /** An operator whose login and connection the test can end, with an audit log in memory. */
 async function startOperator() {
   const { access, memory, started } = await startClosedPort();
@@ -161,18 +164,15 @@ async function startOperator() {
   login.principal = ANYBODY;
   const client = { port, login, remoteAddress: owner.remoteAddress, share: null as never, isGone: false };
   const actor = new LoginActor(client, "0");
-  const act = (work: (done: Done) => void) =>
-    new Promise<EnvelopeError | null>((resolve) => perform(actor, operatorAct("outer"), resolve, work));
+  const act = (work: () => Waiting) =>
+    new Promise<EnvelopeError | null>((resolve) => runCatching(perform(actor, task("outer"), work), resolve));
   return { client, actor, act, memory, stop: () => started.stop() };
 }
 
 test("an act does not run if its record fails, or if the right ends while it is written", async () => {
   const { client, act, memory, stop } = await startOperator();
   let runCount = 0;
-  const work = (done: Done): void => {
-    runCount += 1;
-    done(null);
-  };
+  const work = () => awaited((done) => done(++runCount));
   const outcome = act(work);
   client.login.principal = NOBODY;
   expect((await outcome)?.code).toBe("UNAUTHENTICATED");
@@ -186,9 +186,11 @@ test("an act does not run if its record fails, or if the right ends while it is 
 
 test("every act gets its outcome in the audit log when the client goes between two records", async () => {
   const { client, actor, act, memory, stop } = await startOperator();
-  const outcome = act((done) => {
-    perform(actor, operatorAct("inner"), done, (done) => done(null));
-    client.isGone = true;
+  const outcome = act(() => {
+    queueMicrotask(() => {
+      client.isGone = true;
+    });
+    return perform(actor, task("inner"), () => awaited((done) => done(null)));
   });
   expect((await outcome)?.code).toBe("CANCELLED");
   await until(() => recordsIn(memory.content).length === 4);

@@ -53,7 +53,7 @@ export const PLANTED_COMMIT_BUGS = {
   ),
   "a decision is forgotten too early": bug(
     "cluster/commit/recovery",
-    "yield* deliver(finishesOf(decision, decision.stamp, features))",
+    "yield* deliver(dispatcher, finishesOf(decision, decision.stamp, features))",
     "true",
   ),
   "write skew: a merged transaction reads what another one writes": bug(

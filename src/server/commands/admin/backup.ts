@@ -4,15 +4,13 @@
  * holder.
  */
 import { Feature } from "../../../cluster/api/features.ts";
-import { waiterOf } from "../../../cluster/api/request.ts";
 import type { Moment } from "../../../cluster/moments/moments.ts";
-import { utf8 } from "../../../core/bytes/bytes.ts";
 import type { Stamp } from "../../../core/stamp.ts";
+import type { Waiting } from "../../../core/waiting.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { stampDigits } from "../../../record/system/backup-runs-format.ts";
 import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
-import { isError, type Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
@@ -25,13 +23,13 @@ import {
   keyCommand,
   subcommand,
 } from "../../command/command-table.ts";
-import { errorOf, SYNTAX } from "../../command/texts.ts";
-import { replyLater, status } from "../../command/replies.ts";
+import { SYNTAX } from "../../command/texts.ts";
+import { status } from "../../command/replies.ts";
 import { BUCKET_SETTINGS } from "../../../core/bucket-settings.ts";
 import { bucketName } from "../../access/bucket-name.ts";
-import { createInPlaceOf } from "../../admin/buckets.ts";
+import { createBucket } from "../../admin/buckets.ts";
 import { givenIn } from "./buckets.ts";
-import { actorOf, administer, replyOutcome } from "../../admin/login-actor.ts";
+import { administer, errorText, replyOutcome } from "../../admin/login-actor.ts";
 import { isPageSpace } from "../../../core/companions.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
@@ -88,12 +86,11 @@ function runs(client: ConnectedClient): void {
 function topology(client: ConnectedClient): void {
   const { coordinator } = client;
   const addresses = coordinator.members.list().flatMap((member) => member.report?.clientAddress || []);
-  const answer = replyLater(client);
-  coordinator.status.shardStats((all) => {
+  replyOutcome(client, coordinator.status.shardStats(), (all) => {
     const shards = all.slice(0, coordinator.status.shardCount);
     // Keys are spread evenly, so one shard stands for those that this node lacks.
     const versions = Math.max(...shards.map((stats) => (stats?.tableEntries ?? 0) + (stats?.memtableEntries ?? 0)));
-    answer(null, [coordinator.status.shardCount, versions * coordinator.status.shardCount, ...addresses]);
+    return [coordinator.status.shardCount, versions * coordinator.status.shardCount, ...addresses];
   });
 }
 
@@ -101,7 +98,7 @@ function report(client: ConnectedClient, request: RequestArguments): void {
   const { coordinator } = client;
   const run = request.byteCount(2) > REPORT_BYTES_MAX ? null : parseRun(request.text(2));
   if (run === null) return client.replyError(SYNTAX);
-  coordinator.backups.report(run.id, JSON.stringify({ ...run, updatedMs: coordinator.wallMs() }), answerer(client));
+  answer(client, coordinator.backups.report(run.id, JSON.stringify({ ...run, updatedMs: coordinator.wallMs() })));
 }
 
 function pin(client: ConnectedClient, request: RequestArguments): void {
@@ -115,13 +112,13 @@ function renew(client: ConnectedClient, request: RequestArguments): void {
   const moment = pinAt(request, 2);
   const leaseMs = numberAt(request, 3, 1, LEASE_MS_MAX);
   if (moment === null || leaseMs === null) return client.replyError(SYNTAX);
-  client.coordinator.moments.renew(moment, leaseMs, answerer(client));
+  answer(client, client.coordinator.moments.renew(moment, leaseMs));
 }
 
 function release(client: ConnectedClient, request: RequestArguments): void {
   const moment = pinAt(request, 2);
   if (moment === null) return client.replyError(SYNTAX);
-  client.coordinator.moments.release(moment, answerer(client));
+  answer(client, client.coordinator.moments.release(moment));
 }
 
 function probe(client: ConnectedClient, request: RequestArguments): void {
@@ -137,7 +134,7 @@ function probe(client: ConnectedClient, request: RequestArguments): void {
     .buckets.find((name) => buckets.includes(coordinator.buckets.ref(name).id));
   if (quorum !== undefined)
     return client.replyError(`ERR a backup of the quorum bucket ${quorum} needs a newer build of envelopedb`);
-  coordinator.backups.probe(buckets, span, answerer(client));
+  answer(client, coordinator.backups.probe(buckets, span));
 }
 
 function read(client: ConnectedClient, request: RequestArguments): void {
@@ -151,7 +148,7 @@ function read(client: ConnectedClient, request: RequestArguments): void {
   if (beforeMs === null && request.count > 6) return client.replyError(SYNTAX);
   const place = beforeMs === null ? null : { key: new Uint8Array(request.view(6)), beforeMs };
   const bytesMax = Math.min(PAGE_BYTES_MAX, Math.floor(client.limits.outputBytesMax / 4));
-  coordinator.backups.read(shard, { type: "backup", bucket, ...span, place, bytesMax }, answerer(client));
+  answer(client, coordinator.backups.read(shard, { type: "backup", bucket, ...span, place, bytesMax }));
 }
 
 function users(client: ConnectedClient, request: RequestArguments): void {
@@ -168,28 +165,26 @@ function replace(client: ConnectedClient, request: RequestArguments): void {
   else if (typeof given === "string") client.replyError(given);
   else if (!client.isAgreed(Feature.bucketReplacement))
     client.replyError("ERR replacing a bucket needs a newer build on every member");
-  else createInPlaceOf(id, actorOf(client), name, given, replyOutcome(client));
+  else administer(client, createBucket, [name, given, id]);
 }
 
 function clusters(client: ConnectedClient): void {
-  const answer = answerer(client);
-  client.coordinator.integrity.clusters((names) =>
-    answer(isError(names) ? names : { kind: "bytes", bytes: utf8(names.join(" ")) }),
-  );
+  replyOutcome(client, client.coordinator.integrity.clusters(), (names) => names.join(" "));
 }
 
 function origins(client: ConnectedClient, request: RequestArguments): void {
   const count = Math.min(ORIGINS_MAX, request.count - 3);
   const earlierOrigins = Array.from({ length: count }, (_, at) => request.text(3 + at));
-  client.coordinator.buckets.alter(request.text(2), { earlierOrigins }, waiterOf(answerer(client)), 0);
+  answer(client, client.coordinator.buckets.alter(request.text(2), { earlierOrigins }));
 }
 
-function answerer(client: ConnectedClient): (result: Result) => void {
-  const answer = replyLater(client);
-  return (result) => {
-    if (result.kind === "error" && result.code === "HISTORY_GONE") answer(`NOPIN ${result.message}`, null);
-    else answer(errorOf(result), result.kind === "bytes" ? result.bytes : status("OK"));
-  };
+function answer(client: ConnectedClient, work: Waiting<unknown>): void {
+  replyOutcome(
+    client,
+    work,
+    (value) => (value instanceof Uint8Array ? value : status("OK")),
+    (error) => (error.code === "HISTORY_GONE" ? `NOPIN ${error.message}` : errorText(error)),
+  );
 }
 
 function spanOf(request: RequestArguments): { readonly stamp: Stamp; readonly since: Stamp | null } | null {

@@ -11,10 +11,10 @@ import {
   whyFixed,
 } from "../../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import { awaitedAll, run, type Waiting } from "../../../core/waiting.ts";
+import { catching, runAll, type Waiting } from "../../../core/waiting.ts";
 import type { KeyUseReport } from "../../../core/reports/key-use-report.ts";
 import { visibleJson } from "../../../core/text/visible-text.ts";
-import { type Actor, type Done, waiterFor, failureOf } from "../../admin/actor.ts";
+import type { Actor } from "../../admin/actor.ts";
 import {
   alterBucket,
   type CountedBucket,
@@ -27,13 +27,12 @@ import {
   noSuchBucket,
   shownShard,
 } from "../../admin/buckets.ts";
-import { actorOf, administer, LoginActor, replyOutcome, selectionProblem } from "../../admin/login-actor.ts";
+import { administer, LoginActor, replyOutcome, selectionProblem } from "../../admin/login-actor.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
-import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { type Audit, bucketDetails } from "../../access/act-details.ts";
 import { bucketRights } from "../../access/operation-rights.ts";
-import { AUDITED, CLUSTER, LOGIN, onBucket, onNamedBucket } from "../../command/command-rights.ts";
+import { ADMIN_RIGHTS, AUDITED, CLUSTER, LOGIN, meets } from "../../command/command-rights.ts";
 import { bucketName, numberedBucket } from "../../access/bucket-name.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import {
@@ -70,29 +69,26 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
   command("list BUCKETS", -2, "LIST BUCKETS: the names of all buckets", list,
     { rights: LOGIN, flags: "readonly", exclusive: true }),
   containerCommand("bucket", "Buckets as a whole",
-    { rights: onNamedBucket("dropBucket"), flags: "write", exclusive: true, hasNoSecrets: true,
+    { rights: ADMIN_RIGHTS["bucket|drop"], flags: "write", exclusive: true, hasNoSecrets: true,
       help: { rights: LOGIN } }, [
     subcommand("list", 2, "The names of all buckets.", listNames, { rights: LOGIN }),
-    subcommand("info <name>", 3, "What the bucket holds, and its settings.", onNamed(measureBucket, infoOf),
-      { rights: onNamedBucket("countKeys") }),
-    subcommand("hotkeys <name>", 3, "The keys that are used most, as JSON.", onNamed(hotKeys, reportText),
-      { rights: onNamedBucket("scan") }),
+    subcommand("info <name>", 3, "What the bucket holds, and its settings.", onNamed(measureBucket, infoOf)),
+    subcommand("hotkeys <name>", 3, "The keys that are used most, as JSON.", onNamed(hotKeys, reportText)),
     subcommand(`create <name> [${usageOf(BUCKET_SETTINGS)}]`, -3, "Create a bucket.",
       withOptions(BUCKET_SETTINGS, createBucket),
-      { rights: onNamedBucket("createBucket"), audit: auditWith(BUCKET_SETTINGS) }),
+      { audit: auditWith(BUCKET_SETTINGS) }),
     subcommand(`alter <name> ${usageOf(ALTERABLE)}`, -5, "Change settings of the bucket.",
-      withOptions(ALTERABLE, alterBucket), { rights: onNamedBucket("configureBucket"), audit: auditWith(ALTERABLE) }),
+      withOptions(ALTERABLE, alterBucket), { audit: auditWith(ALTERABLE) }),
     subcommand("drop <name> [FORCE] [CONFIRMED]", -3, "Remove a bucket with all its keys. A ledger needs FORCE.", drop,
       { audit: ON_BUCKET }),
     SCHEMA_SUBCOMMAND,
-    // Limits are set by other users than those whom they affect.
     subcommand(`quota <name> [<bytes>] [${usageOf(LIMITS)}]`, -4, "Limit bytes, keys or commands a second.",
-      withOptions(LIMITS, alterBucket), { rights: CLUSTER, audit: auditWith(LIMITS) }),
+      withOptions(LIMITS, alterBucket), { audit: auditWith(LIMITS) }),
     subcommand("number <name> <1-15>", 4, "Let SELECT of the number choose the bucket.", numberBucket,
       { rights: CLUSTER, audit: ON_BUCKET }),
   ]),
   command("flushdb [ASYNC|SYNC]", -1, "Removes all keys of the bucket", flushdb,
-    { rights: onBucket("emptyBucket"), audit: AUDITED, flags: "write @keyspace @dangerous", exclusive: true,
+    { rights: ADMIN_RIGHTS.flushdb, audit: AUDITED, flags: "write @keyspace @dangerous", exclusive: true,
       timedAs: "write", docs: "server 1.0.0 O(N)", tips: "request_policy:all_shards response_policy:all_succeeded" }),
   command("flushall [ASYNC|SYNC]", -1, "Removes all keys of all buckets except ledgers", flushall,
     { rights: { kind: "everywhere", rights: bucketRights("emptyBucket") }, audit: AUDITED,
@@ -114,7 +110,7 @@ function select(client: ConnectedClient, request: RequestArguments): void {
   else if (client.transactions.isGathering) {
     client.useBucket(numberedBucket(client.coordinator, String(number)));
     client.replyOk();
-  } else selectNumber(client, String(number));
+  } else replyOutcome(client, selectNumber(client, String(number)));
 }
 
 /**
@@ -122,22 +118,15 @@ function select(client: ConnectedClient, request: RequestArguments): void {
  * shard 0 this node's knowledge decides: clients select again after each reconnection, which must not fail because of
  * an election.
  */
-function selectNumber(client: ConnectedClient, number: string): void {
+function* selectNumber(client: ConnectedClient, number: string): Waiting {
   const { coordinator } = client;
-  const done = replyOutcome(client);
-  const choose: Done = () => {
-    const found = numberedBucket(coordinator, number);
-    if (found.id === 0) coordinator.buckets.lookUp(found.name, waiterFor(use), 0);
-    else use(null);
-  };
-  const use: Done = (error) => {
-    const found = numberedBucket(coordinator, number);
-    const problem = error ?? selectionProblem(client.login, found.name);
-    if (problem === null) client.useBucket(found);
-    done(problem);
-  };
-  if (number === "0") choose(null);
-  else coordinator.buckets.lookUp(number, waiterFor(choose), 0);
+  if (number !== "0") yield* catching(coordinator.buckets.lookUp(number));
+  const known = numberedBucket(coordinator, number);
+  if (known.id === 0) yield* coordinator.buckets.lookUp(known.name);
+  const found = numberedBucket(coordinator, number);
+  const problem = selectionProblem(client.login, found.name);
+  if (problem !== null) throw problem;
+  client.useBucket(found);
 }
 
 /** The entry of the numbered bucket names the bucket with its number, so no two can have the same. */
@@ -148,13 +137,12 @@ function numberBucket(client: ConnectedClient, request: RequestArguments): void 
   if (number === null || number < 1n || number >= NUMBERED_BUCKETS.length) {
     return client.replyError(`ERR the number of a bucket is 1 to ${NUMBERED_BUCKETS.length - 1}`);
   }
-  const { coordinator } = client;
-  const done = replyOutcome(client);
-  const found: Done = (error) => {
-    if (error !== null) done(error);
-    else coordinator.buckets.alter(String(number), { selects: name }, waiterFor(done), 0);
-  };
-  coordinator.buckets.lookUp(name, waiterFor(found), 0);
+  replyOutcome(client, giveNumber(client.coordinator, name, String(number)));
+}
+
+function* giveNumber({ buckets }: Coordinator, name: string, number: string): Waiting {
+  yield* buckets.lookUp(name);
+  yield* buckets.alter(number, { selects: name });
 }
 
 function use(client: ConnectedClient, request: RequestArguments): void {
@@ -164,19 +152,17 @@ function use(client: ConnectedClient, request: RequestArguments): void {
   if (coordinator.buckets.ref(name).id !== 0 || client.transactions.isGathering) {
     client.useBucket(coordinator.buckets.ref(name));
     client.replyOk();
-    return;
-  }
-  const done = replyOutcome(client);
-  const choose = (error: EnvelopeError | null): void => {
-    const found = coordinator.buckets.ref(name);
-    if (error !== null && error.code !== "BUCKET_EXISTS") return done(error);
-    if (found.id !== 0) client.useBucket(found);
-    done(found.id === 0 ? noSuchBucket(name) : null);
-  };
+  } else replyOutcome(client, useUnknown(client, name));
+}
+
+function* useUnknown(client: ConnectedClient, name: string): Waiting {
+  const { buckets } = client.coordinator;
   // USE is no act by its row, so the creation needs an actor that writes the record.
-  if (client.port.settings.bucketsCreateByUse && client.login.principal.may(Right.admin, name, null))
-    createBucket(new LoginActor(client, client.session.bucket.name), name, {}, choose);
-  else coordinator.buckets.lookUp(name, waiterFor(choose, "NO_BUCKET"), 0);
+  if (client.port.settings.bucketsCreateByUse && meets(client.login.principal, ADMIN_RIGHTS["bucket|create"], name))
+    yield* catching(createBucket(new LoginActor(client, client.session.bucket.name), name, {}), "BUCKET_EXISTS");
+  else yield* catching(buckets.lookUp(name), "NO_BUCKET");
+  if (buckets.ref(name).id === 0) throw noSuchBucket(name);
+  client.useBucket(buckets.ref(name));
 }
 
 function list(client: ConnectedClient, request: RequestArguments): void {
@@ -199,7 +185,7 @@ function withOptions(rows: readonly BucketSetting[], run: typeof alterBucket): C
     const given = givenIn(request, rows);
     if (typeof given === "string") client.replyError(given);
     else if (name === null) client.replyError(INVALID_BUCKET_NAME);
-    else run(actorOf(client), name, given, replyOutcome(client));
+    else administer(client, run, [name, given]);
   };
 }
 
@@ -237,13 +223,13 @@ function whyNoOption(row: BucketSetting | undefined, rows: readonly BucketSettin
 
 /** A subcommand whose only argument is the name of a bucket. */
 function onNamed<Value>(
-  run: (actor: Actor, name: string, done: Done<Value>) => void,
+  run: (actor: Actor, name: string) => Waiting<Value>,
   shape?: (value: Value) => ReplyValue,
 ): CommandHandler {
   return (client, request) => {
     const name = bucketName(request.view(2));
     if (name === null) client.replyError(INVALID_BUCKET_NAME);
-    else run(actorOf(client), name, replyOutcome(client, shape));
+    else administer(client, run, [name], shape);
   };
 }
 
@@ -262,51 +248,46 @@ function drop(client: ConnectedClient, request: RequestArguments): void {
   const words = request.texts(3).map((word) => word.toLowerCase());
   const terms = { isForced: words.includes("force"), isConfirmed: words.includes("confirmed") };
   if (words.length > Number(terms.isForced) + Number(terms.isConfirmed)) client.replyError(SYNTAX);
-  else onNamed((actor, name, done: Done) => dropBucket(actor, name, done, terms))(client, request);
+  else onNamed((actor, name) => dropBucket(actor, name, terms))(client, request);
 }
 
 function flushdb(client: ConnectedClient, request: RequestArguments): void {
   if (!isFlushOption(request)) client.replyError(SYNTAX);
-  else emptyBucket(actorOf(client), client.session.bucket.name, replyOutcome(client));
+  else administer(client, emptyBucket, [client.session.bucket.name]);
 }
 
 function flushall(client: ConnectedClient, request: RequestArguments): void {
-  if (!isFlushOption(request)) return client.replyError(SYNTAX);
-  const { coordinator } = client;
-  const done = replyOutcome(client);
-  const empty: Done = (error) => {
-    const emptied = coordinator.buckets.list().filter(({ settings }) => supports(settings, "removals"));
-    const names = new Set([...emptied.map(({ name }) => name), ...NUMBERED_BUCKETS]);
-    if (error === null) run(emptyEach(coordinator, [...names]), done);
-    else done(error);
-  };
-  coordinator.buckets.refresh(waiterFor(empty), 0);
+  if (isFlushOption(request)) replyOutcome(client, emptyAll(client.coordinator));
+  else client.replyError(SYNTAX);
 }
 
 /** A failure in one bucket does not spare the others. The error names the buckets that have failed. */
-function* emptyEach(coordinator: Coordinator, names: readonly string[]): Waiting<EnvelopeError | null> {
+function* emptyAll(coordinator: Coordinator): Waiting {
+  yield* coordinator.buckets.refresh();
+  const emptied = coordinator.buckets.list().filter(({ settings }) => supports(settings, "removals"));
+  const names = [...new Set([...emptied.map(({ name }) => name), ...NUMBERED_BUCKETS])];
   const failures = new Map<string, EnvelopeError>();
   for (let first = 0; first < names.length; first += EMPTIED_AT_ONCE) {
     const group = names.slice(first, first + EMPTIED_AT_ONCE);
-    const errors = yield* awaitedAll(group, (name, done: Done) => emptyIfFilled(coordinator, name, done));
+    const errors = yield* runAll(group.map((name) => catching(emptyIfFilled(coordinator, name))));
     // A bucket that was dropped meanwhile has no keys either.
     for (const [at, error] of errors.entries())
-      if (error !== null && error.code !== "NO_BUCKET") failures.set(group[at]!, error);
+      if (error !== undefined && error.code !== "NO_BUCKET") failures.set(group[at]!, error);
   }
   // A bucket that is still full matters more than a missing confirmation.
   const errors = [...failures.values()];
   const worst = errors.find(({ code }) => code !== "UNKNOWN_OUTCOME") ?? errors[0];
-  if (worst === undefined) return null;
+  if (worst === undefined) return;
   const shown = [...failures.keys()].slice(0, FAILED_NAMES_MAX).join(", ");
   const more = failures.size > FAILED_NAMES_MAX ? ` and ${failures.size - FAILED_NAMES_MAX} more` : "";
-  return new EnvelopeError(
+  throw new EnvelopeError(
     worst.code,
     `${worst.message} (this concerns ${shown}${more}; the other buckets are emptied)`,
   );
 }
 
 /** A bucket without keys is skipped, because a fence in every shard is expensive. */
-function emptyIfFilled(coordinator: Coordinator, name: string, done: Done): void {
+function* emptyIfFilled(coordinator: Coordinator, name: string): Waiting {
   let isEmpty = true;
   const isStillEmpty = ({ matchCount }: PageResult): boolean => {
     isEmpty = matchCount === 0;
@@ -314,11 +295,9 @@ function emptyIfFilled(coordinator: Coordinator, name: string, done: Done): void
   };
   const bucket = coordinator.buckets.ref(name);
   // Replicas that a scan does not ask may have keys.
-  if (isQuorum(bucket.settings)) return coordinator.buckets.renew(name, waiterFor(done), 0);
-  walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace: null }, isStillEmpty, (error) => {
-    if (error !== null || isEmpty) done(failureOf(error));
-    else coordinator.buckets.renew(name, waiterFor(done), 0);
-  });
+  if (isQuorum(bucket.settings)) return yield* coordinator.buckets.renew(name);
+  yield* walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace: null }, isStillEmpty);
+  if (!isEmpty) yield* coordinator.buckets.renew(name);
 }
 
 /** ASYNC and SYNC are the same: the keys are gone when the answer arrives, and their space is freed later. */
@@ -329,5 +308,5 @@ function isFlushOption(request: RequestArguments): boolean {
 }
 
 function maintain(what: "flush" | "compact"): CommandHandler {
-  return (client) => client.coordinator.status.maintain(what, waiterFor(replyOutcome(client)), 0);
+  return (client) => replyOutcome(client, client.coordinator.status.maintain(what));
 }

@@ -1,6 +1,8 @@
 /** CONFIG: shows the settings of this node, and changes the live ones. */
 import { utf8 } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { globMatches } from "../../../core/text/glob.ts";
+import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { SET_AUDIT, UNSET_AUDIT } from "../../access/act-details.ts";
 import { actDetails, AUDITED, CLUSTER, describeAct, fullName, judge } from "../../command/command-rights.ts";
@@ -8,11 +10,11 @@ import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import type { SettingChanges } from "../../../record/system/cluster-settings-format.ts";
-import { NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
+import { BAD_SYNTAX, NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
 import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
-import { ACT_NOT_RECORDED, echo, noPermission, SYNTAX } from "../../command/texts.ts";
-import { type Done, mapOf, reply, replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
-import { actorOf, errorText } from "../../admin/login-actor.ts";
+import { ACT_NOT_RECORDED, echo, noPermission } from "../../command/texts.ts";
+import { mapOf, reply, replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+import { actorOf, errorText, replyOutcome } from "../../admin/login-actor.ts";
 import { putUser } from "../../admin/users.ts";
 import type { RecordedAct } from "../../access/audit-log.ts";
 
@@ -35,15 +37,15 @@ export const CONFIG_COMMANDS: readonly CommandEntry[] = [
   ]),
 ];
 
-const PASSWORD_STAYS = "ERR the password of the user 'default' can be changed, but not removed";
+const PASSWORD_STAYS = "the password of the user 'default' can be changed, but not removed";
 
-function resetStat(client: ConnectedClient, _request: RequestArguments, done: Done): void {
+function resetStat(client: ConnectedClient): null {
   client.port.resetCounters();
-  done(null);
+  return null;
 }
 
-function rewrite(_client: ConnectedClient, _request: RequestArguments, done: Done): void {
-  done("ERR The server is running without a config file");
+function rewrite(): never {
+  throw invalidArgument("The server is running without a config file");
 }
 
 function configGet(client: ConnectedClient, request: RequestArguments): ReplyValue {
@@ -55,15 +57,15 @@ function configGet(client: ConnectedClient, request: RequestArguments): ReplyVal
 }
 
 /** All of the changes, or none. */
-function configSet(client: ConnectedClient, request: RequestArguments, done: Done): void {
-  if (request.count % 2 !== 0) return done(SYNTAX);
-  if (request.count === 4 && request.word(2) === "requirepass") return requirePassword(client, request.copy(3), done);
+function configSet(client: ConnectedClient, request: RequestArguments): Waiting {
+  if (request.count % 2 !== 0) throw BAD_SYNTAX;
+  if (request.count === 4 && request.word(2) === "requirepass") return requirePassword(client, request.copy(3));
   const problem = namesProblem(client, request);
-  if (problem !== null) return done(problem);
+  if (problem !== null) throw invalidArgument(problem);
   const changes: Change[] = [];
   for (let i = 2; i < request.count; i += 2) {
     const change = changeOf(client.port, request.word(i), request.text(i + 1));
-    if (typeof change === "string") return done(failed(request, i, change));
+    if (typeof change === "string") throw invalidArgument(failed(request, i, change));
     if (change !== null) changes.push(change);
   }
   for (const { isTuning, name, text } of changes) {
@@ -71,33 +73,34 @@ function configSet(client: ConnectedClient, request: RequestArguments, done: Don
     else if (isTuning) client.port.tuning.set(name, text);
   }
   const ours = changes.filter(({ isTuning }) => !isTuning).map(({ name, text }) => [name, text] as const);
-  changeSettings(client, new Map(ours), done);
+  return changeSettings(client, new Map(ours));
 }
 
-function configUnset(client: ConnectedClient, request: RequestArguments, done: Done): void {
+function configUnset(client: ConnectedClient, request: RequestArguments): Waiting {
   const changes = new Map<string, null>();
   for (let i = 2; i < request.count; i++) {
     const name = liveName(client.port, request.word(i));
-    if (name === null) return done(`ERR '${echo(request, i)}' is no setting that can change at run time`);
+    if (name === null) throw invalidArgument(`'${echo(request, i)}' is no setting that can change at run time`);
     changes.set(name, null);
   }
-  changeSettings(client, changes, done);
+  return changeSettings(client, changes);
 }
 
-function changeSettings(client: ConnectedClient, changes: SettingChanges, done: Done): void {
-  client.port.control.settings.change(changes, (failure) => done(failure && errorText(failure)));
+function* changeSettings(client: ConnectedClient, changes: SettingChanges): Waiting {
+  const error = yield* awaited<EnvelopeError | null>((done) => client.port.control.settings.change(changes, done));
+  if (error !== null) throw error;
 }
 
 /** The password of `default`, which from then on has to log in, as every other user. */
-function requirePassword(client: ConnectedClient, given: Uint8Array, done: Done): void {
+function* requirePassword(client: ConnectedClient, given: Uint8Array): Waiting {
   const { access } = client.port;
-  if (given.length === 0 && access.isOpen) return done(null);
-  if (given.length === 0) return done(PASSWORD_STAYS);
+  if (given.length === 0 && access.isOpen) return;
+  if (given.length === 0) throw invalidArgument(PASSWORD_STAYS);
   const problem = passwordProblem(given.length);
-  if (problem !== null) return done(errorText(problem));
+  if (problem !== null) throw problem;
   const rights = access.isOpen ? { enabled: true, grants: [...ANYBODY.grants] } : {};
   const options = { ...NO_OPTIONS, password: given, ...rights };
-  putUser(actorOf(client), "config|set", ANYBODY.name, options, (error) => done(error && errorText(error)));
+  yield* putUser(actorOf(client), "config|set", ANYBODY.name, options);
 }
 
 /** Redis's error for the first name that cannot be set. */
@@ -106,7 +109,7 @@ function namesProblem(client: ConnectedClient, request: RequestArguments): strin
   for (let i = 2; i < request.count; i += 2) {
     const name = request.word(i);
     if (settingText(client.port, name) === null) {
-      return `ERR Unknown option or number of arguments for CONFIG SET - '${echo(request, i)}'`;
+      return `Unknown option or number of arguments for CONFIG SET - '${echo(request, i)}'`;
     }
     if (isRefused(client.port, name, request.text(i + 1))) return failed(request, i, "can't set immutable config");
     if (seen.has(name)) return failed(request, i, "duplicate parameter");
@@ -116,13 +119,14 @@ function namesProblem(client: ConnectedClient, request: RequestArguments): strin
 }
 
 function failed(request: RequestArguments, index: number, why: string): string {
-  return `ERR CONFIG SET failed (possibly related to argument '${echo(request, index)}') - ${why}`;
+  return `CONFIG SET failed (possibly related to argument '${echo(request, index)}') - ${why}`;
 }
 
 // Handlers of commands about the node that may be queued after MULTI. They cannot be undone, so they run after the
 // commit, one after the other. A queued command owns its bytes.
 
-type Act = (client: ConnectedClient, request: RequestArguments, done: Done) => void;
+/** Returns null if it has nothing to wait for. */
+type Act = (client: ConnectedClient, request: RequestArguments) => Waiting | null;
 
 function reading(read: (client: ConnectedClient, request: RequestArguments) => ReplyValue): CommandHandler {
   return (client, request) => {
@@ -138,31 +142,33 @@ function reading(read: (client: ConnectedClient, request: RequestArguments) => R
 /** Outside a transaction the act is in the audit log already. */
 function changing(act: Act): CommandHandler {
   return (client, request) => {
-    const done = replyWhenDone(client);
-    if (!client.transactions.isGathering) return act(client, request, done);
+    function* acting(): Waiting {
+      yield* act(client, request) ?? [];
+    }
+    if (!client.transactions.isGathering) return replyOutcome(client, acting());
+    const answer = replyWhenDone(client);
     client.transactions.afterExec((next) =>
-      recordAndRun(client, request, act, (error) => {
-        done(error);
+      run(recordAndRun(client, request, acting()), (error) => {
+        answer(error);
         next();
       }),
     );
   };
 }
 
-function recordAndRun(client: ConnectedClient, request: RequestArguments, act: Act, done: Done): void {
+/** Returns the error reply, or null. */
+function* recordAndRun(client: ConnectedClient, request: RequestArguments, work: Waiting): Waiting<string | null> {
   const { login, bucketName, port } = client;
   const entry = port.commands.at(request)!;
-  const run = (recorded: RecordedAct | null): void => {
-    if (recorded === null || client.isGone) return done(ACT_NOT_RECORDED);
-    recorded.begin();
-    const end: Done = (error) => {
-      recorded.end(error);
-      done(error);
-    };
-    // The rights may have changed since EXEC.
-    const verdict = judge(login.principal, bucketName, entry, request);
-    if (verdict === "allowed") act(client, request, end);
-    else end(noPermission(verdict, fullName(entry, request)));
-  };
-  login.record(describeAct(entry, request) ?? entry.name, bucketName, run, actDetails(entry, request));
+  const recorded = yield* awaited<RecordedAct | null>((done) =>
+    login.record(describeAct(entry, request) ?? entry.name, bucketName, done, actDetails(entry, request)),
+  );
+  if (recorded === null || client.isGone) return ACT_NOT_RECORDED;
+  recorded.begin();
+  // The rights may have changed since EXEC.
+  const verdict = judge(login.principal, bucketName, entry, request);
+  const failure = verdict === "allowed" ? yield* catching(work) : noPermission(verdict, fullName(entry, request));
+  const error = failure instanceof EnvelopeError ? errorText(failure) : (failure ?? null);
+  recorded.end(error);
+  return error;
 }

@@ -5,7 +5,6 @@ import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, replyHelp, subcommand, type Subcommand } from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, unknownForm } from "../../command/texts.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
-import { waiterFor } from "../../admin/actor.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { hasArity } from "../../../keys/command.ts";
 
@@ -50,7 +49,7 @@ function protocol(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function reload(client: ConnectedClient): void {
-  client.coordinator.status.maintain("flush", waiterFor(replyOutcome(client)), 0);
+  replyOutcome(client, client.coordinator.status.maintain("flush"));
 }
 
 function sleep(client: ConnectedClient, request: RequestArguments): void {

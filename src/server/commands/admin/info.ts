@@ -3,11 +3,10 @@
  * connect. So keys are only estimated unless the request names the section keyspace, and the section shards appears
  * only if it is named.
  */
+import { EnvelopeError } from "../../../core/errors.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
-import type { ShardStats } from "../../../cluster/coordinator.ts";
-import type { KeyCount } from "../../../record/key-count.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command/command-rights.ts";
@@ -15,7 +14,7 @@ import type { CommandPort, ConnectedClient } from "../../command/command-client.
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { REDIS_VERSION } from "../connection/connection.ts";
 import { verbatim, replyLater } from "../../command/replies.ts";
-import { type Waiting, awaited, run } from "../../../core/waiting.ts";
+import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
 import { countBucket } from "../../scan/key-walk.ts";
 import { numberedBucket } from "../../access/bucket-name.ts";
 import { portOf } from "../../access/access.ts";
@@ -246,12 +245,8 @@ function* keyspaceFields({ coordinator, login, share }: ConnectedClient, isExact
   for (const number of NUMBERED_BUCKETS) {
     const bucket = numberedBucket(coordinator, number);
     if (!login.principal.may(Right.read, bucket.name, null)) continue;
-    const count = isExact
-      ? yield* awaited<KeyCount | null>((done) =>
-          countBucket(coordinator, bucket, share, (error, count) => done(error === null ? count : null)),
-        )
-      : keyEstimates.of(bucket);
-    if (count === null || count.keys === 0) continue;
+    const count = isExact ? yield* catching(countBucket(coordinator, bucket, share)) : keyEstimates.of(bucket);
+    if (count === null || count instanceof EnvelopeError || count.keys === 0) continue;
     fields.push([`db${number}`, `keys=${count.keys},expires=${count.expiring},avg_ttl=${count.ttlMs}`]);
   }
   return fields;
@@ -259,7 +254,7 @@ function* keyspaceFields({ coordinator, login, share }: ConnectedClient, isExact
 
 /** A line for each shard of this node that has not failed. */
 function* shardFields({ coordinator }: ConnectedClient): Waiting<Fields> {
-  const all = yield* awaited<readonly (ShardStats | null)[]>((done) => coordinator.status.shardStats(done));
+  const all = yield* coordinator.status.shardStats();
   const nameOf = (shard: number): string => (shard === coordinator.status.shardCount ? "local" : `shard${shard}`);
   return all.flatMap((stats, shard) => (stats === null ? [] : [[nameOf(shard), pairsText(stats)] as const]));
 }

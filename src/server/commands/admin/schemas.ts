@@ -37,13 +37,13 @@ function schema(client: ConnectedClient, request: RequestArguments): void {
   const check = { version, json: options.get("schema") ?? null, cursor: options.get("cursor") ?? "" };
   // biome-ignore format: one line for each action
   switch (action) {
-    case "add": return addSchema(actor, name, request.text(4), version, replyOutcome(client, Number));
-    case "get": return getSchema(actor, name, version, replyOutcome(client, ({ json }) => json));
-    case "list": return listSchemas(actor, name, null, replyOutcome(client, (all) => all.map(
-      (one) => ({ version: one.version, enforced: Number(one.isEnforced), schema: one.json }))));
-    case "check": return checkValues(actor, name, check, replyOutcome(client, ({ violations, ...page }) => ({ ...page,
-      violations: violations.map(({ schemaPath, ...violation }) => ({ ...violation, "schema-path": schemaPath })) })));
-    default: return disableSchema(actor, name, action === "purge", replyOutcome(client));
+    case "add": return replyOutcome(client, addSchema(actor, name, request.text(4), version), Number);
+    case "get": return replyOutcome(client, getSchema(actor, name, version), ({ json }) => json);
+    case "list": return replyOutcome(client, listSchemas(actor, name, null), (all) => all.map(
+      (one) => ({ version: one.version, enforced: Number(one.isEnforced), schema: one.json })));
+    case "check": return replyOutcome(client, checkValues(actor, name, check), ({ violations, ...page }) => ({ ...page,
+      violations: violations.map(({ schemaPath, ...violation }) => ({ ...violation, "schema-path": schemaPath })) }));
+    default: return replyOutcome(client, disableSchema(actor, name, action === "purge"));
   }
 }
 

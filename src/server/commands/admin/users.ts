@@ -13,6 +13,7 @@
  *
  * access/user-options.ts describes the options. No answer contains a password or its hash.
  */
+import type { Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../command/command-rights.ts";
 import { ROLE_AUDIT, USER_AUDIT } from "../../access/act-details.ts";
@@ -39,7 +40,7 @@ import {
   takePasswordOption,
   type UserOptions,
 } from "../../access/user-options.ts";
-import type { Parsed, Done } from "../../admin/actor.ts";
+import type { Parsed } from "../../admin/actor.ts";
 import { addRole, changeRole, describeRole, listRoles, removeRole } from "../../admin/roles.ts";
 import {
   addUser,
@@ -71,14 +72,14 @@ export const USER_COMMANDS: readonly CommandEntry[] = [
   containerCommand("user", "Manages users",
     { rights: CLUSTER, flags: "admin", exclusive: true, help: { rights: LOGIN } }, [
     subcommand("list", -2, "The names of all users.", list),
-    subcommand("info <name>", -3, "Describe a user.", onUser(describeUser, userReply), { rights: OWN_USER }),
+    subcommand("info <name>", -3, "Describe a user.", onUser(describeUser, userReply)),
     subcommand("rights [<name>]", -2, "All rights of a user, those of roles among them.", userRights, { rights: OWN_USER }),
     subcommand(`add <name> PASSWORD <password> ${USER_OPTIONS}`, -3, "Add a user.", withOptions(addUser), { audit: USER_AUDIT }),
     subcommand(`set <name> [PASSWORD <password>] ${USER_OPTIONS}`, -3, "Change a user.", withOptions(changeUser), { audit: USER_AUDIT }),
     subcommand("del <name>", -3, "Remove a user.", onUser(removeUser), { audit: AUDITED }),
     subcommand("unlock <name>", -3, "Forget failed logins.", onUser(unlockUser), { audit: AUDITED }),
     subcommand("password <old> <new> [KEEPOLD] [REVOKETOKENS]", -4, "Change your own password.", password,
-      { rights: LOGIN, audit: { hidesTarget: true } }),
+      { audit: { hidesTarget: true } }),
   ]),
   command("role [<subcommand> ...] (ROLE HELP lists them)", -1,
     "The role of this node; with arguments, manages roles of users", role,
@@ -93,7 +94,7 @@ function list(client: ConnectedClient, request: RequestArguments): void {
 
 /** A subcommand whose only argument is the name of a user. */
 function onUser<Value>(
-  task: (actor: LoginActor, name: string, done: Done<Value>) => void,
+  task: (actor: LoginActor, name: string) => Waiting<Value>,
   shape?: (value: Value) => ReplyValue,
 ): CommandHandler {
   return (client, request) => administer(client, task, [request.text(2)], shape);

@@ -9,6 +9,7 @@
  * Then the connection is in the user's own bucket, if there is one. No later command runs before the answer. Passwords
  * are copied out of the request, and overwritten after the check.
  */
+import { awaited, run, type Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
 import { type LoginOutcome, tooManyLogins } from "../../access/access.ts";
@@ -18,7 +19,7 @@ import { command, type CommandEntry } from "../../command/command-table.ts";
 import { errorReply, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";
 import { nameProblem } from "./client.ts";
 import { REDIS_VERSION } from "./connection.ts";
-import { type Done, reply, replyLater, type ReplyMap, replyWhenDone } from "../../command/replies.ts";
+import { reply, replyLater, type ReplyMap, replyWhenDone } from "../../command/replies.ts";
 import { ANYBODY } from "../../access/principal.ts";
 
 // biome-ignore format: a table
@@ -42,7 +43,7 @@ function auth(client: ConnectedClient, request: RequestArguments): void {
   if (request.count > 3) return client.replyError(SYNTAX);
   const user = request.count === 3 ? request.text(1) : ANYBODY.name;
   if (client.port.access.isOpenTo(user)) return replyOpen(client, request.count === 2, user);
-  logIn(client, user, request.copy(request.count - 1), replyWhenDone(client));
+  run(logIn(client, user, request.copy(request.count - 1)), replyWhenDone(client));
 }
 
 /** As in a Redis without passwords, whose only user needs none. */
@@ -52,13 +53,13 @@ function replyOpen(client: ConnectedClient, isUnnamed: boolean, user: string): v
   else client.replyError(WRONG_PASSWORD);
 }
 
-function logIn(client: ConnectedClient, user: string, password: Uint8Array, done: Done): void {
+/** Returns the error reply, or null. */
+function* logIn(client: ConnectedClient, user: string, password: Uint8Array): Waiting<string | null> {
   const before = client.login.principal.name;
-  client.login.logIn(user, password, (outcome) => {
-    // Clients repeat the login of an open connection when their token is renewed.
-    if (outcome.kind === "in" && outcome.identity.user !== before) startInBucketOf(client, outcome.identity.user);
-    done(problemOf(outcome));
-  });
+  const outcome = yield* awaited<LoginOutcome>((done) => client.login.logIn(user, password, done));
+  // Clients repeat the login of an open connection when their token is renewed.
+  if (outcome.kind === "in" && outcome.identity.user !== before) startInBucketOf(client, outcome.identity.user);
+  return problemOf(outcome);
 }
 
 function problemOf(outcome: LoginOutcome): string | null {
@@ -93,7 +94,7 @@ function hello(client: ConnectedClient, request: RequestArguments): void {
   session.version = greeting.version;
   const answer = replyLater(client);
   session.version = before;
-  logIn(client, user, request.copy(passwordIndex), (problem) => {
+  run(logIn(client, user, request.copy(passwordIndex)), (problem) => {
     if (problem === null) greet(client, greeting);
     answer(problem, helloReply(client));
   });

@@ -1,5 +1,6 @@
 /** The commands on buckets with integrity: TRUST, ROOT, PROVE and LEDGER. */
-import { isError } from "../../../record/result.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { runCatching } from "../../../core/waiting.ts";
 import type { IntegrityReply, LedgerReplyBlock } from "../../../wire/binary-reply-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { unreachable } from "../../../core/assert.ts";
@@ -75,8 +76,9 @@ function numberAt(request: RequestArguments, index: number): number {
 function ask(client: ConnectedClient, request: IntegrityQuestion, isOneBlock = false): void {
   const slot = client.defer(true);
   client.share.willRead();
-  answerIntegrity(client.coordinator, request, (reply) => {
-    if (isError(reply)) return client.answer(slot, (to) => to.error(errorReply(reply.code, reply.message)));
+  runCatching(answerIntegrity(client.coordinator, request), (reply) => {
+    if (reply instanceof EnvelopeError)
+      return client.answer(slot, (to) => to.error(errorReply(reply.code, reply.message)));
     const byteCount = bytesIn(reply);
     client.share.hasRead(byteCount);
     client.answer(slot, (to) => writeReply(to, shaped(reply, isOneBlock)), byteCount);

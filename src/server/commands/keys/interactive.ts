@@ -6,9 +6,11 @@
  *   LOCK SHARED|EXCLUSIVE <key> …    RANGE <prefix> [AFTER <key>] [LIMIT <count>] [REV]     LOCKS
  */
 import type { ListedLock, PageQuery, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
+import { catching, type Waiting } from "../../../core/waiting.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { TRANSACTION_MS_MAX } from "../../../wire/binary-format.ts";
+import { replyOutcome } from "../../admin/login-actor.ts";
 import { LOGIN, onKeys, READ_KEYS } from "../../command/command-rights.ts";
 import { keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
@@ -135,20 +137,16 @@ function pageQueryIn(request: RequestArguments): PageQuery | null {
 
 /** A user sees the locks of the keys that the user may read. */
 function locks(client: ConnectedClient): void {
-  const { coordinator } = client;
-  const answer = replyLater(client);
-  coordinator.interactive.locks((all) => {
-    if ("kind" in all) return answer(errorOf(all), null);
-    const reply = (): void => {
-      const names = new Map(coordinator.buckets.list().map(({ id, name }) => [id, name]));
-      const rows = all.flatMap((one) => {
-        const bucket = names.get(one.bucket) ?? "";
-        return client.login.principal.may(keyRights("metadata"), bucket, rangeOf(one.key)) ? [rowOf(one, bucket)] : [];
-      });
-      answer(null, rows);
-    };
-    if (all.length === 0) reply();
-    else coordinator.buckets.refresh({ resolve: reply }, 0);
+  replyOutcome(client, visibleLocks(client), (rows) => rows);
+}
+
+function* visibleLocks({ coordinator, login }: ConnectedClient): Waiting<ReplyValue> {
+  const all = yield* coordinator.interactive.locks();
+  if (all.length > 0) yield* catching(coordinator.buckets.refresh());
+  const names = new Map(coordinator.buckets.list().map(({ id, name }) => [id, name]));
+  return all.flatMap((one) => {
+    const bucket = names.get(one.bucket) ?? "";
+    return login.principal.may(keyRights("metadata"), bucket, rangeOf(one.key)) ? [rowOf(one, bucket)] : [];
   });
 }
 

@@ -2,11 +2,13 @@
 import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
+import { invalidArgument } from "../../../core/errors.ts";
 import { type Level, termsProblem } from "../../../core/levels.ts";
 import { cursorIn } from "../../../keys/collections/sampling.ts";
 import type { PageResult, Result } from "../../../record/result.ts";
 import { isTypeName } from "../../../record/version.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { errorText, replyOutcome } from "../../admin/login-actor.ts";
 import { onBucket } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
@@ -16,7 +18,7 @@ import { countBucket, onlyInRing, pagedKeys, walkKeys } from "../../scan/key-wal
 import type { ScanCursors, ScanPosition } from "../../command/scan-cursors.ts";
 import type { Pace } from "../../port/turn-shares.ts";
 import { replyLater } from "../../command/replies.ts";
-import { gather } from "../../../core/waiting.ts";
+import { gather, runCatching, type Waiting } from "../../../core/waiting.ts";
 
 // biome-ignore format: a table
 export const SCAN_COMMANDS: readonly CommandEntry[] = [
@@ -121,17 +123,12 @@ export function scanPage(
   };
   if (found.order === "hashes") {
     const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);
-    const done = (error: Result | null): void =>
-      finish(
-        errorOf(error),
-        hashes.keys(),
-        hashes.next === null ? null : { order: "hashes", shard, from: hashes.next },
-      );
-    return walkKeys(
-      { coordinator, bucket, shard, pattern, mode: "keys", only, pace: share, level, partition },
-      (page) => hashes.addPage(page),
-      done,
-    );
+    const walk = { coordinator, bucket, shard, pattern, mode: "keys", only, pace: share, level, partition } as const;
+    const walking = walkKeys(walk, (page) => hashes.addPage(page));
+    return runCatching(walking, (error) => {
+      if (error !== undefined) finish(errorText(error), [], null);
+      else finish(null, hashes.keys(), hashes.next === null ? null : { order: "hashes", shard, from: hashes.next });
+    });
   }
   const resolve = (_: number, result: Result): void => {
     if (result.kind !== "page") return finish(errorOf(result), [], null);
@@ -149,7 +146,10 @@ function levelOf({ session }: ConnectedClient): Level | undefined {
 }
 
 function keys(client: ConnectedClient, request: RequestArguments): void {
-  const answer = replyLater(client);
+  replyOutcome(client, matchingKeys(client, request.copy(1)), (found) => found);
+}
+
+function* matchingKeys(client: ConnectedClient, pattern: Uint8Array): Waiting<Uint8Array[]> {
   const found: Uint8Array[] = [];
   const bytesMax = client.port.settings.outputBytesMax;
   let byteCount = 0;
@@ -161,17 +161,15 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
     return byteCount <= bytesMax;
   };
   const { coordinator, session, share: pace } = client;
-  const walk = { coordinator, bucket: session.bucket, pattern: request.copy(1), pace, level: levelOf(client) };
-  walkKeys({ ...walk, mode: "keys" }, collect, (error) => {
-    const tooLarge = byteCount > bytesMax ? "ERR the keys do not fit into one reply, use SCAN" : null;
-    answer(errorOf(error) ?? tooLarge, found);
-  });
+  const walk = { coordinator, bucket: session.bucket, pattern, pace, level: levelOf(client) };
+  yield* walkKeys({ ...walk, mode: "keys" }, collect);
+  if (byteCount > bytesMax) throw invalidArgument("the keys do not fit into one reply, use SCAN");
+  return found;
 }
 
 function dbsize(client: ConnectedClient): void {
-  const answer = replyLater(client);
   const { coordinator, session, share } = client;
-  countBucket(coordinator, session.bucket, share, (error, { keys }) => answer(errorOf(error), keys), levelOf(client));
+  replyOutcome(client, countBucket(coordinator, session.bucket, share, levelOf(client)), ({ keys }) => keys);
 }
 
 /** Limit of keys that are counted in all shards together. */

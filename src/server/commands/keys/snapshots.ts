@@ -1,7 +1,8 @@
 /** SNAPSHOT holds a moment for READ AT SNAPSHOT; VERSIONS lists the history of a key. */
 import { type Stamp, stampMs, stampNumber, stampOfNumber, ZERO_STAMP } from "../../../core/stamp.ts";
-import type { Result, ScanEntry } from "../../../record/result.ts";
+import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { replyOutcome } from "../../admin/login-actor.ts";
 import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, containerCommand, ONE_KEY, subcommand } from "../../command/command-table.ts";
@@ -16,7 +17,7 @@ import {
   tokenOf,
   VERSIONS_OF_PAGE_MAX,
 } from "../../scan/past-points.ts";
-import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+import { replyLater, type ReplyValue } from "../../command/replies.ts";
 
 const LEASE_MS = 60_000;
 const VERSIONS_DEFAULT = 100;
@@ -39,11 +40,9 @@ function take(client: ConnectedClient, request: RequestArguments): void {
   const leaseMs = leaseAt(request, 2);
   if (typeof leaseMs === "string") return client.replyError(leaseMs);
   const { moments } = client.coordinator;
-  const answer = replyLater(client);
-  moments.take({ leaseMs, owner: client.login.sessionOwner }, (taken) => {
-    if ("kind" in taken) return answer(errorOf(taken), null);
-    if (client.isGone) moments.release(taken);
-    answer(null, tokenOf(taken));
+  replyOutcome(client, moments.take({ leaseMs, owner: client.login.sessionOwner }), (taken) => {
+    if (client.isGone) moments.releaseSoon(taken);
+    return tokenOf(taken);
   });
 }
 
@@ -53,10 +52,9 @@ function renewOrRelease(client: ConnectedClient, request: RequestArguments): voi
   if (named === null) return client.replyError(INVALID_TOKEN);
   if (typeof leaseMs === "string") return client.replyError(leaseMs);
   const moment = { ...named, owner: client.login.sessionOwner };
-  const answer = replyWhenDone(client);
-  const done = (result: Result): void => answer(errorOf(withGoneNamed(result)));
-  if (request.word(1) === "renew") client.coordinator.moments.renew(moment, leaseMs, done);
-  else client.coordinator.moments.release(moment, done);
+  const { moments } = client.coordinator;
+  const work = request.word(1) === "renew" ? moments.renew(moment, leaseMs) : moments.release(moment);
+  replyOutcome(client, work, undefined, ({ code, message }) => errorOf(withGoneNamed(errorResult(code, message)))!);
 }
 
 /** The optional last argument, or an error reply. */

@@ -8,16 +8,15 @@ import type { InteractiveTransaction, PageQuery } from "../../../cluster/interac
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../../core/errors.ts";
 import { CommandType } from "../../../record/command-format.ts";
-import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
+import { errorResult, orThrow, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED } from "../../command/command-rights.ts";
 import { bucketRights, keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
-import { type Done, failureOf, waiterFor } from "../../admin/actor.ts";
 import { NO_SUCH_DATABASE } from "../../command/texts.ts";
-import { type Waiting, awaited, run } from "../../../core/waiting.ts";
+import { type Waiting, awaited } from "../../../core/waiting.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
 import { selectedName } from "../../access/bucket-name.ts";
 import { termsOf } from "./interactive.ts";
@@ -41,21 +40,18 @@ function swapdb(client: ConnectedClient, request: RequestArguments): void {
   const invalid = numbers.findIndex((number) => number === null || BigInt.asIntN(32, number) !== number);
   if (invalid >= 0) return client.replyError(`ERR invalid ${invalid === 0 ? "first" : "second"} DB index`);
   if (!numbers.every((number) => NUMBERED_BUCKETS.includes(String(number)))) return client.replyError(NO_SUCH_DATABASE);
-  const { coordinator } = client;
-  const done = replyOutcome(client);
-  const refreshed: Done = (error) => {
-    const buckets = numbers.map((number) => selectedName(coordinator, String(number)));
-    const [refusal] = buckets.flatMap(
-      (name) => kindRefusal(coordinator.buckets.ref(name).settings, "transactions", "SWAPDB") ?? [],
-    );
-    if (error !== null || buckets[0] === buckets[1]) done(error);
-    else if (refusal !== undefined) done(invalidArgument(refusal));
-    else run(swap(client, buckets, done));
-  };
-  coordinator.buckets.refresh(waiterFor(refreshed), 0);
+  replyOutcome(client, swap(client, numbers.map(String)));
 }
 
-function* swap(client: ConnectedClient, buckets: readonly string[], done: Done): Waiting {
+function* swap(client: ConnectedClient, numbers: readonly string[]): Waiting {
+  const { coordinator } = client;
+  yield* coordinator.buckets.refresh();
+  const buckets = numbers.map((number) => selectedName(coordinator, number));
+  if (buckets[0] === buckets[1]) return;
+  for (const name of buckets) {
+    const refusal = kindRefusal(coordinator.buckets.ref(name).settings, "transactions", "SWAPDB");
+    if (refusal !== null) throw invalidArgument(refusal);
+  }
   const terms = termsOf(client, TIMEOUT_MS);
   let transaction = client.coordinator.interactive.begin(terms);
   for (let attemptCount = 1; ; attemptCount++) {
@@ -63,7 +59,8 @@ function* swap(client: ConnectedClient, buckets: readonly string[], done: Done):
     const isContended = result.kind === "error" && (result.code === "CONFLICT" || result.code === "DEADLOCK");
     if (!isContended || attemptCount === ATTEMPTS_MAX) {
       transaction.rollBack("has ended");
-      return done(failureOf(result));
+      orThrow(result);
+      return;
     }
     transaction = transaction.repeated(terms);
   }

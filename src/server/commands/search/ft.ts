@@ -1,48 +1,42 @@
 /** The commands of Redis's search, on the indexes of the selected bucket. Main thread only. */
-import { waiterOf } from "../../../cluster/api/request.ts";
+import { resultOf } from "../../../cluster/api/request.ts";
 import { NO_BYTES, Write } from "../../../cluster/api/write.ts";
 import { bytesOfString, utf8 } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
-import { awaited, gather, type Waiting } from "../../../core/waiting.ts";
+import { runAll, runCatching, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, type IndexField, showDefinition } from "../../../indexing/definition.ts";
 import { indexNamed } from "../../../indexing/planner.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
-import { errorAmong, type Result } from "../../../record/result.ts";
+import { errorAmong, orThrow } from "../../../record/result.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { bucketQuery, failureOf, type Task } from "../../admin/actor.ts";
+import { checkRight, type Task } from "../../admin/actor.ts";
 import { errorText, LoginActor } from "../../admin/login-actor.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { ANY_RIGHT, onBucket } from "../../command/command-rights.ts";
+import { ADMIN_RIGHTS, ANY_RIGHT } from "../../command/command-rights.ts";
 import { type CommandEntry, command } from "../../command/command-table.ts";
 import { type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../../command/replies.ts";
 import { SYNTAX } from "../../command/texts.ts";
-import {
-  checkIndex,
-  createIndex,
-  dropIndex,
-  type IndexCheck,
-  type IndexStatus,
-  listIndexes,
-} from "../../find/indexes.ts";
-import { type Found, find } from "../../find/queries.ts";
-import { type Asker, lookUp, outcomeOf, performing } from "../../find/shard-reads.ts";
+import { checkIndex, createIndex, dropIndex, listIndexes } from "../../find/indexes.ts";
+import { find } from "../../find/queries.ts";
+import { type Asker, lookUp, performing } from "../../find/shard-reads.ts";
 import { typeName } from "./query-syntax.ts";
 import { parseCreate, parseSearch } from "./search-arguments.ts";
 import { SearchRun } from "./search.ts";
 
 const DELETED_AT_ONCE = 1024;
 const READS = { rights: ANY_RIGHT, flags: "readonly", exclusive: true, timedAs: "read" } as const;
-const CHANGES = { rights: onBucket("configureBucket"), flags: "write", exclusive: true } as const;
+const CHANGES = { flags: "write", exclusive: true } as const;
 
 // biome-ignore format: a table
 export const SEARCH_COMMANDS: readonly CommandEntry[] = [
   command("ft.create <index> [ON HASH|JSON] [PREFIX <count> <prefix> ...] SCHEMA <path> [AS <name>] <type> ...", -5,
-    "Creates an index on fields of hashes or JSON values", create, CHANGES),
+    "Creates an index on fields of hashes or JSON values", create, { ...CHANGES, rights: ADMIN_RIGHTS["index|create"] }),
   command("ft.search <index> <query> [<option> ...]", -3, "Finds hashes or JSON values by an index", search, READS),
   command("ft.info <index>", 2, "The definition of an index, and the number of its documents", info, READS),
   command("ft._list", 1, "The names of the indexes in the bucket", list, READS),
-  command("ft.dropindex <index> [DD]", -2, "Drops an index, and with DD its documents", drop, CHANGES),
+  command("ft.dropindex <index> [DD]", -2, "Drops an index, and with DD its documents", drop,
+    { ...CHANGES, rights: ADMIN_RIGHTS["index|drop"] }),
 ];
 
 /** The figures of Redis's own structures. They are 0, and are there because node-redis 4 reads FT.INFO by position. */
@@ -79,14 +73,17 @@ function answer(
     },
     readBytes: 0,
   };
-  const task = bucketQuery(request.word(0), bucket);
+  const task: Task = { command: request.word(0), permits: (principal) => principal.sees(bucket), isAct: false };
   const slot = client.defer(true);
   const done = (outcome: ReplyValue | EnvelopeError): void => {
     if (outcome instanceof EnvelopeError)
       client.answer(slot, (to) => to.error(texts[outcome.code] ?? errorText(outcome)));
     else client.answer(slot, (to) => writeReply(to, outcome), call.readBytes);
   };
-  performing<ReplyValue>(asker, task, done, () => work(call));
+  runCatching(
+    performing(asker, task, () => work(call)),
+    done,
+  );
 }
 
 function create(client: ConnectedClient, request: RequestArguments): void {
@@ -94,7 +91,7 @@ function create(client: ConnectedClient, request: RequestArguments): void {
   const definition = caught(() => parseCreate(request));
   if (definition instanceof EnvelopeError) return client.replyError(errorText(definition));
   answer(client, request, { CONFLICT: "Index already exists" }, function* ({ asker }) {
-    yield* outcomeOf<IndexStatus>((done) => createIndex(asker, name, definition, done, true));
+    yield* createIndex(asker, name, definition, true);
     return status("OK");
   });
 }
@@ -115,7 +112,7 @@ function search(client: ConnectedClient, request: RequestArguments): void {
 
 function list(client: ConnectedClient, request: RequestArguments): void {
   answer(client, request, {}, function* ({ asker }) {
-    return setOf((yield* statuses(asker)).map(({ name }) => name));
+    return setOf((yield* listIndexes(asker)).map(({ name }) => name));
   });
 }
 
@@ -128,7 +125,7 @@ function drop(client: ConnectedClient, request: RequestArguments): void {
     return client.replyError(SYNTAX);
   answer(client, request, { NO_INDEX: "Unknown Index name" }, function* ({ asker, index }) {
     if (deletes) yield* deleteDocuments(client, asker, yield* index(name));
-    yield* outcomeOf<null>((done) => dropIndex(asker, name, done));
+    yield* dropIndex(asker, name);
     return status("OK");
   });
 }
@@ -141,14 +138,14 @@ function* deleteDocuments(client: ConnectedClient, asker: Asker, { name, prefixe
   let after: string | null = null;
   do {
     const options: object = { index: name, scan: true, keysOnly: true, limit: DELETED_AT_ONCE, after };
-    const { entries, cursor } = yield* outcomeOf<Found>((done) => find(asker, options, done));
-    if (!permits(asker.actor.principal)) throw asker.actor.refuse({ command: "ft.dropindex", permits, isAct: false });
-    const remove = (at: number, done: (result: Result) => void): void =>
-      client.writeFor(new Write().set(CommandType.delete, rangeOf(entries[at]!.key), NO_BYTES), waiterOf(done), 0);
-    const error = failureOf(
-      errorAmong(yield* awaited<Result[]>((done) => gather(entries.length, remove, done))) ?? null,
+    const { entries, cursor } = yield* find(asker, options);
+    checkRight(asker.actor, { command: "ft.dropindex", permits, isAct: false });
+    const removals = entries.map(({ key }) =>
+      resultOf((waiter, tag) =>
+        client.writeFor(new Write().set(CommandType.delete, rangeOf(key), NO_BYTES), waiter, tag),
+      ),
     );
-    if (error !== null) throw error;
+    orThrow(errorAmong(yield* runAll(removals)));
     after = cursor;
   } while (after !== null);
 }
@@ -159,10 +156,8 @@ function info(client: ConnectedClient, request: RequestArguments): void {
     const definition = yield* index(name);
     const { on, prefixes, fields } = definition;
     const shown = showDefinition(definition).fields;
-    const { keys, documents, notIndexed } = yield* outcomeOf<IndexCheck>((done) =>
-      checkIndex(asker, name, "count", done),
-    );
-    const { state, keysRead = 0 } = (yield* statuses(asker)).find((one) => one.name === name) ?? {};
+    const { keys, documents, notIndexed } = yield* checkIndex(asker, name, "count");
+    const { state, keysRead = 0 } = (yield* listIndexes(asker)).find((one) => one.name === name) ?? {};
     return {
       index_name: name,
       index_options: [],
@@ -201,10 +196,6 @@ function attributeOf(field: IndexField, identifier: string): ReplyValue {
       to,
       to.version === 2 ? [...(Object.entries(pairs).flat() as ReplyValue[]), ...flags] : { ...pairs, flags },
     );
-}
-
-function statuses(asker: Asker): Waiting<readonly IndexStatus[]> {
-  return outcomeOf((done) => listIndexes(asker, done));
 }
 
 function double(value: number): ReplyValue {

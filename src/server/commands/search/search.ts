@@ -1,7 +1,7 @@
 /** Runs FT.SEARCH on server/find/, and shapes its reply as Redis does. Main thread only. */
 import { bytesOfString, byteString, text } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
-import { awaited, type Waiting } from "../../../core/waiting.ts";
+import { catching, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
 import { sortedBy } from "../../../indexing/filter.ts";
 import { fieldsOfHit, HashDocument, type HitFields, hashFieldOf } from "../../../indexing/hash-document.ts";
@@ -12,9 +12,9 @@ import { QUOTE } from "../../../core/bytes/json-text.ts";
 import { PathSearch, parseQuery, type Segment } from "../../../keys/json/path-query.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { mapOf, type ReplyValue, writeReply } from "../../command/replies.ts";
-import { type Nearest, nearest } from "../../find/nearest.ts";
-import { type Counted, countFound, type Found, find } from "../../find/queries.ts";
-import { type Asker, outcomeOf } from "../../find/shard-reads.ts";
+import { nearest } from "../../find/nearest.ts";
+import { countFound, find } from "../../find/queries.ts";
+import type { Asker } from "../../find/shard-reads.ts";
 import { type Knn, parseSearchQuery, typeName, type Where } from "./query-syntax.ts";
 import type { Returned, SearchArguments } from "./search-arguments.ts";
 
@@ -100,13 +100,13 @@ export class SearchRun {
       const isSkipped = seen < offset;
       const limit = Math.min(LIMIT_MAX, (isSkipped ? offset : offset + count) - seen);
       const options: object = { ...query, ...order, limit, after, keysOnly: isSkipped || !hasContent };
-      const page = yield* outcomeOf<Found>((done) => find(this.#asker, options, done));
+      const page = yield* find(this.#asker, options);
       if (!isSkipped) yield* this.#addAll(page.entries);
       seen += page.entries.length;
       after = page.cursor;
       if (after === null) return seen;
     }
-    return (yield* outcomeOf<Counted>((done) => countFound(this.#asker, query, done))).count;
+    return (yield* countFound(this.#asker, query)).count;
   }
 
   *#findNearest({ field, vector, k, efSearch }: Knn): Waiting<number> {
@@ -118,7 +118,7 @@ export class SearchRun {
     const { clock } = this.#client.port;
     const deadlineMs = clock.monotonicMs() + BUILD_WAIT_MS;
     for (;;) {
-      const found = yield* awaited<Nearest | EnvelopeError>((done) => nearest(this.#asker, options, done));
+      const found = yield* catching(nearest(this.#asker, options));
       if (!(found instanceof EnvelopeError)) {
         const sorted =
           this.#sortField === null ? found.hits : sortedHits(found.hits, this.#sortField, isDescending, this.#index.on);

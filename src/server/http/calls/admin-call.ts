@@ -4,14 +4,21 @@
  * in an event of the node's clock, so a defect there stops the node as anywhere else. Main thread only.
  */
 import { EnvelopeError, ERRORS, type ErrorCode } from "../../../core/errors.ts";
+import { runCatching, type Waiting } from "../../../core/waiting.ts";
+import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 import type { ConnectionLogin } from "../../access/connection-login.ts";
-import { type Done, NotFound } from "../../admin/actor.ts";
+import { type Actor, NotFound } from "../../admin/actor.ts";
 import { type ActingClient, errorText, LoginActor } from "../../admin/login-actor.ts";
+import { actorOf, failureOf } from "../../binary/bucket-requests.ts";
+import { LoginGuard } from "../../binary/guard.ts";
+import { mayWrite } from "../../binary/rights.ts";
 import type { ClientPort } from "../../client-port.ts";
 import type { PortClient } from "../../connection/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";
+import type { Exchange } from "../exchange.ts";
+import { TOO_MANY_REQUESTS } from "./session-call.ts";
 import { HttpError, thrown } from "../http-reply.ts";
 import { OVER_RATE } from "../../command/texts.ts";
 
@@ -29,6 +36,14 @@ const REPORTED_AS: Partial<Record<ErrorCode, ErrorCode>> = {
   TOO_LARGE: "INVALID_ARGUMENT",
 };
 
+/**
+ * Released programs know some calls by the texts of the binary protocol, in errors, audit records and metrics. Such a
+ * call is `shownAs` a request of that protocol. The others use the texts of RESP.
+ */
+export type AdminWork<Value> =
+  | { readonly shownAs: null; start(actor: LoginActor): Waiting<Value> }
+  | { readonly shownAs: BinaryRequest; start(actor: Actor, isAbandoned: () => boolean): Waiting<Value> };
+
 export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
   /** The client port does not list it. */
   readonly id = 0;
@@ -41,19 +56,17 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
   readonly share: ConnectionShare;
   readonly #outcome = Promise.withResolvers<Value>();
   readonly value = this.#outcome.promise;
-  readonly #run: (actor: LoginActor, done: Done<Value>) => void;
+  readonly #exchange: Exchange;
+  readonly #work: AdminWork<Value>;
 
-  constructor(
-    port: ClientPort,
-    login: ConnectionLogin,
-    remoteAddress: string,
-    run: (actor: LoginActor, done: Done<Value>) => void,
-  ) {
+  constructor(port: ClientPort, login: ConnectionLogin, exchange: Exchange, work: AdminWork<Value>) {
     this.port = port;
     this.login = login;
-    this.remoteAddress = remoteAddress;
-    this.#run = run;
-    this.share = new ConnectionShare(port.shares, this, login.tenantName(FIRST_BUCKET));
+    this.remoteAddress = exchange.connection.remoteAddress;
+    this.#exchange = exchange;
+    this.#work = work;
+    const bucket = work.shownAs !== null && "bucket" in work.shownAs ? work.shownAs.bucket : FIRST_BUCKET;
+    this.share = new ConnectionShare(port.shares, this, login.tenantName(bucket));
     port.clock.soon(() => this.takeTurn());
   }
 
@@ -64,7 +77,10 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
   }
 
   cancel({ code, message }: EnvelopeError): void {
-    this.#outcome.reject(thrown({ code, message, retry: this.commandCount === 0 ? "safe" : "unknown" }));
+    const { shownAs } = this.#work;
+    const isSafe = this.commandCount === 0 || (shownAs !== null && !mayWrite(shownAs));
+    const doubt = isSafe || shownAs === null ? "" : "; it may have been executed";
+    this.#outcome.reject(thrown({ code, message: message + doubt, retry: isSafe ? "safe" : "unknown" }));
     this.#end();
   }
 
@@ -73,11 +89,15 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
   takeTurn(): void {
     if (this.isGone || this.commandCount > 0) return;
     if (this.port.coordinator.clients.congested) return this.port.waitForRelief(this);
-    if (!this.port.shares.admits(this.share.tenant)) return this.share.wait();
+    const { shares } = this.port;
+    // A request that makes several calls counts once against the rate.
+    const { isCounted } = this.#exchange;
+    if (!(isCounted ? shares.hasShare(this.share.tenant) : shares.admits(this.share.tenant))) return this.share.wait();
     this.commandCount = 1;
     this.share.worked(CALL_COST);
-    if (this.share.command(0, 0)) this.#run(new LoginActor(this, FIRST_BUCKET), (outcome) => this.#answer(outcome));
-    else this.#answer(OVER_RATE);
+    if (!isCounted && !this.share.command(0, 0)) return this.#answer(OVER_RATE);
+    this.#exchange.isCounted = true;
+    runCatching(this.#start(), (outcome) => this.#answer(outcome));
   }
 
   tryContinue(): void {
@@ -86,11 +106,26 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
 
   flush(): void {}
 
+  *#start(): Waiting<Value> {
+    const work = this.#work;
+    if (work.shownAs === null) return yield* work.start(new LoginActor(this, FIRST_BUCKET));
+    this.#exchange.timer.begun(work.shownAs);
+    const guard = new LoginGuard(this.login);
+    const call = { coordinator: this.port.coordinator, guard, pace: this.share, isAnswered: () => this.isGone };
+    return yield* work.start(actorOf(call, work.shownAs), call.isAnswered);
+  }
+
+  #shown(error: EnvelopeError): HttpError {
+    const { shownAs } = this.#work;
+    if (shownAs !== null) return thrown(error === OVER_RATE ? TOO_MANY_REQUESTS : failureOf(shownAs, error));
+    const code = REPORTED_AS[error.code] ?? error.code;
+    return new HttpError(error instanceof NotFound ? 404 : ERRORS[code].http, code, error.message);
+  }
+
   #answer(outcome: Value | EnvelopeError): void {
     if (outcome instanceof EnvelopeError) {
       this.port.traffic.noteError(errorText(outcome));
-      const code = REPORTED_AS[outcome.code] ?? outcome.code;
-      this.#outcome.reject(new HttpError(outcome instanceof NotFound ? 404 : ERRORS[code].http, code, outcome.message));
+      this.#outcome.reject(this.#shown(outcome));
     } else this.#outcome.resolve(outcome);
     this.#end();
   }

@@ -1,6 +1,6 @@
 /** Operations on whole buckets as REST and gRPC share them, with their JSON schemas. Main thread only. */
 import { z } from "zod";
-import { assert } from "../../../core/assert.ts";
+import type { BucketRef } from "../../../cluster/api/request.ts";
 import {
   BUCKET_SETTINGS,
   type BucketSetting,
@@ -8,7 +8,7 @@ import {
   type GivenSettings,
   showSettings,
 } from "../../../core/bucket-settings.ts";
-import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
+import { dropRequest } from "../../../wire/binary-request-format.ts";
 import * as admin from "../../admin/buckets.ts";
 import { badRequest } from "../http-reply.ts";
 import { type Caller, checkNameSize } from "./caller.ts";
@@ -50,12 +50,13 @@ export const BUCKET = z
 export type BucketState = z.infer<typeof BUCKET> & GivenSettings;
 
 export async function listBuckets(caller: Caller): Promise<BucketState[]> {
-  return statesIn(caller, await caller.ask({ type: "listBuckets", deadlineMs: 0 }));
+  const buckets = await caller.adminWith({ shownAs: { type: "listBuckets", deadlineMs: 0 }, start: admin.listBuckets });
+  return buckets.map(stateOf);
 }
 
 export async function describeBucket(caller: Caller, bucket: string, isCounted: boolean): Promise<BucketState> {
-  const reply = await caller.ask({ type: "describeBucket", deadlineMs: 0, bucket, countKeys: false });
-  const state = statesIn(caller, reply)[0]!;
+  const shownAs = { type: "describeBucket", deadlineMs: 0, bucket, countKeys: false } as const;
+  const state = stateOf(await caller.adminWith({ shownAs, start: (actor) => admin.describeBucket(actor, bucket) }));
   if (!isCounted) return state;
   const { keys, bytes } = await caller.admin(admin.measureBucket, bucket);
   return { ...state, keys, bytes };
@@ -72,13 +73,23 @@ export async function changeBucket(caller: Caller, bucket: string, changes: Give
   await caller.admin(admin.alterBucket, bucket, changes);
 }
 
-function statesIn({ port }: Caller, reply: BinaryReply): BucketState[] {
-  assert(reply.type === "buckets", "a question about buckets is answered with buckets");
-  const { buckets } = port.coordinator;
-  return reply.buckets.map(({ name, id, shard }) => ({
-    name,
-    id,
-    ...showSettings(buckets.ref(name).settings, "name"),
-    shard,
-  }));
+export function dropBucket(
+  caller: Caller,
+  bucket: string,
+  options: { readonly force: boolean; readonly confirmed: boolean },
+  ifId?: number,
+): Promise<void> {
+  const shownAs = { ...dropRequest(bucket, options), deadlineMs: 0 };
+  const terms = { ifId, isForced: options.force, isConfirmed: options.confirmed };
+  return caller.adminWith({ shownAs, start: (actor) => admin.dropBucket(actor, bucket, terms) });
+}
+
+export function emptyBucket(caller: Caller, bucket: string, ifId?: number): Promise<void> {
+  const shownAs = { type: "emptyBucket", deadlineMs: 0, bucket } as const;
+  return caller.adminWith({ shownAs, start: (actor) => admin.emptyBucket(actor, bucket, ifId) });
+}
+
+function stateOf(bucket: BucketRef): BucketState {
+  const { name, id, settings } = bucket;
+  return { name, id, ...showSettings(settings, "name"), ...admin.shownShard(bucket) };
 }

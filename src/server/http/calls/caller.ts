@@ -5,16 +5,16 @@
  */
 import type { AuditDetails } from "../../../core/reports/audit-format.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
+import type { Waiting } from "../../../core/waiting.ts";
 import type { Timer } from "../../../env/clock.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 import type { Identity } from "../../access/access.ts";
 import { ConnectionLogin } from "../../access/connection-login.ts";
 import { NOT_RECORDED, type RecordedAct } from "../../access/audit-log.ts";
-import type { Done } from "../../admin/actor.ts";
 import type { LoginActor } from "../../admin/login-actor.ts";
 import type { ClientPort } from "../../client-port.ts";
-import { AdminCall } from "./admin-call.ts";
+import { AdminCall, type AdminWork } from "./admin-call.ts";
 import { CommandCall, type TypedCommand } from "./command-call.ts";
 import type { CookieSession } from "../login/cookie-sessions.ts";
 import type { Exchange } from "../exchange.ts";
@@ -83,12 +83,17 @@ export class Caller {
   }
 
   /** Runs a function of server/admin/ with these arguments. Resolves with its value, or rejects with its error. */
-  async admin<Args extends unknown[], Value>(
-    task: (actor: LoginActor, ...rest: [...Args, Done<Value>]) => void,
+  admin<Args extends unknown[], Value>(
+    task: (actor: LoginActor, ...args: Args) => Waiting<Value>,
     ...args: NoInfer<Args>
   ): Promise<Value> {
-    const run = (actor: LoginActor, done: Done<Value>): void => task(actor, ...args, done);
-    const call = this.#begin(() => new AdminCall(this.port, this.login, this.exchange.connection.remoteAddress, run));
+    return this.adminWith({ shownAs: null, start: (actor) => task(actor, ...args) });
+  }
+
+  /** As `admin`, with a choice of the texts that show the call. */
+  async adminWith<Value>(work: AdminWork<Value>): Promise<Value> {
+    if (work.shownAs !== null) checkSizes(work.shownAs, this.port.settings.keyBytesMax);
+    const call = this.#begin(() => new AdminCall(this.port, this.login, this.exchange, work));
     return call.value.finally(() => this.#calls.delete(call));
   }
 

@@ -4,6 +4,7 @@ import { EnvelopeError } from "../../../core/errors.ts";
 import type { ShownDefinition } from "../../../indexing/definition.ts";
 import type { BinaryReply, ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import type { FindRequest } from "../../../wire/find-request-format.ts";
+import { findRequest, optionsOf } from "../../binary/find-requests.ts";
 import type { Caller } from "./caller.ts";
 
 const REPLIES = {
@@ -26,9 +27,19 @@ export async function askAbout<Type extends FindRequest["type"]>(
   { options, ...fields }: Question<Type>,
 ): Promise<Extract<BinaryReply, { type: (typeof REPLIES)[Type] }>> {
   const request = { type, deadlineMs: 0, ...fields, ...(options && { options: jsonOf(options) }) };
-  const reply = await caller.ask(request as unknown as FindRequest);
+  const reply = await answer(caller, request as unknown as FindRequest);
   assert(reply.type === REPLIES[type], "each request about indexes has one kind of reply");
   return reply as Extract<BinaryReply, { type: (typeof REPLIES)[Type] }>;
+}
+
+/** Queries bring values, so they run in a session, which limits their memory. The rest is administration. */
+function answer(caller: Caller, request: FindRequest): Promise<BinaryReply> {
+  const { type, bucket } = request;
+  if (type === "find" || type === "countFound" || type === "nearest") return caller.ask(request);
+  return caller.adminWith({
+    shownAs: request,
+    start: (actor, isAbandoned) => findRequest({ actor, bucket, isAbandoned }, request, optionsOf(request)),
+  });
 }
 
 function jsonOf(options: object): string {

@@ -5,6 +5,7 @@
 import { EnvelopeError } from "../../../core/errors.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { hostOf, type Identity } from "../../access/access.ts";
+import { ADMIN_RIGHTS, type AdminOperation, CLUSTER } from "../../command/command-rights.ts";
 import { Caller } from "./caller.ts";
 import { type CookieSession, CookieSessions, isSameSecret } from "../login/cookie-sessions.ts";
 import type { Exchange } from "../exchange.ts";
@@ -15,6 +16,11 @@ import { checkHost, corsHeaders, isOwnOrigin } from "../login/site-rules.ts";
 
 /** No login; any login; the right `cluster`. Rights on buckets and keys are checked with each operation. */
 export type RouteAccess = "public" | "login" | "cluster";
+
+/** For a route that refuses a caller without the operation's right before it reads the request. */
+export function accessOf(operation: AdminOperation): RouteAccess {
+  return ADMIN_RIGHTS[operation] === CLUSTER ? "cluster" : "login";
+}
 
 /** The route or gRPC method of a request. */
 export interface Purpose {

@@ -33,7 +33,7 @@ const HTTP_COST = 40;
 const ARGUMENTS_PER_OPERATION = 4;
 /** Reserved for a page of a scan or a history: two copies of a long value, or this much if that is less. */
 const WALK_BYTES = 32 * 1024 * 1024;
-const OVER_RATE = failure("RATE_LIMITED", "too many requests a second; it was not executed");
+export const TOO_MANY_REQUESTS = failure("RATE_LIMITED", "too many requests a second; it was not executed");
 const NO_MEMORY = failure("OVERLOADED", "clients hold too much memory (clientMemoryBytes) for this reply");
 
 export class SessionCall implements PortClient, ReplySink, TurnTaker {
@@ -135,7 +135,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     const operationCount = "operations" in request ? request.operations.length : 1;
     this.#share.worked(HTTP_COST + operationCount);
     if (!isCounted && !this.#share.command(operationCount * ARGUMENTS_PER_OPERATION, bytesIn(request))) {
-      return this.reply(REQUEST_ID, OVER_RATE);
+      return this.reply(REQUEST_ID, TOO_MANY_REQUESTS);
     }
     this.#state = "running";
     this.#exchange.isCounted = true;

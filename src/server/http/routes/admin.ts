@@ -24,6 +24,7 @@ import {
   type UserInfo,
   unlockUser,
 } from "../../admin/users.ts";
+import { accessOf } from "../calls/gate.ts";
 import { GRANT, grantFrom, grantJson } from "../json-values.ts";
 import { type Route, route } from "../route.ts";
 
@@ -165,7 +166,7 @@ export const ADMIN_ROUTES: readonly Route[] = [
   }),
   route("listBackups", "GET /v1/backups", {
     summary: "The latest runs of backup, archive and restore, newest first",
-    access: "cluster",
+    access: accessOf("backup|runs"),
     reply: z.object({ runs: z.array(runSchema()) }),
     handle: async ({ caller }) => ({ runs: await caller.admin(listBackups) }),
   }),

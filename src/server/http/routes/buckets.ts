@@ -1,6 +1,5 @@
 /** Routes for buckets as a whole. */
 import type { GivenSettings } from "../../../core/bucket-settings.ts";
-import { dropRequest } from "../../../wire/binary-request-format.ts";
 import { z } from "zod";
 import {
   BUCKET,
@@ -9,6 +8,8 @@ import {
   changeBucket,
   createBucket,
   describeBucket,
+  dropBucket,
+  emptyBucket,
   listBuckets,
 } from "../calls/bucket-calls.ts";
 import type { Caller } from "../calls/caller.ts";
@@ -79,13 +80,19 @@ export const BUCKET_ROUTES: readonly Route[] = [
         .default(false)
         .describe("Fails with UNKNOWN_OUTCOME unless all nodes of a quorum bucket confirm the drop."),
     },
-    handle: (request) => retire(dropRequest(request.params.bucket, request.query), request),
+    handle: async (request) => {
+      const ifId = await wantedId(request);
+      await dropBucket(request.caller, request.params.bucket, request.query, ifId).catch(rethrowAsPrecondition);
+    },
   }),
   route("emptyBucket", "POST /v1/buckets/{bucket}/empty", {
     summary: "Removes all keys of a bucket",
     access: "login",
     requestHeaders: CONDITIONS,
-    handle: (request) => retire({ type: "emptyBucket" }, request),
+    handle: async (request) => {
+      const ifId = await wantedId(request);
+      await emptyBucket(request.caller, request.params.bucket, ifId).catch(rethrowAsPrecondition);
+    },
   }),
 ];
 
@@ -101,13 +108,4 @@ async function wantedId({ params, headers, caller }: BucketRequest): Promise<num
   const { id } = await describeBucket(caller, params.bucket, false);
   if (conditions.isUnwanted({ found: true, version: BigInt(id) })) throw preconditionFailed();
   return id;
-}
-
-async function retire(
-  kind: ReturnType<typeof dropRequest> | { readonly type: "emptyBucket" },
-  request: BucketRequest,
-): Promise<void> {
-  const ifId = await wantedId(request);
-  const change = { ...kind, deadlineMs: 0, bucket: request.params.bucket, ...(ifId === undefined ? {} : { ifId }) };
-  await request.caller.ask(change).catch(rethrowAsPrecondition);
 }

@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { checkReplicas, listRoots } from "../../admin/comparisons.ts";
 import { repairMembers } from "../../admin/members.ts";
+import { accessOf } from "../calls/gate.ts";
 import { jsonReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";
 
@@ -18,7 +19,7 @@ const DIFFERENCE = z.object({
 export const COMPARISON_ROUTES: readonly Route[] = [
   route("checkReplicas", "POST /v1/cluster/check", {
     summary: "Compares the next keys of all replicas, and repairs a minority; repeat it until `cursor` is null",
-    access: "cluster",
+    access: accessOf("member|check"),
     body: z.strictObject({ cursor: z.string().nullable().optional().describe("That of the step before.") }),
     reply: z.object({
       cursor: z.string().nullable(),
@@ -34,7 +35,7 @@ export const COMPARISON_ROUTES: readonly Route[] = [
   }),
   route("repairQuorumBuckets", "POST /v1/cluster/repair", {
     summary: "Makes every member begin a sweep of its quorum buckets; /v1/cluster/figures shows the progress",
-    access: "cluster",
+    access: accessOf("member|repair"),
     reply: z.object({
       members: z.array(
         z.object({
@@ -51,7 +52,7 @@ export const COMPARISON_ROUTES: readonly Route[] = [
   }),
   route("getReplicaRoots", "GET /v1/cluster/roots", {
     summary: "The root of a ledger or state bucket in each replica, at one position",
-    access: "cluster",
+    access: accessOf("member|roots"),
     query: { bucket: z.string() },
     reply: z.object({
       bucket: z.string(),

@@ -2,9 +2,10 @@
 import { z } from "zod";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { ClusterReport, Reports } from "../../../core/reports/node-figures.ts";
+import type { Waiting } from "../../../core/waiting.ts";
 import { metricsOf, visibleClusterFigures, visibleFigures } from "../../monitor/metrics.ts";
 import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
-import { type Actor, type Done, isLoggedIn, isOperator, perform } from "../../admin/actor.ts";
+import { type Actor, inquire, isLoggedIn, isOperator } from "../../admin/actor.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { NodeReports } from "../../port/node-control.ts";
 import type { HttpNode } from "../http-node.ts";
@@ -100,8 +101,8 @@ async function withinRate(caller: Caller): Promise<void> {
   if (!isOperator(caller.login.principal)) await caller.admin(ping);
 }
 
-function ping(actor: Actor, done: Done): void {
-  perform(actor, { command: "ping", permits: isLoggedIn, isAct: false }, done, (done) => done(null));
+function ping(actor: Actor): Waiting {
+  return inquire(actor, { command: "ping", permits: isLoggedIn, isAct: false }, () => undefined);
 }
 
 function listRoute(id: string, name: keyof Reports, summary: string, item: z.ZodType): Route {

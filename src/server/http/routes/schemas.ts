@@ -47,7 +47,7 @@ export const SCHEMA_ROUTES: readonly Route[] = [
   route("disableSchema", "POST /v1/buckets/{bucket}/disable-schema", {
     summary: "Lets the bucket accept any value again; the versions stay",
     access: "login",
-    handle: ({ params, caller }) => caller.admin(disableSchema, params.bucket, false).then(() => undefined),
+    handle: ({ params, caller }) => caller.admin(disableSchema, params.bucket, false),
   }),
   route("checkSchema", "POST /v1/buckets/{bucket}/check-schema", {
     summary: "One page of the stored values that the newest version, another one or a given schema would refuse",
