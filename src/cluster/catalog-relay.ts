@@ -17,12 +17,13 @@ import { bytesOf, ignoringNil, mapOf } from "../record/shapes.ts";
 import { CATALOG_COPY } from "../record/system/ring-format.ts";
 import { BucketAdmin, type SystemAccess } from "./catalog/bucket-admin.ts";
 import type { NodeParts } from "./node-parts.ts";
+import type { Tick } from "./subsystem.ts";
 import { adoptCopy, copyOfCatalog } from "./catalog/catalog-copy.ts";
 
 const COPY_TOPIC = "catalogCopy";
 const READ_TOPIC = "catalogRead";
 /** How often the versions are compared. A node that follows the leader catches up within this time by itself. */
-export const RELAY_MS = 250;
+const RELAY_MS = 250;
 
 const KEY = bytesOf(0, 4096);
 /** With a pattern it asks for the page behind the key, and otherwise for the key's value. */
@@ -52,8 +53,9 @@ export class CatalogRelay {
     node.questions.serveLater(READ_TOPIC, (read, answer) => this.#serveRead(read, answer));
   }
 
-  /** Called every RELAY_MS. */
-  compareVersions(): void {
+  /** Copies the catalog from a peer that has a newer one. */
+  tick({ isDue }: Tick): void {
+    if (!isDue(RELAY_MS)) return;
     const { health, accessCatalog, settingsCatalog, questions } = this.#node;
     health.tellCatalog(accessCatalog.version, settingsCatalog.record.revision);
     const ahead = health.peersWithNewerCatalog;
@@ -70,8 +72,8 @@ export class CatalogRelay {
   }
 
   /** Called once a second. */
-  followBuckets(): void {
-    if (!this.#reachesLeader) this.#buckets.follow(this.#node.environment.clock);
+  tickBuckets(): void {
+    if (!this.#reachesLeader) this.#buckets.tickCopy(this.#node.environment.clock);
   }
 
   get #reachesLeader(): boolean {

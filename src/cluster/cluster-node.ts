@@ -1,6 +1,6 @@
 /**
  * A node of the cluster on its main thread. It creates and connects the parts, and starts and stops them. They work in
- * turns (turns.ts), at ticks (ticks.ts), for frames of peers (peer-frames.ts) and for clients (node-coordinator.ts).
+ * turns (turns.ts), at ticks and for frames of peers (subsystem-list.ts), and for clients (node-coordinator.ts).
  * Main thread only.
  */
 import type { EnvelopeError, ErrorCode } from "../core/errors.ts";
@@ -10,7 +10,6 @@ import type { Environment } from "../env/environment.ts";
 import type { Timer } from "../env/clock.ts";
 import type { RaftMessage } from "../raft/messages.ts";
 import type { Done } from "../record/result.ts";
-import { FrameType } from "../wire/peer-frame-format.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { AccessAdmin } from "./catalog/access-admin.ts";
 import { AccessCatalog } from "./catalog/access-catalog.ts";
@@ -37,14 +36,14 @@ import { NodeCoordinator } from "./node-coordinator.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { LeaderCall } from "./api/operation.ts";
-import { PeerFrames } from "./peer-frames.ts";
+import { beginElections, groupOptions, sendRaftMessage } from "./node-groups.ts";
 import { PeerTransport } from "./peers/peer-transport.ts";
-import { encodeRaftMessage } from "./peers/raft-message-format.ts";
 import type { Refused } from "./members/peer-refusals.ts";
 import { ShardGroup } from "./group/shard-group.ts";
 import type { OpenShard } from "./link/shard-port.ts";
 import { KnownRing } from "./quorum/known-ring.ts";
-import { Ticks } from "./ticks.ts";
+import { Subsystems } from "./subsystem.ts";
+import { listSubsystems } from "./subsystem-list.ts";
 import { Transfers } from "./routing/transfers.ts";
 import { TokenTable } from "../core/token-table.ts";
 import { Turns } from "./turns.ts";
@@ -83,8 +82,7 @@ export class ClusterNode implements NodeParts {
   readonly health: NodeHealth;
   readonly transfers: Transfers;
   readonly accessCatalog = new AccessCatalog();
-  readonly #frames = new PeerFrames(this);
-  readonly #ticks: Ticks;
+  readonly subsystems: Subsystems;
   readonly #openShard: OpenShard;
   #onFailure: ((shard: number, code: ErrorCode, message: string) => void) | null = null;
   #onPeerRefused: Refused = () => undefined;
@@ -108,7 +106,7 @@ export class ClusterNode implements NodeParts {
     this.members = new Members(identity, settings.peers, log);
     this.features = new FeatureAgreement(identity, this.members, settings.valueBytesMax, log);
     this.limits = new LogLimits(shardCount, this.features.unloggedValueBytesMax);
-    this.founding = new Founding(identity, this.members, log, () => this.#ticks.catchUp());
+    this.founding = new Founding(identity, this.members, log, () => beginElections(this));
     this.turns = new Turns(this.time, shardCount, this.times.tickMs, {
       begun: () => this.servers.pump(),
       flushPeers: this.#flushPeers,
@@ -130,7 +128,7 @@ export class ClusterNode implements NodeParts {
     this.health.onLoginFrom = (version) => this.accessCatalog.expect(version);
     this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
-    this.#ticks = new Ticks(this, system, this.coordinator.integrity.keyLists, this.coordinator.indexes);
+    this.subsystems = new Subsystems(listSubsystems(this, this.coordinator), this.times.tickMs);
     this.turns.start(this.lanes);
     this.quorum.open();
   }
@@ -145,9 +143,7 @@ export class ClusterNode implements NodeParts {
       this.features,
       { clusterName, session, valueBytesMax, replicationFactor, electionMs },
       {
-        onFrame: (from, peerSession, frame) => {
-          if (this.founding.isOver || !isRaftFrame(frame.type)) this.#frames.received(from, peerSession, frame);
-        },
+        onFrame: (from, peerSession, frame) => this.subsystems.handlerOf(frame.type)?.(from, frame, peerSession),
         onWelcomed: (peer) => this.founding.welcomed(peer),
         onRefusedBy: (peerName, why) => this.founding.refused(peerName, why),
         onConnected: (peer) => {
@@ -173,14 +169,6 @@ export class ClusterNode implements NodeParts {
       this.environment.garbage?.collectIfDue();
       run();
     });
-  }
-
-  get changes(): NodeParts["changes"] {
-    return this.coordinator.changes;
-  }
-
-  get comparisons(): NodeParts["comparisons"] {
-    return this.coordinator.comparisons;
   }
 
   get quorum(): NodeParts["quorum"] {
@@ -302,7 +290,11 @@ export class ClusterNode implements NodeParts {
   #scheduleTick(): void {
     this.#timer = this.time.after(this.times.tickMs, () => {
       if (this.turns.isStopped) return;
-      this.#ticks.tick();
+      const { touched, backlog } = this.turns;
+      const nowMs = this.time.monotonicMs();
+      this.subsystems.tick(nowMs);
+      touched.touchDue(nowMs);
+      if (touched.any || backlog.awaitsTurn || this.servers.awaitsTurn) this.turns.wake();
       this.#flushPeers();
       this.#depart();
       if (!this.turns.isStopped) this.#scheduleTick();
@@ -311,28 +303,9 @@ export class ClusterNode implements NodeParts {
 
   #newGroup(shard: number, voters: readonly NodeId[], onLeadership = this.#noteNews): ShardGroup {
     const log = this.environment.raftLog ?? this.environment.log;
-    const options = {
-      shard,
-      id: this.identity.nodeId,
-      firstMembers: { voters, learners: [] },
-      heartbeatTicks: this.times.heartbeatTicks,
-      electionTicks: this.times.electionTicks,
-      leaseMs: this.times.leaseMs,
-      appendBytesMax: this.settings.appendBytesMax,
-      inflightBytesMax: this.settings.inflightBytesMax,
-      inflightCountMax: this.settings.inflightCountMax,
-      uncommittedBytesMax: this.settings.uncommittedBytesMax,
-      logRetainBytes: this.settings.logRetainBytes,
-      tailBytesMax: this.settings.tailBytesMax,
-      catalog: this.catalog,
-      usage: {
-        quotas: this.catalog,
-        shardCount: this.identity.shardCount,
-        limits: this.limits.of(shard),
-      },
-    };
+    const options = groupOptions(this, shard, voters);
     const events = {
-      send: (from: number, message: RaftMessage) => this.#send(from, message),
+      send: (from: number, message: RaftMessage) => sendRaftMessage(this, from, message),
       frame: this.transport.frame.bind(this.transport),
       peerCalls: this.peerCalls,
       ...this.turns.eventsOf(shard),
@@ -379,11 +352,6 @@ export class ClusterNode implements NodeParts {
     });
   }
 
-  #send(shard: number, message: RaftMessage): void {
-    if (message.type === "heartbeat" || message.type === "heartbeatReply") return this.heartbeats.send(shard, message);
-    this.transport.frame(message.to, FrameType.raft, shard, (writer) => encodeRaftMessage(message, writer));
-  }
-
   #onLost(peer: NodeId): void {
     if (this.turns.isStopped) return;
     this.environment.log.info("peer lost", { peer: this.health.nameOf(peer) });
@@ -392,9 +360,4 @@ export class ClusterNode implements NodeParts {
     this.quorum.lost(peer);
     this.turns.wake();
   }
-}
-
-/** Whether a frame goes to Raft. A node ignores these until its cluster is founded. */
-function isRaftFrame(type: FrameType): boolean {
-  return type === FrameType.raft || type === FrameType.heartbeats || type === FrameType.heartbeatReplies;
 }

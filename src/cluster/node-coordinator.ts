@@ -29,7 +29,7 @@ import { NOT_UPGRADED } from "./moments/past-routes.ts";
 import { NodeClients } from "./node-clients.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { NodeQuorum } from "./quorum/node-quorum.ts";
-import { beginRepair, flatQuorumFigures } from "./quorum/quorum-status.ts";
+import { beginRepair } from "./quorum/quorum-status.ts";
 import type { RingKeeper } from "./quorum/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
@@ -81,7 +81,7 @@ export class NodeCoordinator implements Coordinator {
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.scripts = new ScriptRoutes(node, this.#router, this.interactive);
     this.waits = new NodeWaits(node, this);
-    this.status = statusOf(node, this.#router, this);
+    this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher);
     this.ledgerWaits = new LedgerWaits(node, dispatcher);
   }
@@ -192,11 +192,7 @@ function membersOf(node: NodeParts): Members {
   };
 }
 
-function statusOf(
-  node: NodeParts,
-  { dispatcher, commits, keyUse }: Router,
-  { indexes, scripts, waits }: NodeCoordinator,
-): Status {
+function statusOf(node: NodeParts, { dispatcher, keyUse }: Router): Status {
   const { lanes, features, health } = node;
   const askGroups = <Value>(ask: (group: ShardGroup, answer: (value: Value) => void) => void): Waiting<Value[]> => {
     const { group: local } = node.quorum.local;
@@ -228,18 +224,7 @@ function statusOf(
         quarantined: group.quarantinedCount,
         disk: group.diskCondition,
       })),
-    figures: () => ({
-      ...health.figures(node.turns.count),
-      ...commits.figures(),
-      schema_refusals: lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0),
-      pages_collected: lanes.reduce((sum, { group }) => sum + group.collector.pageCount, 0),
-      page_collector_passes: lanes.reduce((sum, { group }) => sum + group.collector.passCount, 0),
-      ...indexes.figures(),
-      ...scripts.figures,
-      blocked_commands: waits.blockedCount,
-      ...node.comparisons.figures(),
-      ...flatQuorumFigures(node.quorum),
-    }),
+    figures: () => node.subsystems.figures(),
     shardStats: () => askGroups((group, answer) => group.stats(answer)),
     *locks() {
       return features.isAgreed(Feature.twoPhaseCommit) ? yield* collectLocks(dispatcher) : [];

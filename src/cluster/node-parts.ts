@@ -1,9 +1,7 @@
 /** The parts of a node, for the classes that work across them. cluster-node.ts makes them. Main thread only. */
-import type { NodeId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import type { ClusterSettings, RaftTimes } from "./api/cluster-settings.ts";
 import type { KeyCatalog } from "./catalog/key-catalog.ts";
-import type { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { RoutingParts } from "./routing/dispatcher.ts";
 import type { FeatureAgreement } from "./members/feature-agreement.ts";
 import type { ForwardServers } from "./routing/forward-servers.ts";
@@ -21,6 +19,7 @@ import type { PeerTransport } from "./peers/peer-transport.ts";
 import type { NodeQuorum } from "./quorum/node-quorum.ts";
 import type { QuorumHost } from "./quorum/quorum-host.ts";
 import type { Transfers } from "./routing/transfers.ts";
+import type { Subsystems } from "./subsystem.ts";
 import type { Turns } from "./turns.ts";
 
 export interface NodeParts extends RoutingParts, QuorumHost {
@@ -31,10 +30,7 @@ export interface NodeParts extends RoutingParts, QuorumHost {
   readonly turns: Turns;
   readonly transport: PeerTransport;
   readonly heartbeats: Heartbeats;
-  readonly changes: { received(from: NodeId, shard: number, body: Uint8Array): void; tick(nowMs: number): void };
-  readonly coordinator: {
-    readonly waits: { received(from: NodeId, shard: number, body: Uint8Array): void; tick(): void };
-  };
+  readonly subsystems: Subsystems;
   readonly calls: LeaderCalls;
   readonly servers: ForwardServers;
   readonly members: Members;
@@ -46,7 +42,6 @@ export interface NodeParts extends RoutingParts, QuorumHost {
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;
   readonly health: NodeHealth;
-  readonly comparisons: NodeComparisons;
   readonly transfers: Transfers;
   readonly quorum: NodeQuorum;
 }

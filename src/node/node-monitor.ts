@@ -50,7 +50,7 @@ export class NodeMonitor implements NodeReports {
       port.changeSettings(settings);
       port.operations.slow.configure(settings.slowLogMicros, settings.slowLogEntries);
       core.logs.setLevels(settings);
-      core.node.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;
+      core.node.coordinator.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;
       core.node.quorum.limits = settings;
     });
     // The node of the warm-up has its files in memory.

@@ -270,7 +270,7 @@ export class SimNode {
     const node = new ClusterNode(env, options, identity, openShard);
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
-    node.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND;
+    node.coordinator.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND;
     if (shape.quorumLimits !== undefined) node.quorum.limits = shape.quorumLimits;
     node.coordinator.indexes.visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
     life.node = node;

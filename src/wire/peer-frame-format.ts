@@ -26,7 +26,7 @@ export const FRAME_BYTES_MAX = 640 * 1024 * 1024;
 export const STRANGER_FRAME_BYTES_MAX = 256 * 1024;
 
 /** Questions and their answers (cluster/peers/peer-calls.ts). They share their numbers with the other frame types. */
-const CALL_FRAMES = {
+export const CALL_FRAMES = {
   /** A follower fetches a snapshot from its leader. */
   snapshotAsk: 9,
   snapshotGiven: 10,
@@ -83,6 +83,12 @@ export const FrameType = {
   ...CALL_FRAMES,
 } as const;
 export type FrameType = (typeof FrameType)[keyof typeof FrameType];
+
+/** The members of `Feature` (cluster/api/features.ts) that only add frames. */
+export const FRAME_FEATURES = {
+  /** A node answers questions about itself (node-questions.ts). */
+  questions: 16,
+} as const;
 
 const KNOWN_TYPES: ReadonlySet<number> = new Set(Object.values(FrameType));
 

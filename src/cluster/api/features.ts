@@ -14,9 +14,13 @@ import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { JSON_FEATURE } from "../../keys/json/documents.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 import { COLLECTIONS_FEATURE } from "../../record/collections/call-format.ts";
+import { FRAME_FEATURES } from "../../wire/peer-frame-format.ts";
+import { CALL_FEATURES } from "./operation.ts";
 
 /** Persisted and sent to peers; a number is never reused. */
 export const Feature = {
+  ...FRAME_FEATURES,
+  ...CALL_FEATURES,
   /** Limits that influence results are commands of the log. */
   limitsInLog: 1,
   /** The number of replicas of a shard is an entry of the catalog. */
@@ -35,14 +39,10 @@ export const Feature = {
   userBucket: 8,
   /** Transactions over several shards; forwarded operations name their connection, and may be leader calls. */
   twoPhaseCommit: 9,
-  /** Leaders keep the locks of interactive transactions. */
-  interactiveTransactions: 10,
   /** Settings of buckets in every shard, snapshots over all shards, and reads of the past. */
   moments: HISTORY_FEATURE,
   /** Change feeds, notices of writes for other nodes, and published messages. */
   changes: 13,
-  /** A node answers questions about itself (node-questions.ts). */
-  questions: 16,
   /** Settings that concern the whole cluster are an entry of the catalog. */
   clusterSettings: 17,
   /** The read of backups, and their reports in the catalog. */
@@ -71,8 +71,6 @@ export const Feature = {
   schemas: 29,
   /** Reads that estimate the keys of buckets, and pages that count expiries. */
   keyCounts: 30,
-  /** A follower sends the scripts of a bucket in one shard to its leader. */
-  leaderScripts: 31,
   /** Hashes, lists, sets, sorted sets and streams: their commands, reads, results, events and tables. */
   collections: COLLECTIONS_FEATURE,
   /** A new index lists the documents that have a value of another type in one of its fields. */

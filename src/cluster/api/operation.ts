@@ -221,3 +221,11 @@ export const CallType = {
   runTracedScripts: 32,
 } as const;
 export type CallType = (typeof CallType)[keyof typeof CallType];
+
+/** The members of `Feature` (features.ts) that only add leader calls. */
+export const CALL_FEATURES = {
+  /** Leaders keep the locks of interactive transactions. */
+  interactiveTransactions: 10,
+  /** A follower sends the scripts of a bucket in one shard to its leader. */
+  leaderScripts: 31,
+} as const;

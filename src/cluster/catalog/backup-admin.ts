@@ -1,5 +1,5 @@
 /** Serves backups, which run in another process: reads their pages and stores their reports. Main thread only. */
-import type { BackupRead } from "../../bridge/backup-read-format.ts";
+import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import { awaited, gather, runAll, type Waiting } from "../../core/waiting.ts";
@@ -12,7 +12,7 @@ import { HAS_KEYS } from "../../core/reports/backup-row-format.ts";
 
 /** The part of the dispatcher that backups use. */
 interface Shards extends SystemAccess {
-  submitOwn(shard: number, work: { readonly kind: "read"; readonly read: BackupRead }, done: Done): void;
+  submitOwn(shard: number, work: { readonly kind: "read"; readonly read: ReadOf<"backup"> }, done: Done): void;
 }
 
 /** All methods except `runs` need Feature.backups. */
@@ -27,12 +27,12 @@ export class BackupAdmin {
    * Reads a page. The leader first waits for transactions with locks in the bucket, so the page has all or none of each
    * transaction's writes.
    */
-  read(shard: number, read: BackupRead): Waiting<Uint8Array> {
+  read(shard: number, read: ReadOf<"backup">): Waiting<Uint8Array> {
     return awaitedBytes((done) => this.#shards.submitOwn(shard, { kind: "read", read }, done));
   }
 
   /** Returns one byte for each shard of each bucket, with the bits HAS_KEYS and HAS_PAGES. */
-  *probe(buckets: readonly number[], span: Pick<BackupRead, "stamp" | "since">): Waiting<Uint8Array> {
+  *probe(buckets: readonly number[], span: Pick<ReadOf<"backup">, "stamp" | "since">): Waiting<Uint8Array> {
     const { shardCount } = this.#shards;
     const ask = (index: number, answer: Done): void => {
       const bucket = buckets[Math.floor(index / shardCount)]!;

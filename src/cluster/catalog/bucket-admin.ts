@@ -191,7 +191,7 @@ export class BucketAdmin {
    * the settings of buckets that no client of this node has named. Many buckets take long to read, so they are read
    * less often.
    */
-  follow(clock: Pick<Clock, "monotonicMs">): void {
+  tickCopy(clock: Pick<Clock, "monotonicMs">): void {
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#nextFollowMs) return;
     this.#nextFollowMs = Number.POSITIVE_INFINITY;
@@ -212,7 +212,7 @@ export class BucketAdmin {
   }
 
   /** Called regularly on the leader of shard 0: completes fences and settings that another node has begun. */
-  resume(): void {
+  tick(): void {
     for (const bucket of this.#catalog.withShardSettings()) this.settings.ensure(bucket);
     for (const name of this.#catalog.hidden.keys()) if (!this.#revealing.has(name)) this.#reveal(name, () => undefined);
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);

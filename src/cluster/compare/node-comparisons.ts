@@ -70,7 +70,7 @@ export class NodeComparisons {
     const { node, walk } = this.#parts;
     walk.tick();
     if (!node.features.isAgreed(Feature.compare)) return;
-    if (isRound) this.#start("look", this.#roots.look());
+    if (isRound) this.#start("tick", this.#roots.tick());
     if (this.#roots.hasDue) this.#start("roots", this.#roots.compareDue());
     if (this.background.isDue) this.#start("pass", this.#pass());
     const due = this.#running.has("again") ? undefined : walk.differences.takeDue();

@@ -89,7 +89,7 @@ export class RootWatch {
   }
 
   /** Renews the reported roots. Runs once a second. */
-  *look(): Waiting {
+  *tick(): Waiting {
     const { node, replicas } = this.#parts;
     this.#findWatched();
     const all = [...this.#watched.values()];

@@ -65,7 +65,7 @@ export class Gossip {
   }
 
   /** Sends all known reports to some connected others. */
-  round(report: OwnReport, others: readonly NodeId[]): void {
+  tick(report: OwnReport, others: readonly NodeId[]): void {
     const own = this.#newReport(report);
     const body = encodeReports([own, ...[...this.#known.values()].map((known) => known.report)]);
     const candidates = [...others];

@@ -81,12 +81,12 @@ export class NodeHealth {
   }
 
   /** Called once a second: sends reports, and logs defects and unreachable members. */
-  round(): void {
+  tick(): void {
     this.#defects.collect();
     const others = this.#members.list().filter(({ id }) => id !== this.#self);
-    this.#contact.look(others, (id) => this.#transport.connected(id));
+    this.#contact.tick(others, (id) => this.#transport.connected(id));
     this.#keepTime();
-    this.#gossip.round(this.#report, this.#connected);
+    this.#gossip.tick(this.#report, this.#connected);
   }
 
   /** Reports the shards that this node leads to all others at once. */
@@ -100,7 +100,7 @@ export class NodeHealth {
    * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The
    * others learn at once when this node's disks become full or have room again.
    */
-  lookAtRoom(): void {
+  tickRoom(): void {
     for (const { group } of this.#lanes) group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
     const hadRoom = this.#hadRoom;
     this.#hadRoom = this.#hasRoom;

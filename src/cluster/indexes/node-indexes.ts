@@ -38,14 +38,14 @@ export class NodeIndexes {
   readonly #node: RoutingParts;
   readonly #dispatcher: Dispatcher;
   /** The shards in which a step is under way. */
-  readonly #tending = new Set<number>();
+  readonly #advancing = new Set<number>();
   #stepCount = 0;
   #readCount = 0;
 
   constructor(node: RoutingParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
-    for (const { group } of node.lanes) group.indexes.onUnfinished = () => this.#tendSoon();
+    for (const { group } of node.lanes) group.indexes.onUnfinished = () => this.#tickSoon();
   }
 
   figures(): Readonly<Record<string, number>> {
@@ -95,28 +95,28 @@ export class NodeIndexes {
   }
 
   /** Called regularly. A step that fails is tried again at the next call. */
-  tend(): void {
+  tick(): void {
     for (const { group } of this.#node.lanes) {
       const { unfinished } = group.indexes;
       // Records vanish without notice when a replica is given up, or is replaced by a snapshot from another member.
       for (const bucket of unfinished)
         if (group.appliedIndex === 0 || (group.fences.has(bucket) && !group.fences.awaits(bucket)))
           unfinished.delete(bucket);
-      if (unfinished.size > 0 && group.accepting && !this.#tending.has(group.shard)) run(this.#tend(group));
+      if (unfinished.size > 0 && group.accepting && !this.#advancing.has(group.shard)) run(this.#advance(group));
     }
   }
 
-  #tendSoon(): void {
-    this.soon(() => this.#node.later(() => this.tend()));
+  #tickSoon(): void {
+    this.soon(() => this.#node.later(() => this.tick()));
   }
 
   /**
    * The buckets take turns. The read of a step waits for the locks that its bucket has. So a transaction that began
    * before a unique index, and is not checked against it, has ended before the search for duplicates.
    */
-  *#tend({ shard, indexes: { unfinished } }: ShardGroup): Waiting {
+  *#advance({ shard, indexes: { unfinished } }: ShardGroup): Waiting {
     const dispatcher = this.#dispatcher;
-    this.#tending.add(shard);
+    this.#advancing.add(shard);
     const query = { kind: "upkeep", visitsMax: this.visitsMax } as const;
     let hasAdvanced = false;
     for (const bucket of [...unfinished]) {
@@ -132,7 +132,7 @@ export class NodeIndexes {
       hasAdvanced ||= !isError(result);
       this.#stepCount += 1;
     }
-    this.#tending.delete(shard);
-    if (hasAdvanced) this.#tendSoon();
+    this.#advancing.delete(shard);
+    if (hasAdvanced) this.#tickSoon();
   }
 }

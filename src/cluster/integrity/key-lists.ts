@@ -74,7 +74,7 @@ export class KeyLists {
   }
 
   /** Called regularly on the leader of shard 0. */
-  tend(): void {
+  tick(): void {
     const { keyCatalog, environment } = this.#node;
     if (keyCatalog.latest === null || !this.#renewals.isIdle) return;
     const [present, nowMs] = [this.#present, environment.clock.monotonicMs()];

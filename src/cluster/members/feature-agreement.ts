@@ -122,7 +122,7 @@ export class FeatureAgreement implements Features {
   }
 
   /** Called regularly: repeats a failed write to disk. */
-  tend(): void {
+  tick(): void {
     if (this.#isUnsaved) this.#agree([]);
   }
 

@@ -43,7 +43,7 @@ export class Founding {
     if (this.isOver) return;
     this.#refusals.delete(this.#members.nameOf(peer) ?? "");
     this.#welcomedBy.add(peer);
-    this.look();
+    this.tick();
   }
 
   /** A peer refuses this node, or belongs to a cluster that knows another directory under its name. */
@@ -56,7 +56,7 @@ export class Founding {
   }
 
   /** Also called regularly, because the disk may have refused the write. */
-  look(): void {
+  tick(): void {
     if (this.isOver || this.#refusals.size > 0 || this.#awaited.length > 0) return;
     // A removed node is welcomed too, but only so that it learns of its removal.
     if (this.#members.get(this.#identity.nodeId) === null) return;

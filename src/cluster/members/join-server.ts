@@ -30,7 +30,7 @@ export class JoinServer {
   constructor(node: MemberParts, admin: MemberAdmin) {
     this.#node = node;
     this.#admin = admin;
-    node.members.onChange(() => this.look());
+    node.members.onChange(() => this.tick());
   }
 
   /**
@@ -56,12 +56,12 @@ export class JoinServer {
       if (result.kind === "error") return answer(refusal(result.code, result.message));
       const id = result.kind === "integer" ? Number(result.value) : 0;
       this.#admitted.push({ id, answer, deadlineMs: clock.monotonicMs() + this.#node.settings.requestTimeoutMs });
-      this.look();
+      this.tick();
     });
   }
 
   /** Answers the admitted nodes that are in the list now. Called regularly, and when the list changes. */
-  look(): void {
+  tick(): void {
     const waiting = this.#admitted;
     if (waiting.length === 0) return;
     this.#admitted = [];

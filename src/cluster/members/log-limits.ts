@@ -55,7 +55,7 @@ export class LogLimits {
   }
 
   /** Called regularly for each shard that this node leads. */
-  tend(shard: number, announced: Announced, access: Pick<SystemAccess, "command">, log: Logger): void {
+  tick(shard: number, announced: Announced, access: Pick<SystemAccess, "command">, log: Logger): void {
     const limits = this.#at(shard);
     if (limits.isChanging || !announced.isAgreed(Feature.limitsInLog)) return;
     const before = limits.valueBytesMax;

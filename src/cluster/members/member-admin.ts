@@ -54,9 +54,9 @@ export class MemberAdmin {
   }
 
   /** Called regularly. `leadsCatalog`: this node leads shard 0. `departed`: leaving members without replicas. */
-  tend(leadsCatalog: boolean, departed: readonly MemberRecord[]): void {
-    if (!this.#isBusy) this.#tendRecords(leadsCatalog, departed);
-    this.#tendReplicas(leadsCatalog);
+  tick(leadsCatalog: boolean, departed: readonly MemberRecord[]): void {
+    if (!this.#isBusy) this.#tickRecords(leadsCatalog, departed);
+    this.#tickReplicas(leadsCatalog);
   }
 
   /** Admits a node, or changes the record of a member; integer: its id. */
@@ -86,14 +86,14 @@ export class MemberAdmin {
     done(errorResult("UNAVAILABLE", `${why}; upgrade or start them`));
   }
 
-  #tendRecords(leadsCatalog: boolean, [gone]: readonly MemberRecord[]): void {
+  #tickRecords(leadsCatalog: boolean, [gone]: readonly MemberRecord[]): void {
     if (this.#node.members.version === 0) {
       if (leadsCatalog) this.#found();
     } else if (leadsCatalog && gone !== undefined) this.#forget(gone);
-    else this.#tendOwn();
+    else this.#tickOwn();
   }
 
-  #tendReplicas(leadsCatalog: boolean): void {
+  #tickReplicas(leadsCatalog: boolean): void {
     const { members, features, settings } = this.#node;
     const { version, replicationFactor } = members.catalogList;
     if (replicationFactor !== undefined) return this.#compareReplicas(replicationFactor);
@@ -131,7 +131,7 @@ export class MemberAdmin {
     );
   }
 
-  #tendOwn(): void {
+  #tickOwn(): void {
     const { nodeId, nodeName } = this.#node.identity;
     const { incarnation, peerAddress, rack } = this.#own;
     const record = this.#node.members.catalogList.members.find(({ id }) => id === nodeId);

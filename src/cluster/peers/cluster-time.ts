@@ -133,7 +133,7 @@ export class ClusterTime implements Clock {
    * Called at every tick, because the wall clock may have been set, and the two clocks may have slightly different
    * rates.
    */
-  follow(): void {
+  tick(): void {
     this.wallMs();
     const partedMs = this.own.wallMs() - this.own.monotonicMs() - this.#baseMs;
     if (Math.abs(partedMs) <= STEP_MS) this.#baseMs += partedMs / 2;

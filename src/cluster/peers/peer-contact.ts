@@ -27,7 +27,7 @@ export class PeerContact {
   }
 
   /** `others`: the members without this node. */
-  look(others: readonly MemberRecord[], isConnected: (member: NodeId) => boolean): void {
+  tick(others: readonly MemberRecord[], isConnected: (member: NodeId) => boolean): void {
     const nowMs = this.#clock.monotonicMs();
     const silent = others.filter(({ id }) => !isConnected(id));
     for (const id of this.#silences.keys()) if (!silent.some((member) => member.id === id)) this.#silences.delete(id);

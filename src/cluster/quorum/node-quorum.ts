@@ -6,8 +6,6 @@ import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_LIMITS, type QuorumLimits } from "../../core/levels.ts";
 import { QUORUM_TOPIC, type QuorumCounts, type QuorumFigures, SWEEP_TOPIC } from "../../core/reports/quorum-report.ts";
-import { decodeRing } from "../../record/system/ring-format.ts";
-import { FrameType } from "../../wire/peer-frame-format.ts";
 import type { SystemAccess } from "../catalog/bucket-admin.ts";
 import type { KeyUse } from "../key-use/key-use.ts";
 import { CatalogCopy } from "../catalog/catalog-copy.ts";
@@ -93,13 +91,6 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.replica.tick();
     this.hints.tick();
     this.sweeps.tick(ring.current.layout);
-  }
-
-  /** `session` identifies the sender's process. Throws PROTOCOL. */
-  received(from: NodeId, session: number, type: FrameType, body: Uint8Array): void {
-    if (type === FrameType.replicaAsks) this.links.asked(from, session, body);
-    else if (type === FrameType.replicaAnswers) this.links.answered(from, body);
-    else this.node.ring.heard(from, decodeRing(body));
   }
 
   connected(): void {

@@ -73,7 +73,7 @@ export class RingKeeper {
   }
 
   /** Called regularly on the leader of shard 0. */
-  tend(): void {
+  tick(): void {
     const { ring, members, questions } = this.#node;
     if (ring.current === null || this.#isBusy || members.version === 0) return;
     const { layout } = ring.current;

@@ -55,7 +55,7 @@ export class Transfers {
   }
 
   /** Called regularly: answers requests whose transfer has ended. */
-  look(): void {
+  tick(): void {
     if (this.#awaited.length === 0) return;
     const awaited = this.#awaited;
     this.#awaited = [];

@@ -71,9 +71,9 @@ test("what is fenced everywhere is not begun again, though the catalog has noted
   const { admin, catalog, fenced } = setUp(() => false);
   // Heard of before this node was away for long; a snapshot has no word about what is not there any more.
   catalog.learn({ key: utf8("pending/64"), value: utf8("news") });
-  admin.resume();
+  admin.tick();
   expect(fenced).toEqual([0, 1, 2]);
-  admin.resume();
+  admin.tick();
   expect(fenced).toEqual([0, 1, 2]);
 });
 

@@ -100,7 +100,7 @@ class Village {
       this.clock.nowMs += GOSSIP_MS;
       for (const [id, gossip] of this.nodes) {
         const others = [...this.nodes.keys()].filter((other) => other !== id);
-        if (!this.dead.has(id)) gossip.round(reportOf(id), others);
+        if (!this.dead.has(id)) gossip.tick(reportOf(id), others);
       }
     }
   }

@@ -110,10 +110,10 @@ test("nothing is agreed before it is on disk; the node tries again", () => {
   disk.failing = true;
   expect(hears(2, OWN_FEATURES)).toBeNull();
   expect([features.isAgreed(FEATURE), features.peerHas(nodeId(2), FEATURE)]).toEqual([false, true]);
-  features.tend();
+  features.tick();
   disk.failing = false;
   expect(features.isAgreed(FEATURE)).toBe(false);
-  features.tend();
+  features.tick();
   expect(features.isAgreed(FEATURE)).toBe(true);
 });
 

@@ -110,6 +110,6 @@ test("nothing is founded before it is on disk; the node tries again", () => {
   founding.welcomed(N3);
   expect([founding.isOver, told]).toEqual([false, []]);
   disk.failing = false;
-  founding.look();
+  founding.tick();
   expect([founding.isOver, told]).toEqual([true, ["founded"]]);
 });

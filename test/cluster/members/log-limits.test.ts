@@ -19,7 +19,7 @@ function setUp(settings: readonly (number | null)[], isAgreed = true) {
   };
   const applied = (shard: number, valueBytesMax: number) =>
     limits.learn(shard, [{ key: utf8(LIMITS_KEY), value: encodeLimits(valueBytesMax) }], false);
-  return { limits, proposed, applied, tend: (shard: number) => limits.tend(shard, announced, access, QUIET) };
+  return { limits, proposed, applied, tend: (shard: number) => limits.tick(shard, announced, access, QUIET) };
 }
 
 /** What a leader proposes; null: nothing. */

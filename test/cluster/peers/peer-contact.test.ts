@@ -19,7 +19,7 @@ test("a member that cannot be reached is named once for each time it is away, an
   const lines: unknown[] = [];
   const contact = new PeerContact(clock, { ...QUIET, warn: (_message: string, fields?: object) => lines.push(fields) });
   const others = [member(2), member(3)];
-  const look = (connected: readonly number[]): void => contact.look(others, (id) => connected.includes(id));
+  const look = (connected: readonly number[]): void => contact.tick(others, (id) => connected.includes(id));
   const second = (): void => {
     clock.nowMs += 1000;
   };
@@ -30,6 +30,6 @@ test("a member that cannot be reached is named once for each time it is away, an
   const since = new Date(lostMs).toISOString();
   expect(lines).toEqual([{ peer: "n3", address: "h3:1", since }]);
   expect([contact.since(nodeId(2)), contact.since(nodeId(3))]).toEqual([null, since]);
-  contact.look([], () => false);
+  contact.tick([], () => false);
   expect(contact.since(nodeId(3))).toBeNull();
 });

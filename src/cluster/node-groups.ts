@@ -1,0 +1,119 @@
+/** Connects the Raft groups of a node to its settings, its ticks and its peers. Main thread only. */
+import { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { NodeId } from "../core/ids.ts";
+import type { RaftMessage } from "../raft/messages.ts";
+import { FrameType } from "../wire/peer-frame-format.ts";
+import { beginAnswers, endAnswers } from "./api/answer-times.ts";
+import { REPAIR_CALL } from "./catch-up/repair-frame-format.ts";
+import { SNAPSHOT_CALL } from "./catch-up/snapshot-frame-format.ts";
+import { recoverCommits } from "./commit/recovery.ts";
+import { FAREWELL } from "./group/farewell-format.ts";
+import type { GroupOptions } from "./group/group-events.ts";
+import type { Neighbours } from "./group/group-members.ts";
+import { GroupAims } from "./members/placement.ts";
+import type { NodeParts } from "./node-parts.ts";
+import { decodeRaftMessage, encodeRaftMessage } from "./peers/raft-message-format.ts";
+import type { Dispatcher } from "./routing/dispatcher.ts";
+import type { Lane } from "./routing/lane.ts";
+import type { Subsystem, Tick } from "./subsystem.ts";
+
+export function groupOptions(node: NodeParts, shard: number, voters: readonly NodeId[]): GroupOptions {
+  const { identity, times, settings, catalog, limits } = node;
+  return {
+    shard,
+    id: identity.nodeId,
+    firstMembers: { voters, learners: [] },
+    heartbeatTicks: times.heartbeatTicks,
+    electionTicks: times.electionTicks,
+    leaseMs: times.leaseMs,
+    appendBytesMax: settings.appendBytesMax,
+    inflightBytesMax: settings.inflightBytesMax,
+    inflightCountMax: settings.inflightCountMax,
+    uncommittedBytesMax: settings.uncommittedBytesMax,
+    logRetainBytes: settings.logRetainBytes,
+    tailBytesMax: settings.tailBytesMax,
+    catalog,
+    usage: { quotas: catalog, shardCount: identity.shardCount, limits: limits.of(shard) },
+  };
+}
+
+export function sendRaftMessage({ heartbeats, transport }: NodeParts, shard: number, message: RaftMessage): void {
+  if (message.type === "heartbeat" || message.type === "heartbeatReply") return heartbeats.send(shard, message);
+  transport.frame(message.to, FrameType.raft, shard, (writer) => encodeRaftMessage(message, writer));
+}
+
+/** The lane of a shard that has recovered. A frame for any other shard is dropped. */
+export function openLane(lanes: readonly Lane[], shard: number): Lane | undefined {
+  return lanes[shard]?.group.opened === true ? lanes[shard] : undefined;
+}
+
+export function groupsSubsystem(node: NodeParts, dispatcher: Dispatcher): Subsystem {
+  const { lanes, peerCalls, heartbeats, founding } = node;
+  const raftReader = new ByteReader("PROTOCOL", "a Raft message");
+  const farewellReader = new ByteReader("PROTOCOL", "a farewell");
+  peerCalls.serve(SNAPSHOT_CALL, (ask, from, answer) =>
+    lanes[from.shard]?.group.catchUp?.snapshotAsked(from.node, ask, answer),
+  );
+  peerCalls.serve(REPAIR_CALL, (ask, from, answer) => lanes[from.shard]?.group.catchUp?.repairAsked(ask, answer));
+  return {
+    tick: groupsTick(node, dispatcher),
+    // A node ignores Raft's messages until its cluster is founded.
+    frames: {
+      [FrameType.raft](from, { shard, body }) {
+        const group = openLane(lanes, shard)?.group;
+        if (founding.isOver) group?.step(decodeRaftMessage(raftReader.over(body), from, group.self));
+      },
+      [FrameType.heartbeats](from, { body }) {
+        if (founding.isOver) heartbeats.received(from, FrameType.heartbeats, body);
+      },
+      [FrameType.heartbeatReplies](from, { body }) {
+        if (founding.isOver) heartbeats.received(from, FrameType.heartbeatReplies, body);
+      },
+      [FrameType.membershipAsk]: (from, { shard }) => openLane(lanes, shard)?.group.members?.asked(from),
+      [FrameType.farewell]: (from, { shard, body }) =>
+        openLane(lanes, shard)?.group.members?.dismissed(from, FAREWELL.read(farewellReader.over(body))),
+    },
+    figures: () => ({
+      schema_refusals: lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0),
+      pages_collected: lanes.reduce((sum, { group }) => sum + group.collector.pageCount, 0),
+      page_collector_passes: lanes.reduce((sum, { group }) => sum + group.collector.passCount, 0),
+    }),
+  };
+}
+
+function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => void {
+  const { lanes, settings, times, founding, features } = node;
+  const aims = new GroupAims(node.members, settings.replicationFactor, lanes.length);
+  const isWell = (id: NodeId): boolean => node.health.isWell(id);
+  const neighbours: Neighbours = {
+    get members() {
+      return node.members.list();
+    },
+    isConnected: (id) => node.transport.connected(id),
+  };
+  return ({ number, nowMs }) => {
+    // An operation that runs out of time has waited for a leader or a majority.
+    beginAnswers("round", nowMs);
+    for (const lane of lanes) {
+      const { group } = lane;
+      if (founding.isOver) {
+        group.tick(settings.requestTimeoutMs);
+        group.reconcile(aims.of(group.shard), neighbours);
+        group.succession?.relieve(isWell);
+        // All groups beat at the same ticks, so that their heartbeats share frames.
+        if (number % times.heartbeatTicks === 0) group.beat();
+      }
+      if (group.accepting) recoverCommits(group, dispatcher, features, nowMs);
+      if (lane.isWaiting) lane.expire(nowMs, settings.electionMs);
+    }
+    endAnswers();
+  };
+}
+
+/** Called when the cluster has been founded. The wait for that counts as an election timeout. */
+export function beginElections({ lanes, times, settings, turns }: NodeParts): void {
+  for (const { group } of lanes) {
+    for (let tick = 0; tick < times.electionTicks; tick++) group.tick(settings.requestTimeoutMs);
+  }
+  turns.wake();
+}
