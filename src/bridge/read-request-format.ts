@@ -213,6 +213,14 @@ const READS = [
   kind("garbage", 70, { settledMs: u64, from: GARBAGE_PLACE }),
 ] as const;
 
+/** The members of `Feature` (cluster/api/features.ts) that only add reads. */
+export const READ_FEATURES = {
+  /** A forwarded read may carry a query, which the leader runs on a long value (keys/query.ts). */
+  queries: 23,
+  /** Reads that estimate the keys of buckets, and pages that count expiries. */
+  keyCounts: 30,
+} as const;
+
 /** A read of one shard. Each is answered by a Result. */
 export type ReadRequest = ReturnType<(typeof READS)[number]["decode"]>;
 export type ReadOf<Type extends ReadRequest["type"]> = Extract<ReadRequest, { type: Type }>;

@@ -3,10 +3,11 @@
  * introduces itself to a peer. Every frame type, command type, command flag or new meaning that older builds reject is
  * a feature, and is not sent or proposed before all members have announced it.
  *
- * To add one, give it the next free number here. Ask `isAgreed` before proposing the new command, or `peerHas` before
- * sending the new frame to one peer. Do not ask when applying or receiving, because another node may have agreed
- * earlier.
+ * To add one, give it a free number here or in one of the lists that `Feature` includes. Ask `isAgreed` before
+ * proposing the new command, or `peerHas` before sending the new frame to one peer. Do not ask when applying or
+ * receiving, because another node may have agreed earlier.
  */
+import { READ_FEATURES } from "../../bridge/read-request-format.ts";
 import { BUCKET_SETTINGS, HISTORY_FEATURE, INTEGRITY_FEATURE, PLACEMENT_FEATURE } from "../../core/bucket-settings.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
@@ -21,6 +22,7 @@ import { CALL_FEATURES } from "./operation.ts";
 export const Feature = {
   ...FRAME_FEATURES,
   ...CALL_FEATURES,
+  ...READ_FEATURES,
   /** Limits that influence results are commands of the log. */
   limitsInLog: 1,
   /** The number of replicas of a shard is an entry of the catalog. */
@@ -55,8 +57,6 @@ export const Feature = {
   commitAtLocks: 21,
   /** A bucket may lie in a single shard. */
   placement: PLACEMENT_FEATURE,
-  /** A forwarded read may carry a query, which the leader runs on a long value (keys/query.ts). */
-  queries: 23,
   /** Ledger and state buckets, and the keys that sign their heads. */
   integrity: INTEGRITY_FEATURE,
   /** Replicas compare the hashes of their keys, and the roots of buckets with integrity. */
@@ -69,8 +69,6 @@ export const Feature = {
   jsonPaths: JSON_FEATURE,
   /** Schemas in the catalog and in the settings of shards, and their revision in a lock. */
   schemas: 29,
-  /** Reads that estimate the keys of buckets, and pages that count expiries. */
-  keyCounts: 30,
   /** Hashes, lists, sets, sorted sets and streams: their commands, reads, results, events and tables. */
   collections: COLLECTIONS_FEATURE,
   /** A new index lists the documents that have a value of another type in one of its fields. */
