@@ -103,7 +103,7 @@ const ARROWS: Record<string, readonly string[]> = {
 const CLI_REPLIES = ["src/cli/resp/reply-reader.ts", "src/cli/prompt/reply-text.ts"];
 
 /** Generated from the workers and from the gRPC definition. */
-const BUILT = /^(lib|dist\/threads|packaging\/generated)\//;
+const BUILT = /^(lib\/threads|dist\/threads|packaging\/generated)\//;
 
 /** What reaches the world, and the files outside src/env that may say it. */
 const WORLD: readonly { readonly words: RegExp; readonly except: readonly string[] }[] = [

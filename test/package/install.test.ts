@@ -75,7 +75,9 @@ test("what is built and committed is what the source gives", () => {
   const out = join(temporaryProject(), "lib");
   succeed([process.execPath, "run", "build:lib", out], ROOT);
   const files = readdirSync(out, { recursive: true }).filter((name) => /\.\w+$/.test(name));
-  expect(files.length).toBeGreaterThan(6);
+  expect(readdirSync(join(ROOT, "lib"), { recursive: true }).sort()).toEqual(
+    readdirSync(out, { recursive: true }).sort(),
+  );
   for (const name of files) {
     const isCurrent = readFileSync(join(out, name), "utf8") === readFileSync(join(ROOT, "lib", name), "utf8");
     expect({ name, isCurrent, remedy: "bun run build:lib" }).toEqual({

@@ -1,11 +1,7 @@
 /** The methods of envelopedb.proto. They make the same calls as the routes of REST. Main thread only. */
-import {
-  createContextKey,
-  type HandlerContext,
-  type MessageInitShape,
-  proto,
-  type ServiceImpl,
-} from "../../../lib/vendor/connect.js";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { createContextKey, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
+import * as proto from "../../../packaging/generated/envelopedb_pb.js";
 import { BUCKET_SETTINGS, type GivenSettings } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../core/errors.ts";
