@@ -1,6 +1,7 @@
 /** Work that waits for callbacks gets each answer, whether it comes during the request or later. */
 import { expect, test } from "bun:test";
-import { awaited, gather, run } from "../../src/core/waiting.ts";
+import { EnvelopeError } from "../../src/core/errors.ts";
+import { awaited, catching, gather, run, runAll, runCatching } from "../../src/core/waiting.ts";
 
 test("a million answers that come at once need no deep stack, and late ones continue the same work", () => {
   const late = [];
@@ -31,4 +32,23 @@ test("gathered values keep the order of their requests, and no request means no 
     (values) => ends.push(values),
   );
   expect(ends).toEqual([["a", "b", "c"], []]);
+});
+
+test("works that run at once all end before the first error is thrown, and only the named errors are caught", () => {
+  const resumes = [];
+  const outcomes = [];
+  function* failing(error) {
+    yield (resume) => resumes.push(resume);
+    throw error;
+  }
+  const errors = [new EnvelopeError("CONFLICT", "first"), new EnvelopeError("IO", "second")];
+  runCatching(runAll(errors.map(failing)), (outcome) => outcomes.push(outcome));
+  resumes.pop()();
+  expect(outcomes).toEqual([]);
+  resumes.pop()();
+  expect(outcomes).toEqual([errors[0]]);
+  run(catching(failing(errors[1]), "CONFLICT"));
+  expect(resumes.pop()).toThrow("second");
+  runCatching(failing(new TypeError("a defect")));
+  expect(resumes.pop()).toThrow("a defect");
 });

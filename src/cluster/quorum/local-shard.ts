@@ -7,12 +7,12 @@ import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../core/durability.ts";
-import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
+import { awaited, runAll, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Environment } from "../../env/environment.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { type Done, type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
-import { type Waiter, waiterOf } from "../api/request.ts";
+import { type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
+import { resultOf, type Waiter, waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { ReadTerms } from "../reads/read-batch.ts";
@@ -104,7 +104,7 @@ export class LocalShard {
 
   /** Proposes the commands together, and waits for their results. */
   writeAll(commands: readonly LocalWrite[]): Waiting<readonly Result[]> {
-    return awaitedAll(commands, (command, answer: Done) => this.write(command, waiterOf(answer), 0));
+    return runAll(commands.map((command) => resultOf((waiter, tag) => this.write(command, waiter, tag))));
   }
 
   /**

@@ -6,6 +6,7 @@ import { NodeIndexes } from "../../../src/cluster/indexes/node-indexes.ts";
 import { NodeCoordinator } from "../../../src/cluster/node-coordinator.ts";
 import { text } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
+import { runCatching } from "../../../src/core/waiting.ts";
 import { open } from "../../../src/embedded.ts";
 import { ANYBODY } from "../../../src/server/access/principal.ts";
 import { createIndex, dropIndex, listIndexes } from "../../../src/server/find/indexes.ts";
@@ -43,7 +44,7 @@ async function opened(options = {}, model = new Map()) {
   const record = (_, next) => next({ begin() {}, end() {} });
   const actor = { coordinator: keysOf.mock.contexts[0], principal: ANYBODY, pace: null, record, outcomeOf: String };
   const call = (work, ...given) =>
-    new Promise((done) => work({ actor, bucket: "0", isAbandoned: () => false }, ...given, done));
+    new Promise((done) => runCatching(work({ actor, bucket: "0", isAbandoned: () => false }, ...given), done));
   const vector = () => [...randomVector(random, DIMENSIONS)];
   const search = (query) => call(nearest, { field: "v", vector: vector(), ...query });
   const put = (key, document, terms = {}) => {
