@@ -38,6 +38,17 @@ const WITHOUT_PACKAGES: Bun.BunPlugin = {
   },
 };
 
+/** The single program takes the threads that were just built, and as files, from which they start faster. */
+const THREAD_FILES: Bun.BunPlugin = {
+  name: "thread files",
+  setup(build) {
+    build.onLoad({ filter: /lib\/threads\/\w+\.thread\.js$/ }, ({ path }) => ({
+      contents: readFileSync(join(ROOT, "dist/threads", basename(path))),
+      loader: "file",
+    }));
+  },
+};
+
 /** The entry for resolvers that ignore the export condition "bun". Vitest's does, even when it runs on Bun. */
 const NEEDS_BUN = `if (typeof Bun === "undefined") {
   throw new Error("envelopedb runs on Bun: https://bun.sh. On Node and Deno import envelopedb/client.");
@@ -144,17 +155,15 @@ async function buildKernel(out: string): Promise<void> {
 }
 
 async function buildProgram(): Promise<void> {
-  const sim = await bundle("workers/sim.worker.ts", { target: "bun" });
-  await Bun.write(join(ROOT, "dist/threads/sim.thread.js"), await textOf(sim));
-  const parts = [sim];
+  const parts: Bun.BuildOutput[] = [];
+  for (const name of [...NODE_THREADS, "sim"]) {
+    const naming = `${name}.thread.js`;
+    parts.push(
+      await bundle(`workers/${name}.worker.ts`, { target: "bun", outdir: join(ROOT, "dist/threads"), naming }),
+    );
+  }
   // The debugger that ink loads on request needs a package that is not installed.
   const files = { [join(ROOT, "node_modules/ink/build/devtools.js")]: "" };
-  // The threads are built again, because those in lib/ may be older than the source.
-  for (const name of NODE_THREADS) {
-    const thread = await bundle(`workers/${name}.worker.ts`, { target: "bun" });
-    files[join(ROOT, `lib/threads/${name}.thread.js`)] = await textOf(thread);
-    parts.push(thread);
-  }
   const outfile = join(ROOT, "dist/envelopedb");
   // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
   const compile = { outfile, autoloadBunfig: false };
@@ -162,7 +171,7 @@ async function buildProgram(): Promise<void> {
   const quick = { splitting: true, bytecode: true, minify: true };
   // This leaves out the development build of React.
   const define = { "process.env.NODE_ENV": '"production"' };
-  parts.push(await bundle("src/main.ts", { target: "bun", compile, files, define, ...quick }));
+  parts.push(await bundle("src/main.ts", { target: "bun", compile, files, define, plugins: [THREAD_FILES], ...quick }));
   writeFileSync(`${outfile}.LICENSES`, licencesOf(parts));
   process.stdout.write(`${outfile}\n`);
 }

@@ -7,7 +7,7 @@ import { threadFile } from "../../env/threads/thread-file.ts";
 import type { RunOrder, RunReport } from "../../sim/run.ts";
 
 /** Only the build of the single program makes this file. */
-const asset = () => import("../../../dist/threads/sim.thread.js", { with: { type: "text" } });
+const asset = () => import("../../../dist/threads/sim.thread.js", { with: { type: "file" } });
 
 export interface PoolOptions {
   readonly threadCount: number;

@@ -1,7 +1,7 @@
 /**
  * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its source file. A
- * bundler follows imports but not the file names of threads. So a bundled application and the compiled program contain
- * each thread as a text from lib/threads. A separate file would make `bun build --outfile` fail.
+ * bundler follows imports but not the file names of threads. So a bundled application contains each thread as a text
+ * from lib/threads; a separate file would make `bun build --outfile` fail. The single program contains each as a file.
  */
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
 
@@ -20,7 +20,9 @@ export async function threadFile(
   // A bundled module has the bundle's name.
   if (from.endsWith(".ts")) return new URL(source, from);
   try {
-    const url = blobs.get(source) ?? (await blobOf((await asset()).default));
+    const { default: textOrPath } = await asset();
+    if (textOrPath.endsWith(".js")) return new URL(textOrPath, from);
+    const url = blobs.get(source) ?? (await blobOf(textOrPath));
     blobs.set(source, url);
     return url;
   } catch (cause) {
