@@ -718,9 +718,6 @@ interface LedgerBlock {
  * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call
  * may be repeated. A key is text, which is sent as UTF-8, bytes or a tuple. A missing value is `undefined`, never
  * `null`, which is a JSON value. `K` is the type of the keys in results. Runs on Bun, Node and Deno.
- *
- * Length: the types of buckets, transactions and the past refer to each other. Collections, queries, schemas and
- * integrity have their types in their own folders.
  */
 
 /** The version of a key. Every write of the key creates a greater one, even with the same value. */

@@ -1871,7 +1871,12 @@ function record(fields) {
       for (const [name, field] of entries)
         field.write(value[name], into);
     },
-    read: (from) => Object.fromEntries(entries.map(([name, field]) => [name, field.read(from)]))
+    read(from) {
+      const values = {};
+      for (const [name, field] of entries)
+        values[name] = field.read(from);
+      return values;
+    }
   };
 }
 

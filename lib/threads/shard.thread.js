@@ -3378,7 +3378,12 @@ function record(fields) {
       for (const [name, field] of entries)
         field.write(value[name], into);
     },
-    read: (from) => Object.fromEntries(entries.map(([name, field]) => [name, field.read(from)]))
+    read(from) {
+      const values = {};
+      for (const [name, field] of entries)
+        values[name] = field.read(from);
+      return values;
+    }
   };
 }
 function variants(tag, common, table) {
@@ -3718,6 +3723,7 @@ var Flag = { value: 1, deletion: 2, expiry: 4, time: 8 };
 var LENGTH_BYTES3 = 4;
 var HAS_KEYS = 1;
 var HAS_PAGES = 2;
+var ROW_PLACE = nullable(record({ key: blob, beforeMs: u64 }));
 function encodeRow({ key, value, expiryMs, timeMs, keyType }, into) {
   const kind = value === null ? Flag.deletion : Flag.value | typeBits(keyType);
   into.u8(kind | (expiryMs === 0 ? 0 : Flag.expiry) | (timeMs === 0 ? 0 : Flag.time));
@@ -3736,30 +3742,16 @@ function beginPage() {
 }
 function endPage(page, next) {
   page.patchU32(0, page.length - LENGTH_BYTES3);
-  encodePlace(next, page);
+  ROW_PLACE.write(next, page);
   return page.written();
 }
-function encodePlace(place, into) {
-  into.optionalBlob(place?.key ?? null);
-  if (place !== null)
-    into.u64(place.beforeMs);
-}
-function decodePlace(from) {
-  const key = from.optionalBlob();
-  return key === null ? null : { key, beforeMs: from.u64() };
-}
 
-// src/bridge/backup-read-format.ts
-function decodeBackupRead(from) {
-  return {
-    type: "backup",
-    bucket: from.u32(),
-    stamp: stampField.read(from),
-    since: from.flag() ? stampField.read(from) : null,
-    place: decodePlace(from),
-    bytesMax: from.u32()
-  };
-}
+// src/record/collections/garbage-format.ts
+var PAGE = { space: u32, key: blob };
+var PAGE_BYTES_MIN = 8;
+var GARBAGE_PLACE = nullable(record({ ...PAGE, isDeleting: flag }));
+var DROPPED_PAGES = list(record(PAGE), PAGE_BYTES_MIN);
+var GARBAGE_STEP = record({ pages: DROPPED_PAGES, next: GARBAGE_PLACE, dueMs: u64 });
 
 // installed:@msgpack/msgpack
 var library2 = {};
@@ -4009,117 +4001,126 @@ var ENTRY = {
 };
 var PAST_PAGE = record({ entries: list(ENTRY, 25), count: u32, next: nullable(blob) });
 
-// src/record/collections/garbage-format.ts
-var PAGE = { space: u32, key: blob };
-var PAGE_BYTES_MIN = 8;
-var PLACE = nullable(record({ ...PAGE, isDeleting: flag }));
-var DROPPED_PAGES = list(record(PAGE), PAGE_BYTES_MIN);
-var GARBAGE_READ = record({ bucket: u32, settledMs: u64, from: PLACE });
-var GARBAGE_STEP = record({ pages: DROPPED_PAGES, next: PLACE, dueMs: u64 });
-
 // src/bridge/read-request-format.ts
-var READ = {
-  get: 1,
-  page: 2,
-  sample: 3,
-  scan: 4,
-  stamped: 5,
-  estimate: 8,
-  pages: 9,
-  past: 20,
-  feed: 30,
-  backup: 40,
-  integrity: 50,
-  index: 60,
-  garbage: 70
-};
-var READ_WATCHED = 6;
-var READ_QUERY = 7;
+function kind(type, code, fields, facts = {}) {
+  const body = record(fields);
+  return {
+    type,
+    codes: [code],
+    encode(read, into) {
+      into.u8(code);
+      into.u32(read.bucket);
+      body.write(read, into);
+    },
+    decode: (from) => ({ type, bucket: from.u32(), ...body.read(from) }),
+    ...facts
+  };
+}
+var CODE = { get: 1, page: 2, stamped: 5, watched: 6, query: 7 };
 var PAGE_MODES = ["keys", "count", "expiries"];
 var PAGE_TYPES = ["string", ...COLLECTION_TYPES];
-var ESTIMATE = record({ bucket: u32, buckets: list(u32, 4) });
-var PAGES = record({ bucket: u32, key: blob, id: blob, number: u64, aheadCount: u32, call: blob });
-var FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
-function decodeRead(from) {
-  const type = from.u8();
-  switch (type) {
-    case READ.get:
-      return { type: "get", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag() };
-    case READ_QUERY:
-      return {
-        type: "get",
-        bucket: from.u32(),
-        key: from.blob(),
-        metadataOnly: false,
-        query: new Uint8Array(from.blob())
-      };
-    case READ.stamped:
-    case READ_WATCHED: {
-      const isWatched = type === READ_WATCHED;
-      return { type: "stamped", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag(), isWatched };
-    }
-    case READ.page:
-      return {
-        type: "page",
-        bucket: from.u32(),
-        after: from.optionalBlob(),
-        examineMax: from.u32(),
-        bytesMax: from.u32(),
-        pattern: from.optionalBlob(),
-        ...decodePageMode(from)
-      };
-    case READ.estimate:
-      return { type: "estimate", ...ESTIMATE.read(from) };
-    case READ.pages: {
-      const { key, id, call, ...rest } = PAGES.read(from);
-      return { type: "pages", key: new Uint8Array(key), id: new Uint8Array(id), call: new Uint8Array(call), ...rest };
-    }
-    case READ.past:
-      return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
-    case READ.integrity:
-      return { type: "integrity", bucket: from.u32(), query: INTEGRITY_QUERY.read(from) };
-    case READ.index:
-      return { type: "index", bucket: from.u32(), query: INDEX_QUERY.read(from) };
-    case READ.garbage:
-      return { type: "garbage", ...GARBAGE_READ.read(from) };
-    case READ.feed:
-      return { type: "feed", ...FEED.read(from) };
-    case READ.sample:
-      return { type: "sample", bucket: from.u32(), random: from.u32() };
-    case READ.backup:
-      return decodeBackupRead(from);
-    case READ.scan:
-      return decodeScan(from);
-    default:
-      throw from.invalid(`a read of unknown type ${type}`);
-  }
-}
+var ownedBlob = { write: blob.write, read: (from) => new Uint8Array(from.blob()) };
+var GET = {
+  type: "get",
+  codes: [CODE.get, CODE.query],
+  encode({ bucket, key, metadataOnly, query }, into) {
+    into.u8(query === undefined ? CODE.get : CODE.query);
+    into.u32(bucket);
+    into.blob(key);
+    if (query === undefined)
+      flag.write(metadataOnly, into);
+    else
+      into.blob(query);
+  },
+  decode: (from, code) => code === CODE.get ? { type: "get", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag() } : { type: "get", bucket: from.u32(), key: from.blob(), metadataOnly: false, query: ownedBlob.read(from) },
+  keyOf: ({ key }) => key
+};
+var STAMPED = {
+  type: "stamped",
+  codes: [CODE.stamped, CODE.watched],
+  encode({ bucket, key, metadataOnly, isWatched }, into) {
+    into.u8(isWatched ? CODE.watched : CODE.stamped);
+    into.u32(bucket);
+    into.blob(key);
+    flag.write(metadataOnly, into);
+  },
+  decode(from, code) {
+    const isWatched = code === CODE.watched;
+    return { type: "stamped", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag(), isWatched };
+  },
+  keyOf: ({ key }) => key
+};
+var PAGE2 = {
+  type: "page",
+  codes: [CODE.page],
+  encode(read, into) {
+    into.u8(CODE.page);
+    into.u32(read.bucket);
+    into.optionalBlob(read.after);
+    into.u32(read.examineMax);
+    into.u32(read.bytesMax);
+    into.optionalBlob(read.pattern);
+    into.u8(read.only ? PAGE_MODES.length + PAGE_TYPES.indexOf(read.only) : PAGE_MODES.indexOf(read.mode));
+  },
+  decode: (from) => ({
+    type: "page",
+    bucket: from.u32(),
+    after: from.optionalBlob(),
+    examineMax: from.u32(),
+    bytesMax: from.u32(),
+    pattern: from.optionalBlob(),
+    ...decodePageMode(from)
+  })
+};
 function decodePageMode(from) {
   const code = from.u8();
-  const [mode, only] = [PAGE_MODES[code], PAGE_TYPES[code - PAGE_MODES.length]];
+  const only = PAGE_TYPES[code - PAGE_MODES.length];
   if (only !== undefined)
     return { mode: "keys", only };
+  const mode = PAGE_MODES[code];
   if (mode === undefined)
     throw from.invalid("a page of unknown mode");
   return { mode };
 }
-function decodeScan(from) {
-  return {
-    type: "scan",
-    bucket: from.u32(),
-    prefix: from.blob(),
-    lower: decodeBound(from),
-    upper: decodeBound(from),
-    isReverse: from.flag(),
-    keysOnly: from.flag(),
-    entriesMax: from.u32(),
-    bytesMax: from.u32(),
-    asOf: from.flag() ? { high: from.u32(), low: from.u32() } : null
-  };
+var READS = [
+  GET,
+  STAMPED,
+  PAGE2,
+  kind("sample", 3, { random: u32 }),
+  kind("scan", 4, {
+    ...RANGE,
+    isReverse: flag,
+    keysOnly: flag,
+    entriesMax: u32,
+    bytesMax: u32,
+    asOf: nullable(stampField)
+  }),
+  kind("estimate", 8, { buckets: list(u32, 4) }),
+  kind("pages", 9, { key: ownedBlob, id: ownedBlob, number: u64, aheadCount: u32, call: ownedBlob }),
+  kind("past", 20, { query: PAST_QUERY }, { outlivesFence: true, keyOf: ({ query }) => ("key" in query) ? query.key : null }),
+  kind("feed", 30, { after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag }),
+  kind("backup", 40, { stamp: stampField, since: nullable(stampField), place: ROW_PLACE, bytesMax: u32 }, { outlivesFence: true }),
+  kind("integrity", 50, { query: INTEGRITY_QUERY }),
+  kind("index", 60, { query: INDEX_QUERY }),
+  kind("garbage", 70, { settledMs: u64, from: GARBAGE_PLACE })
+];
+var BY_TYPE = {};
+var BY_CODE = [];
+for (const row of READS) {
+  BY_TYPE[row.type] = row;
+  for (const code of row.codes) {
+    assert(BY_CODE[code] === undefined, "each kind of read has its own codes");
+    BY_CODE[code] = row;
+  }
 }
-function decodeBound(from) {
-  const key = from.optionalBlob();
-  return key === null ? null : { key, isInclusive: from.flag() };
+function decodeRead(from) {
+  const code = from.u8();
+  if (code === CODE.get)
+    return GET.decode(from, code);
+  const row = BY_CODE[code];
+  if (row === undefined)
+    throw from.invalid(`a read of unknown type ${code}`);
+  return row.decode(from, code);
 }
 
 // src/core/bytes/murmur3.ts
@@ -5398,7 +5399,7 @@ function byFigure(numberAt) {
   const entries = STORAGE_FIGURES.map((name, place) => [name, numberAt(place)]);
   return Object.fromEntries(entries);
 }
-var PLACE2 = byFigure((place) => place);
+var PLACE = byFigure((place) => place);
 
 class ShardMeters {
   storage;
@@ -5441,7 +5442,7 @@ class PublishedFigures {
     this.#env = env;
     this.#shard = shard;
     parts.log.times = { clock: env.clock, writes: meters.writeTimes, syncs: meters.syncTimes };
-    meters.storage[PLACE2.memtableBytesMax] = parts.store.active.bytesMax;
+    meters.storage[PLACE.memtableBytesMax] = parts.store.active.bytesMax;
     this.update();
   }
   update() {
@@ -5449,24 +5450,24 @@ class PublishedFigures {
     const { storage } = this.#meters;
     const segments = log.stats();
     const cache = blockCache.stats;
-    storage[PLACE2.memtableBytes] = store.active.bytesUsed;
-    storage[PLACE2.memtableEntries] = store.active.entryCount;
-    storage[PLACE2.arenasInUse] = store.arenas.inUseCount;
-    storage[PLACE2.snapshotCount] = store.readPoints.count;
-    storage[PLACE2.segmentCount] = segments.segmentCount;
-    storage[PLACE2.segmentBytes] = segments.segmentBytes;
-    storage[PLACE2.logBytes] = segments.writtenBytes;
-    storage[PLACE2.writeDelayMicros] = state.writeDelayMicros;
-    storage[PLACE2.stallCount] = state.stallCount;
-    storage[PLACE2.bloomChecks] = tree.filterCounts.checks;
-    storage[PLACE2.bloomRejections] = tree.filterCounts.rejections;
-    storage[PLACE2.blockCacheBytes] = cache.byteCount;
-    storage[PLACE2.blockCacheHits] = cache.hitCount;
-    storage[PLACE2.blockCacheMisses] = cache.missCount;
+    storage[PLACE.memtableBytes] = store.active.bytesUsed;
+    storage[PLACE.memtableEntries] = store.active.entryCount;
+    storage[PLACE.arenasInUse] = store.arenas.inUseCount;
+    storage[PLACE.snapshotCount] = store.readPoints.count;
+    storage[PLACE.segmentCount] = segments.segmentCount;
+    storage[PLACE.segmentBytes] = segments.segmentBytes;
+    storage[PLACE.logBytes] = segments.writtenBytes;
+    storage[PLACE.writeDelayMicros] = state.writeDelayMicros;
+    storage[PLACE.stallCount] = state.stallCount;
+    storage[PLACE.bloomChecks] = tree.filterCounts.checks;
+    storage[PLACE.bloomRejections] = tree.filterCounts.rejections;
+    storage[PLACE.blockCacheBytes] = cache.byteCount;
+    storage[PLACE.blockCacheHits] = cache.hitCount;
+    storage[PLACE.blockCacheMisses] = cache.missCount;
     const { stateBytes, stateKeys, statesRebuilding } = applier.integrity.states.figures;
-    storage[PLACE2.stateBytes] = stateBytes;
-    storage[PLACE2.stateKeys] = stateKeys;
-    storage[PLACE2.statesRebuilding] = statesRebuilding;
+    storage[PLACE.stateBytes] = stateBytes;
+    storage[PLACE.stateKeys] = stateKeys;
+    storage[PLACE.statesRebuilding] = statesRebuilding;
     if (tree.publishCount !== this.#publishCount)
       this.#updateTables();
   }
@@ -5476,9 +5477,9 @@ class PublishedFigures {
     const stats = tree.stats();
     this.#publishCount = tree.publishCount;
     for (const name of OF_TABLES)
-      storage[PLACE2[name]] = stats[name];
-    storage[PLACE2.flushedIndex] = tree.flushed.index;
-    storage[PLACE2.debtBytes] = tree.debtBytes;
+      storage[PLACE[name]] = stats[name];
+    storage[PLACE.flushedIndex] = tree.flushed.index;
+    storage[PLACE.debtBytes] = tree.debtBytes;
     levelTables.set(stats.tablesPerLevel);
     levelBytes.set(stats.bytesPerLevel);
     const levels = stats.tablesPerLevel.join("/");
@@ -8089,8 +8090,8 @@ var ARENA_COUNT_MAX = 16;
 var HIDDEN_UNDECIDED = 1;
 var HIDDEN_HALF_WRITTEN = 2;
 var STATE_ROOM = BUFFERS + ARENA_COUNT_MAX;
-var PAGES2 = STATE_ROOM + 1;
-var STATE_WORDS = PAGES2 + 1;
+var PAGES = STATE_ROOM + 1;
+var STATE_WORDS = PAGES + 1;
 var MIB = 1024 * 1024;
 var STATE_BYTES = STATE_WORDS * 4;
 
@@ -8123,10 +8124,10 @@ class SharedState {
     Atomics.store(this.#words, STATE_ROOM, keyCount);
   }
   get mayHavePages() {
-    return Atomics.load(this.#words, PAGES2) === 1;
+    return Atomics.load(this.#words, PAGES) === 1;
   }
   setMayHavePages(mayHave) {
-    Atomics.store(this.#words, PAGES2, mayHave ? 1 : 0);
+    Atomics.store(this.#words, PAGES, mayHave ? 1 : 0);
   }
   get writable() {
     return this.#words[WRITABLE] === 1;
@@ -18130,7 +18131,7 @@ function randomEntries(keys, tree, count) {
 // src/keys/collections/sets.ts
 var INTSET_MEMBERS_MAX = 512;
 var PART_MEMBERS = 256;
-var READ2 = "readonly fast @set";
+var READ = "readonly fast @set";
 var RANDOM = "nondeterministic_output";
 var ALL = { arity: -2, flags: "readonly @set", keys: [1, -1, 1], tips: "nondeterministic_output_order" };
 var STORE = { arity: -3, flags: "write denyoom @set", keys: [1, -1, 1], target: 1 };
@@ -18210,7 +18211,7 @@ var SET_COMMANDS = [
     syntax: "scard <key>",
     arity: 2,
     summary: "The number of members of a set",
-    flags: READ2,
+    flags: READ,
     docs: "set 1.0.0 O(1)",
     keySpecs: "RO",
     run: (keys, args) => setOf(keys, args[1])?.count ?? 0
@@ -18220,7 +18221,7 @@ var SET_COMMANDS = [
     syntax: "sismember <key> <member>",
     arity: 3,
     summary: "Whether a set has a member",
-    flags: READ2,
+    flags: READ,
     docs: "set 1.0.0 O(1)",
     keySpecs: "RO",
     run: (keys, args) => Number(has(setOf(keys, args[1]), args[2]))
@@ -18230,7 +18231,7 @@ var SET_COMMANDS = [
     syntax: "smismember <key> <member> [<member> ...]",
     arity: -3,
     summary: "Whether a set has each of several members",
-    flags: READ2,
+    flags: READ,
     docs: "set 6.2.0 O(N)",
     run: (keys, args) => args.slice(2).map((member) => Number(has(setOf(keys, args[1]), member)))
   },
@@ -18478,7 +18479,7 @@ function encodingOf(keys, key) {
 
 // src/keys/collections/hashes.ts
 var WRITE = "write denyoom fast @hash";
-var READ3 = "readonly fast @hash";
+var READ2 = "readonly fast @hash";
 var SLOW_READ = "readonly @hash";
 var UNORDERED = "nondeterministic_output_order";
 var HASH_COMMANDS = [
@@ -18549,7 +18550,7 @@ var HASH_COMMANDS = [
     syntax: "hget <key> <field>",
     arity: 3,
     summary: "The value of a field",
-    flags: READ3,
+    flags: READ2,
     docs: "hash 2.0.0 O(1)",
     run: fieldValue
   },
@@ -18558,7 +18559,7 @@ var HASH_COMMANDS = [
     syntax: "hmget <key> <field> [<field> ...]",
     arity: -3,
     summary: "The values of several fields",
-    flags: READ3,
+    flags: READ2,
     docs: "hash 2.0.0 O(N)",
     run: fieldValues
   },
@@ -18567,7 +18568,7 @@ var HASH_COMMANDS = [
     syntax: "hexists <key> <field>",
     arity: 3,
     summary: "Whether a field exists",
-    flags: READ3,
+    flags: READ2,
     docs: "hash 2.0.0 O(1)",
     keySpecs: "RO",
     run: (keys, args) => Number(fieldValue(keys, args) !== null)
@@ -18577,7 +18578,7 @@ var HASH_COMMANDS = [
     syntax: "hstrlen <key> <field>",
     arity: 3,
     summary: "The length of a field's value",
-    flags: READ3,
+    flags: READ2,
     docs: "hash 3.2.0 O(1)",
     keySpecs: "RO",
     run: (keys, args) => fieldValue(keys, args)?.length ?? 0
@@ -18587,7 +18588,7 @@ var HASH_COMMANDS = [
     syntax: "hlen <key>",
     arity: 2,
     summary: "The number of fields of a hash",
-    flags: READ3,
+    flags: READ2,
     docs: "hash 2.0.0 O(1)",
     keySpecs: "RO",
     run: (keys, args) => hashOf2(keys, args)?.count ?? 0
@@ -24273,11 +24274,11 @@ var WRITES = [
   ...JSON_WRITES,
   ...COLLECTION_WRITES
 ];
-var READS = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS];
+var READS2 = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS];
 var WRITES_BY_NUMBER = byNumber(WRITES);
-var READS_BY_NUMBER = byNumber(READS);
+var READS_BY_NUMBER = byNumber(READS2);
 var NAMED_ROWS = new Map;
-for (const row of [...WRITES, ...READS]) {
+for (const row of [...WRITES, ...READS2]) {
   if (row.call === null)
     continue;
   const name = row.call.syntax.split(" ")[0];
@@ -28411,7 +28412,7 @@ class NewVersion {
 
 // src/shard/collection-versions.ts
 var KEY4 = new Uint8Array(PAGE_KEY_BYTES);
-var PAGE2 = new NewVersion;
+var PAGE3 = new NewVersion;
 function storedPage(store, bucket, id, number) {
   const space = pageSpaceOf(bucket);
   writePageKey(id, number, KEY4);
@@ -28429,11 +28430,11 @@ function writePatch(store, head, patch, expiryMs) {
   store.pages.note(true);
   store.insertTogether(() => {
     const [space, id] = [pageSpaceOf(head.bucket), idOf(value)];
-    PAGE2.setStamp(head.stampHigh, head.stampLow, head.origin);
+    PAGE3.setStamp(head.stampHigh, head.stampLow, head.origin);
     for (const [number, page] of pages) {
       writePageKey(id, number, KEY4);
-      setBytes(PAGE2.setKey(space, KEY4, 0, KEY4.length, murmur3(KEY4, 0, KEY4.length, space)), page, 0);
-      assert(store.write(PAGE2), "the caller has checked that there is room");
+      setBytes(PAGE3.setKey(space, KEY4, 0, KEY4.length, murmur3(KEY4, 0, KEY4.length, space)), page, 0);
+      assert(store.write(PAGE3), "the caller has checked that there is room");
     }
     writeHead(store, head, patch, expiryMs);
   });
@@ -29030,7 +29031,7 @@ class ShardIndexes {
 }
 
 // src/record/system/compare-format.ts
-var PLACE3 = record({ bucket: u32, key: blob });
+var PLACE2 = record({ bucket: u32, key: blob });
 function startOfBucket(bucket) {
   return { bucket, key: EMPTY_BYTES };
 }
@@ -29039,7 +29040,7 @@ var SHARD_END = startOfBucket(EMPTY_BUCKET);
 function comparePlaces(a, b) {
   return a.bucket - b.bucket || compareBytes(a.key, b.key);
 }
-var HASH_PAGE = record({ id: u64, from: PLACE3, to: PLACE3, isWide: flag, isListed: flag });
+var HASH_PAGE = record({ id: u64, from: PLACE2, to: PLACE2, isWide: flag, isListed: flag });
 var JUDGE_PAGE = record({ index: u64, id: u64, bucket: u32, sum: blob, low: blob, high: blob });
 function emptyPart(bucket) {
   return { bucket, keyCount: 0, byteCount: 0, sum: new Uint8Array(HASH_BYTES2), keys: [] };
@@ -35033,6 +35034,233 @@ class PageWalk {
   }
 }
 
+// src/shard/reads/garbage-walk.ts
+var PAGES_MAX = 512;
+var STEP_COST2 = 4096;
+var COLLECTION_COST = 32;
+var ABOVE_NUMBERS = "\xFF";
+function findGarbage(context, read) {
+  using cursor = context.store.cursor();
+  return { kind: "bytes", bytes: encodeWhole(GARBAGE_STEP, new GarbageWalk(context, cursor, read).run()) };
+}
+
+class GarbageWalk {
+  #context;
+  #cursor;
+  #read;
+  #pages = [];
+  #pagesMax;
+  #cost = 0;
+  #dueMs = 0;
+  #space = 0;
+  #id = "";
+  constructor(context, cursor, read) {
+    this.#context = context;
+    this.#cursor = cursor;
+    this.#read = read;
+    this.#pagesMax = Math.min(PAGES_MAX, Math.ceil(context.valueBytesMax / (2 * PAGE_OVERHEAD_BYTES)));
+  }
+  run() {
+    const cursor = this.#cursor;
+    const { from } = this.#read;
+    let next = null;
+    cursor.seek(from?.space ?? COMPANIONS.pages.firstId, from?.key ?? EMPTY_BYTES);
+    if (from === null)
+      this.#context.store.pages.note(cursor.valid && isPageSpace(cursor.bucket));
+    else if (from.isDeleting)
+      next = this.#collect(from.space, decodePageKey(from.key).id, true);
+    while (next === null && cursor.valid && isPageSpace(cursor.bucket)) {
+      if (this.#isFull)
+        next = this.#place(false);
+      else if (this.#context.fences.has(owningBucket(cursor.bucket)))
+        cursor.seek(cursor.bucket + 1, EMPTY_BYTES);
+      else
+        next = this.#visit(cursor.bucket, decodePageKey(cursor.key));
+    }
+    return { pages: this.#pages, next, dueMs: this.#dueMs };
+  }
+  #visit(space, { id, number }) {
+    const { store } = this.#context;
+    this.#cost += COLLECTION_COST;
+    const owner = storedPage(store, owningBucket(space), id, OWNER_PAGE);
+    if (owner === null) {
+      this.#cursor.seek(space, bytesOfString(id + ABOVE_NUMBERS));
+      return null;
+    }
+    const isLive = this.#owns(owningBucket(space), bytesOfString(contentOf(owner)), id);
+    this.#cursor.seek(space, pageKey(id, isLive ? Math.max(number, TRASH_FIRST) : OWNER_PAGE + 1));
+    return this.#collect(space, id, !isLive);
+  }
+  #owns(bucket, key, id) {
+    const { store } = this.#context;
+    if (!store.findKey(bucket, key) || !isCollection(store.kind))
+      return false;
+    const { kind, expiryMs } = store;
+    const head = copiedValue(store);
+    if (!isVisible(kind, expiryMs, this.#read.settledMs) || idOf(head) !== id)
+      return false;
+    if (expiryMs !== 0)
+      this.#dueMs = Math.min(expiryMs, this.#dueMs || expiryMs);
+    return true;
+  }
+  #collect(space, id, isDeleting) {
+    const cursor = this.#cursor;
+    this.#context.store.undecided.checkBucket(space);
+    this.#space = space;
+    this.#id = id;
+    while (cursor.valid && cursor.bucket === space && decodePageKey(cursor.key).id === id) {
+      if (this.#isFull)
+        return this.#place(isDeleting);
+      const key = cursor.key.slice();
+      if (cursor.kind !== VersionKind.tombstone) {
+        if (!isDeleting && !this.#takeTrash(key))
+          return this.#place(false);
+        this.#pages.push({ space, key });
+      }
+      this.#cost += 1;
+      passKey(cursor, space, key);
+    }
+    if (isDeleting)
+      this.#pages.push({ space, key: pageKey(id, OWNER_PAGE) });
+    return null;
+  }
+  #takeTrash(key) {
+    const roots = decodeTrash(this.#page(decodePageKey(key).number));
+    return roots.every(({ number, height }) => this.#takeSubtree(number, height));
+  }
+  #takeSubtree(number, height) {
+    const page = this.#page(number);
+    if (page === null)
+      return true;
+    if (height > 0 && !childrenIn(page).every((child) => this.#takeSubtree(child, height - 1)))
+      return false;
+    if (this.#pages.length >= this.#pagesMax)
+      return false;
+    this.#pages.push({ space: this.#space, key: pageKey(this.#id, number) });
+    return true;
+  }
+  #page(number) {
+    return storedPage(this.#context.store, owningBucket(this.#space), this.#id, number);
+  }
+  #place(isDeleting) {
+    return { space: this.#cursor.bucket, key: this.#cursor.key.slice(), isDeleting };
+  }
+  get #isFull() {
+    return this.#pages.length >= this.#pagesMax || this.#cost >= STEP_COST2;
+  }
+}
+
+// src/shard/reads/key-estimate.ts
+var BLOCKS = 1024;
+var TESTS = 1024;
+var LIVE_SHARE_MIN = 1 / 16;
+var STEP_READS = 256;
+
+class Stratum {
+  candidates = 0;
+  tested = 0;
+  live = 0;
+  liveTtlMs = 0;
+  get estimate() {
+    return this.tested === 0 ? 0 : Math.round(this.candidates * this.live / this.tested);
+  }
+}
+function* estimateKeys(store, buckets, nowMs) {
+  store.writeOpen();
+  const sample = new Sample(store, buckets, nowMs);
+  sample.takeMemtables();
+  const tables = store.tree.liveTables.filter(({ damage }) => damage === null);
+  if (tables.length > 0) {
+    using held = new DisposableStack;
+    held.defer(store.holdReadPoint().release);
+    for (const table of tables)
+      held.adopt(table.retain(), () => table.release());
+    for (const bucket of buckets)
+      yield* sample.takeTables(tables, bucket);
+  }
+  const counts = buckets.map((bucket) => sample.countOf(bucket));
+  return { kind: "bytes", bytes: encodeWhole(KEY_COUNTS, counts) };
+}
+
+class Sample {
+  #store;
+  #stamp;
+  #nowMs;
+  #strata;
+  #random = new Random(1);
+  #readCount = 0;
+  constructor(store, buckets, nowMs) {
+    this.#store = store;
+    this.#stamp = store.lastStamp;
+    this.#nowMs = nowMs;
+    this.#strata = new Map(buckets.map((bucket) => [bucket, [new Stratum, new Stratum]]));
+  }
+  countOf(bucket) {
+    const [lasting, { estimate: expiring, liveTtlMs, live }] = this.#strata.get(bucket);
+    return { keys: lasting.estimate + expiring, expiring, ttlMs: meanMs(liveTtlMs, live) };
+  }
+  takeMemtables() {
+    this.#store.memtables.visitKeys((found) => this.#offer(found.bucket, found, found, 1));
+  }
+  *takeTables(tables, bucket) {
+    const ranges = tables.flatMap((table) => blocksOf(table, bucket) ?? []);
+    const stride = Math.max(1, ranges.reduce((sum, { first, end }) => sum + end - first, 0) / BLOCKS);
+    const place = new BlockPlace;
+    const cursor = new BlockCursor;
+    let skipped = this.#random.fraction() * stride;
+    for (const { table, first, end } of ranges) {
+      for (;skipped < end - first; skipped += stride) {
+        table.loadBlock(first + Math.floor(skipped), place, null);
+        if (place.isLent)
+          place.keep();
+        for (cursor.first(place);cursor.valid; cursor.next()) {
+          if (cursor.bucket === bucket)
+            this.#offer(bucket, cursor, cursor.entry, stride);
+        }
+        if (++this.#readCount < STEP_READS)
+          continue;
+        this.#readCount = 0;
+        yield;
+        this.#store.readPoints.check(this.#stamp, this.#store.lastStamp);
+      }
+      skipped -= end - first;
+    }
+  }
+  #offer(bucket, at, version, weight) {
+    const { kind, expiryMs, stampHigh, stampLow } = version;
+    const stratum = this.#strata.get(bucket)?.[expiryMs === 0 ? 0 : 1];
+    if (stratum === undefined || !isVisible(kind, expiryMs, this.#nowMs))
+      return;
+    const chance = Math.min(1, TESTS * weight / Math.max(stratum.live, stratum.candidates * LIVE_SHARE_MIN));
+    stratum.candidates += weight;
+    if (chance < 1 && this.#random.fraction() >= chance)
+      return;
+    const share = weight / chance;
+    stratum.tested += share;
+    this.#readCount += 1;
+    const store = this.#store;
+    const { key } = at;
+    if (!store.findAsOf(bucket, key, this.#stamp))
+      return;
+    if (store.stampHigh !== stampHigh || store.stampLow !== stampLow)
+      return;
+    stratum.live += share;
+    if (expiryMs !== 0)
+      stratum.liveTtlMs += share * (expiryMs - this.#nowMs);
+  }
+}
+function blocksOf(table, bucket) {
+  const [lowest, highest] = [tableKeyBucket(table.footer.smallest, 0), tableKeyBucket(table.footer.largest, 0)];
+  if (bucket < lowest || bucket > highest)
+    return null;
+  const blockAt = (id) => {
+    const target = new Uint8Array(BUCKET_BYTES);
+    return table.findBlock(target, writeTableKey(target, id, EMPTY_BYTES));
+  };
+  const first = bucket === lowest ? 0 : blockAt(bucket);
+  return { table, first, end: bucket === highest ? table.blockCount : blockAt(bucket + 1) + 1 };
+}
+
 // src/shard/reads/page-reads.ts
 var ANSWER_BYTES = 4 * 1024 * 1024;
 function readPages(store, read, clockMs) {
@@ -35173,7 +35401,9 @@ class ScanWalk {
 var SAMPLE_KEYS_MAX = 2048;
 var SAMPLE_BYTES_MAX = 1024 * 1024;
 var SAMPLE_DEPTH_MAX = 48;
-function answerRead(store, read, nowMs, valueBytesMax = ANY_VALUE_BYTES) {
+function answerRead(parts, read, nowMs) {
+  const { store, context, applier } = parts;
+  const { fences, valueBytesMax } = context;
   switch (read.type) {
     case "get":
     case "stamped":
@@ -35195,6 +35425,17 @@ function answerRead(store, read, nowMs, valueBytesMax = ANY_VALUE_BYTES) {
       return answerBackupRead(store, read, nowMs);
     case "scan":
       return beginScan(store, read, nowMs);
+    case "past":
+      return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
+    case "integrity":
+      return applier.integrity.answer(read);
+    case "garbage":
+      return findGarbage(context, read);
+    case "estimate": {
+      const steps = estimateKeys(store, read.buckets, nowMs);
+      const walk = { step: () => steps.next().value ?? null };
+      return walk.step() ?? walk;
+    }
     default:
       return unreachable(read);
   }
@@ -35290,233 +35531,6 @@ function samplePlace(store, bucket, random) {
   return probe.slice(0, depth);
 }
 
-// src/shard/reads/key-estimate.ts
-var BLOCKS = 1024;
-var TESTS = 1024;
-var LIVE_SHARE_MIN = 1 / 16;
-var STEP_READS = 256;
-
-class Stratum {
-  candidates = 0;
-  tested = 0;
-  live = 0;
-  liveTtlMs = 0;
-  get estimate() {
-    return this.tested === 0 ? 0 : Math.round(this.candidates * this.live / this.tested);
-  }
-}
-function* estimateKeys(store, buckets, nowMs) {
-  store.writeOpen();
-  const sample = new Sample(store, buckets, nowMs);
-  sample.takeMemtables();
-  const tables = store.tree.liveTables.filter(({ damage }) => damage === null);
-  if (tables.length > 0) {
-    using held = new DisposableStack;
-    held.defer(store.holdReadPoint().release);
-    for (const table of tables)
-      held.adopt(table.retain(), () => table.release());
-    for (const bucket of buckets)
-      yield* sample.takeTables(tables, bucket);
-  }
-  const counts = buckets.map((bucket) => sample.countOf(bucket));
-  return { kind: "bytes", bytes: encodeWhole(KEY_COUNTS, counts) };
-}
-
-class Sample {
-  #store;
-  #stamp;
-  #nowMs;
-  #strata;
-  #random = new Random(1);
-  #readCount = 0;
-  constructor(store, buckets, nowMs) {
-    this.#store = store;
-    this.#stamp = store.lastStamp;
-    this.#nowMs = nowMs;
-    this.#strata = new Map(buckets.map((bucket) => [bucket, [new Stratum, new Stratum]]));
-  }
-  countOf(bucket) {
-    const [lasting, { estimate: expiring, liveTtlMs, live }] = this.#strata.get(bucket);
-    return { keys: lasting.estimate + expiring, expiring, ttlMs: meanMs(liveTtlMs, live) };
-  }
-  takeMemtables() {
-    this.#store.memtables.visitKeys((found) => this.#offer(found.bucket, found, found, 1));
-  }
-  *takeTables(tables, bucket) {
-    const ranges = tables.flatMap((table) => blocksOf(table, bucket) ?? []);
-    const stride = Math.max(1, ranges.reduce((sum, { first, end }) => sum + end - first, 0) / BLOCKS);
-    const place = new BlockPlace;
-    const cursor = new BlockCursor;
-    let skipped = this.#random.fraction() * stride;
-    for (const { table, first, end } of ranges) {
-      for (;skipped < end - first; skipped += stride) {
-        table.loadBlock(first + Math.floor(skipped), place, null);
-        if (place.isLent)
-          place.keep();
-        for (cursor.first(place);cursor.valid; cursor.next()) {
-          if (cursor.bucket === bucket)
-            this.#offer(bucket, cursor, cursor.entry, stride);
-        }
-        if (++this.#readCount < STEP_READS)
-          continue;
-        this.#readCount = 0;
-        yield;
-        this.#store.readPoints.check(this.#stamp, this.#store.lastStamp);
-      }
-      skipped -= end - first;
-    }
-  }
-  #offer(bucket, at, version, weight) {
-    const { kind, expiryMs, stampHigh, stampLow } = version;
-    const stratum = this.#strata.get(bucket)?.[expiryMs === 0 ? 0 : 1];
-    if (stratum === undefined || !isVisible(kind, expiryMs, this.#nowMs))
-      return;
-    const chance = Math.min(1, TESTS * weight / Math.max(stratum.live, stratum.candidates * LIVE_SHARE_MIN));
-    stratum.candidates += weight;
-    if (chance < 1 && this.#random.fraction() >= chance)
-      return;
-    const share = weight / chance;
-    stratum.tested += share;
-    this.#readCount += 1;
-    const store = this.#store;
-    const { key } = at;
-    if (!store.findAsOf(bucket, key, this.#stamp))
-      return;
-    if (store.stampHigh !== stampHigh || store.stampLow !== stampLow)
-      return;
-    stratum.live += share;
-    if (expiryMs !== 0)
-      stratum.liveTtlMs += share * (expiryMs - this.#nowMs);
-  }
-}
-function blocksOf(table, bucket) {
-  const [lowest, highest] = [tableKeyBucket(table.footer.smallest, 0), tableKeyBucket(table.footer.largest, 0)];
-  if (bucket < lowest || bucket > highest)
-    return null;
-  const blockAt = (id) => {
-    const target = new Uint8Array(BUCKET_BYTES);
-    return table.findBlock(target, writeTableKey(target, id, EMPTY_BYTES));
-  };
-  const first = bucket === lowest ? 0 : blockAt(bucket);
-  return { table, first, end: bucket === highest ? table.blockCount : blockAt(bucket + 1) + 1 };
-}
-
-// src/shard/reads/garbage-walk.ts
-var PAGES_MAX = 512;
-var STEP_COST2 = 4096;
-var COLLECTION_COST = 32;
-var ABOVE_NUMBERS = "\xFF";
-function findGarbage(context, read) {
-  using cursor = context.store.cursor();
-  return { kind: "bytes", bytes: encodeWhole(GARBAGE_STEP, new GarbageWalk(context, cursor, read).run()) };
-}
-
-class GarbageWalk {
-  #context;
-  #cursor;
-  #read;
-  #pages = [];
-  #pagesMax;
-  #cost = 0;
-  #dueMs = 0;
-  #space = 0;
-  #id = "";
-  constructor(context, cursor, read) {
-    this.#context = context;
-    this.#cursor = cursor;
-    this.#read = read;
-    this.#pagesMax = Math.min(PAGES_MAX, Math.ceil(context.valueBytesMax / (2 * PAGE_OVERHEAD_BYTES)));
-  }
-  run() {
-    const cursor = this.#cursor;
-    const { from } = this.#read;
-    let next = null;
-    cursor.seek(from?.space ?? COMPANIONS.pages.firstId, from?.key ?? EMPTY_BYTES);
-    if (from === null)
-      this.#context.store.pages.note(cursor.valid && isPageSpace(cursor.bucket));
-    else if (from.isDeleting)
-      next = this.#collect(from.space, decodePageKey(from.key).id, true);
-    while (next === null && cursor.valid && isPageSpace(cursor.bucket)) {
-      if (this.#isFull)
-        next = this.#place(false);
-      else if (this.#context.fences.has(owningBucket(cursor.bucket)))
-        cursor.seek(cursor.bucket + 1, EMPTY_BYTES);
-      else
-        next = this.#visit(cursor.bucket, decodePageKey(cursor.key));
-    }
-    return { pages: this.#pages, next, dueMs: this.#dueMs };
-  }
-  #visit(space, { id, number }) {
-    const { store } = this.#context;
-    this.#cost += COLLECTION_COST;
-    const owner = storedPage(store, owningBucket(space), id, OWNER_PAGE);
-    if (owner === null) {
-      this.#cursor.seek(space, bytesOfString(id + ABOVE_NUMBERS));
-      return null;
-    }
-    const isLive = this.#owns(owningBucket(space), bytesOfString(contentOf(owner)), id);
-    this.#cursor.seek(space, pageKey(id, isLive ? Math.max(number, TRASH_FIRST) : OWNER_PAGE + 1));
-    return this.#collect(space, id, !isLive);
-  }
-  #owns(bucket, key, id) {
-    const { store } = this.#context;
-    if (!store.findKey(bucket, key) || !isCollection(store.kind))
-      return false;
-    const { kind, expiryMs } = store;
-    const head = copiedValue(store);
-    if (!isVisible(kind, expiryMs, this.#read.settledMs) || idOf(head) !== id)
-      return false;
-    if (expiryMs !== 0)
-      this.#dueMs = Math.min(expiryMs, this.#dueMs || expiryMs);
-    return true;
-  }
-  #collect(space, id, isDeleting) {
-    const cursor = this.#cursor;
-    this.#context.store.undecided.checkBucket(space);
-    this.#space = space;
-    this.#id = id;
-    while (cursor.valid && cursor.bucket === space && decodePageKey(cursor.key).id === id) {
-      if (this.#isFull)
-        return this.#place(isDeleting);
-      const key = cursor.key.slice();
-      if (cursor.kind !== VersionKind.tombstone) {
-        if (!isDeleting && !this.#takeTrash(key))
-          return this.#place(false);
-        this.#pages.push({ space, key });
-      }
-      this.#cost += 1;
-      passKey(cursor, space, key);
-    }
-    if (isDeleting)
-      this.#pages.push({ space, key: pageKey(id, OWNER_PAGE) });
-    return null;
-  }
-  #takeTrash(key) {
-    const roots = decodeTrash(this.#page(decodePageKey(key).number));
-    return roots.every(({ number, height }) => this.#takeSubtree(number, height));
-  }
-  #takeSubtree(number, height) {
-    const page = this.#page(number);
-    if (page === null)
-      return true;
-    if (height > 0 && !childrenIn(page).every((child) => this.#takeSubtree(child, height - 1)))
-      return false;
-    if (this.#pages.length >= this.#pagesMax)
-      return false;
-    this.#pages.push({ space: this.#space, key: pageKey(this.#id, number) });
-    return true;
-  }
-  #page(number) {
-    return storedPage(this.#context.store, owningBucket(this.#space), this.#id, number);
-  }
-  #place(isDeleting) {
-    return { space: this.#cursor.bucket, key: this.#cursor.key.slice(), isDeleting };
-  }
-  get #isFull() {
-    return this.#pages.length >= this.#pagesMax || this.#cost >= STEP_COST2;
-  }
-}
-
 // src/shard/reads/read-requests.ts
 class ReadRequests {
   #vectors;
@@ -35564,7 +35578,7 @@ class ReadRequests {
     const nowMs = this.#readingMs(request.nowMs ?? 0);
     if (request.type === "read") {
       const { read } = request;
-      return read.type === "index" ? this.#readIndex(requestId, read, nowMs) : this.#run(requestId, () => this.#read(read, nowMs));
+      return read.type === "index" ? this.#readIndex(requestId, read, nowMs) : this.#run(requestId, () => answerRead(this.#parts, read, nowMs));
     }
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
     this.#gets.answer(store, request.keys, nowMs, (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }));
@@ -35580,22 +35594,6 @@ class ReadRequests {
       });
       return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
     });
-  }
-  #read(read, nowMs) {
-    const { store, context, applier } = this.#parts;
-    if (read.type === "integrity")
-      return applier.integrity.answer(read);
-    if (read.type === "garbage")
-      return findGarbage(context, read);
-    if (read.type === "estimate") {
-      const steps = estimateKeys(store, read.buckets, nowMs);
-      const walk = { step: () => steps.next().value ?? null };
-      return walk.step() ?? walk;
-    }
-    if (read.type !== "past")
-      return answerRead(store, read, nowMs, context.valueBytesMax);
-    const { fences, valueBytesMax } = context;
-    return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }
   #run(requestId, read) {
     let result;
@@ -37185,12 +37183,12 @@ class ShardVectors {
   }
   #publish() {
     const figures = this.#figures;
-    figures.fill(0, PLACE2.vectorBytes, PLACE2.vectorGraphsFull + 1);
+    figures.fill(0, PLACE.vectorBytes, PLACE.vectorGraphsFull + 1);
     for (const { figures: own } of this.#graphs.values()) {
-      figures[PLACE2.vectorBytes] += own.byteCount;
-      figures[PLACE2.vectorCount] += own.vectorCount;
-      figures[PLACE2.vectorBacklog] += own.backlog;
-      figures[PLACE2.vectorGraphsFull] += Number(own.isFull);
+      figures[PLACE.vectorBytes] += own.byteCount;
+      figures[PLACE.vectorCount] += own.vectorCount;
+      figures[PLACE.vectorBacklog] += own.backlog;
+      figures[PLACE.vectorGraphsFull] += Number(own.isFull);
     }
   }
   #follow() {
