@@ -314,6 +314,7 @@ export class ClusterNode implements NodeParts {
         this.limits.learn(from, changes, isWhole);
         if (from !== 0) return;
         for (const change of changes) this.catalog.learn(change);
+        if (isWhole) this.catalog.forgetAbsent(changes);
         this.ring.learn(changes);
         this.members.learn(changes, isWhole);
         this.settingsCatalog.learn(changes);

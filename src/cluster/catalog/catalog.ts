@@ -10,11 +10,12 @@ import { isLedger, isQuorum, isState } from "../../core/bucket-kinds.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { BUCKET_SETTINGS, type BucketSettings, settingsWhere, UNSET } from "../../core/bucket-settings.ts";
 import { SYNC } from "../../core/durability.ts";
-import { text } from "../../core/bytes/bytes.ts";
+import { readU32, text } from "../../core/bytes/bytes.ts";
 import {
   BUCKET_PREFIX,
   type BucketEntry,
   decodeBucketEntry,
+  NEXT_BUCKET_KEY,
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
   type Profile,
@@ -129,6 +130,15 @@ export class Catalog {
       if (change.value === null) this.forget(name, this.#live.get(name)?.id ?? 0);
       else this.learnEntry(name, change.value);
     }
+  }
+
+  /** A snapshot of shard 0 reports no removals. A bucket that it lacks was dropped, unless its id is newer. */
+  forgetAbsent(snapshot: readonly SystemChange[]): void {
+    const values = new Map(snapshot.map(({ key, value }) => [text(key), value]));
+    const nextId = values.get(text(NEXT_BUCKET_KEY));
+    if (!nextId) return;
+    for (const name of this.#live.keys())
+      if (!values.has(BUCKET_PREFIX + name)) this.forget(name, readU32(nextId, 0) - 1);
   }
 
   /** Takes the catalog's entry for a name, as read from shard 0. */

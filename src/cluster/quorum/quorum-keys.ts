@@ -48,13 +48,13 @@ const PORTION_KEYS = 512;
 const SAMPLE_KEYS = 1024;
 
 const NO_TRANSACTION = invalid(
-  whyRefused("quorum", "transactions",
+  whyRefused(
+    "quorum",
+    "transactions",
     "a transaction, an atomic batch, a condition or a command on several collections",
   ),
 );
-const NO_PAST = invalid(
-  whyRefused("quorum", "past", "a snapshot, history or change feed"),
-);
+const NO_PAST = invalid(whyRefused("quorum", "past", "a snapshot, history or change feed"));
 const STAMP_AHEAD = invalid("the stamp of the write is more than an hour ahead of this node's clock");
 const TOO_LARGE = errorResult("TOO_LARGE", "the value is longer than the cluster takes: see valueBytesMax");
 

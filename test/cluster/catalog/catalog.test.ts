@@ -1,3 +1,4 @@
+import { bucketKey, NEXT_BUCKET_KEY } from "../../../src/record/system/catalog-format.ts";
 import { encode } from "@msgpack/msgpack";
 import { expect, test } from "bun:test";
 import { heapStats } from "bun:jsc";
@@ -50,4 +51,15 @@ test("names that nobody holds and that have no bucket are not kept", async () =>
     Bun.gc(true);
   }
   expect(catalog.ref("guess-1").id).toBe(0);
+});
+
+test("a snapshot removes the buckets that were dropped before it, and keeps newer ones", () => {
+  const catalog = new Catalog(0);
+  for (const [name, id] of Object.entries({ kept: 64, dropped: 65, newer: 66 }))
+    catalog.learnEntry(name, encode({ id }));
+  catalog.forgetAbsent([
+    { key: bucketKey("kept"), value: encode({ id: 64 }) },
+    { key: NEXT_BUCKET_KEY, value: Uint8Array.of(66, 0, 0, 0) },
+  ]);
+  expect(["0", "kept", "dropped", "newer"].filter((name) => catalog.has(name))).toEqual(["0", "kept", "newer"]);
 });
