@@ -73,3 +73,19 @@ async function replace(links: Links, { name, profile }: SavedBucket, before: Ide
   // An older server has no integrity, and refuses the option.
   await send(["BUCKET", "CREATE", name], fixed);
 }
+
+/** The schema applies only after the load. Returns a note if the bucket has a value that it refuses. */
+export async function unfitValues({ caller }: Links, bucket: string): Promise<string[]> {
+  let cursor = "";
+  do {
+    const call = plainCall("read", { type: "checkSchema", bucket, version: 0, json: null, cursor });
+    const page = await outcomeOf(caller.perform(call, {}, ["violations"]));
+    if (page instanceof EnvelopeError) return [`the values of bucket ${bucket} were not checked: ${page.message}`];
+    if (page.violations.length > 0) {
+      const origin = "they are older than the schema, or were written during the restore";
+      return [`bucket ${bucket} has values that its schema refuses: ${origin}. BUCKET SCHEMA CHECK lists them`];
+    }
+    cursor = page.cursor;
+  } while (cursor !== "");
+  return [];
+}

@@ -35,7 +35,7 @@ import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 import { toolCaller } from "../load/session-writer.ts";
 import { buildIndexes, dropIndexes } from "./restore-indexes.ts";
 import { isPageSpace, pageSpaceOf } from "../../core/companions.ts";
-import { createAnew, identityOf, type Links } from "./restore-bucket.ts";
+import { createAnew, identityOf, type Links, unfitValues } from "./restore-bucket.ts";
 import { checkMembers, unconfirmedNotes } from "./restore-members.ts";
 import { RestoredRows } from "./restore-collections.ts";
 
@@ -206,6 +206,7 @@ async function loadAll(
     await applySettings(run.link, bucket);
     notes.push(...(await buildIndexes(caller, run.task, bucket)));
     await addSchemas(run.link, bucket, catalog);
+    if (bucket.profile.schema?.text) notes.push(...(await unfitValues(links, bucket.name)));
     if ((await identityOf(links, bucket.name)).id !== id)
       throw new EnvelopeError("CONFLICT", `a client has dropped or emptied the bucket ${bucket.name} meanwhile`);
   }

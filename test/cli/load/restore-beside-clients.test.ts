@@ -6,12 +6,13 @@ import { temporaryDirectory } from "../run-main.ts";
 
 const KINDS = ["CONSISTENCY quorum", "INTEGRITY ledger", "INTEGRITY state", "PLACEMENT single", "PLACEMENT spread"];
 
-async function saved(kind) {
+async function saved(kind, ...lines) {
   const stack = new AsyncDisposableStack();
   const { path } = stack.use(temporaryDirectory());
   const served = stack.use(await serve({ logLevel: "silent", shards: 2 }));
   const say = (line) => served.ask(...line.split(" "));
   await say(`BUCKET CREATE q ${kind}`);
+  for (const line of lines) await say(line);
   await served.database.bucket("q").put("k", 1);
   await served.cli("backup", path, "--bucket", "q");
   const state = async () => [
@@ -78,4 +79,11 @@ test("a replacement that is late, invalid or forbidden changes nothing", async (
   await one.say("AUTH op op-secret");
   expect(await one.say("BACKUP REPLACE q 64")).toStartWith("-NOPERM");
   expect(await one.state()).toEqual(expected);
+});
+
+test("a restore reports values that a client has written before the schema was back", async () => {
+  await using one = await saved("PLACEMENT single", 'BUCKET SCHEMA ADD q {"type":"number"}');
+  expect((await one.restore("--replace")).out).not.toContain("schema refuses");
+  using _ = beforeChanges((words) => words[1] === "SCHEMA" && one.say("USE q").then(() => one.say("SET bad x")));
+  expect((await one.restore("--replace")).out).toContain("schema refuses");
 });
