@@ -171,10 +171,14 @@ class JsonDocument implements Document {
   *#stream(field: Field, at: number, depth: number): Generator<string> {
     const bytes = this.#bytes;
     const step = field.path[depth];
+    const values: string[] = [];
     if (bytes[at] === OPEN_BRACKET && (typeof step === "string" || depth === field.path.length)) {
       for (let element = skipSpace(bytes, at + 1); bytes[element] !== CLOSE_BRACKET; ) {
         this.#tested.add(1);
-        yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
+        if (step !== undefined || field.separator !== undefined)
+          yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
+        else this.#addValue(element, field, values);
+        if (values.length > 0) yield values.pop()!;
         element = skipSpace(bytes, valueEnd(bytes, element));
         if (bytes[element] === COMMA) element = skipSpace(bytes, element + 1);
       }
@@ -185,7 +189,6 @@ class JsonDocument implements Document {
     } else if (bytes[at] === QUOTE && field.separator !== undefined) {
       yield* this.#tested.piecesOf(stringAt(bytes, at), field);
     } else {
-      const values: string[] = [];
       this.#addValue(at, field, values);
       if (values.length > 0) yield values[0]!;
     }

@@ -168,8 +168,7 @@ function conditionOn(field: Field, filter: Filter): Within | undefined {
 /** Null if the part is of no use. A higher score means fewer entries to visit. */
 function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): (IndexPlan & { score: number }) | null {
   const { filter, order, isReverse, prefixes, hashFields } = terms;
-  // An older index cannot find values of other types. It still gives the order to a query that may not scan.
-  const walk = restrictions(fields, terms, index.listsStrays === true || !mayScan);
+  const walk = restrictions(fields, terms, index.listsStrays === true, mayScan);
   const conditionCount = conjunctsOf(filter).length;
   if (walk.walked[0]!.intervals === null) return null;
   // An index that only gives the order would be walked as a whole to test the conditions.
@@ -200,7 +199,12 @@ function withStrays(plan: Plan, at: number): Plan {
 }
 
 /** Restricts the leading fields to points, and at most one more to ranges. */
-function restrictions(fields: readonly Field[], { filter, order }: Terms, mayStray: boolean): Restrictions {
+function restrictions(
+  fields: readonly Field[],
+  { filter, order }: Terms,
+  listsStrays: boolean,
+  mayScan: boolean,
+): Restrictions {
   const walk: Restrictions = { walked: [], usedCount: 0, pointCount: 0, isInOrder: order === null, strayField: -1 };
   let rangeCount = 1;
   for (const [at, field] of fields.entries()) {
@@ -209,7 +213,9 @@ function restrictions(fields: readonly Field[], { filter, order }: Terms, mayStr
     const used = found !== undefined && rangeCount * found.length <= RANGES_MAX ? found : null;
     const isOrder = order?.absent === null && order.intervals === used && isSameField(order.field, field);
     const hasAllValues = used !== null || order?.field.type === field.type;
-    const isComplete = hasAllValues || (mayStray && order?.field.type === "any");
+    // A later field would break ties, and an older index lacks other types. A query that may scan accepts neither.
+    const isLikeScan = at === fields.length - 1 && (hasAllValues || listsStrays);
+    const isComplete = order?.field.type === "any" ? isLikeScan || !mayScan : hasAllValues;
     // The walk is in the order of this field if all fields before it have one value.
     const givesOrder = isOpen && isOrder && isComplete && rangeCount <= 1;
     if (givesOrder && !hasAllValues) walk.strayField = at;

@@ -47,7 +47,8 @@ export function numberValue(text: string): string | null {
     digits = whole + fraction;
     exponent = whole.length + Number(power);
   }
-  let [start, end] = [0, digits.length];
+  let start = 0;
+  let end = digits.length;
   while (start < end && digits.charCodeAt(start) === ZERO) start++;
   while (start < end && digits.charCodeAt(end - 1) === ZERO) end--;
   if (start === end) return "\x20\x02";

@@ -67,9 +67,9 @@ function demand(site: Site, message: string, holds: Check): Check {
 function bound(words: string, holds: (value: number, limit: number) => boolean): Keyword {
   return (site) => {
     const limit = argumentOf(site, (value): value is number => Number.isFinite(value), "a number");
-    if (site.keyword === "multipleOf" && limit <= 0) site.refuse("multipleOf takes a number above 0");
+    if (holds === isMultiple && limit <= 0) site.refuse("multipleOf takes a number above 0");
     // Exact division is slower than the other comparisons.
-    const stepCount = site.keyword === "multipleOf" ? 32 : 0;
+    const stepCount = holds === isMultiple ? 32 : 0;
     return demand(site, `must be ${words} ${limit}`, (value, run) => {
       run.spend(stepCount);
       return !isNumber(value) || holds(value, limit);
@@ -328,7 +328,7 @@ export const KEYWORDS: ReadonlyMap<string, Keyword> = new Map(
       "exclusiveMaximum lt",
       bound("below", (value, limit) => value < limit),
     ),
-    multipleOf: bound("a multiple of", isMultiple),
+    ...all("multipleOf multiple_of", bound("a multiple of", isMultiple)),
     ...all("minLength maxLength", LENGTH),
     ...all("minItems maxItems", ITEM_COUNT),
     ...all("minProperties maxProperties", PROPERTY_COUNT),

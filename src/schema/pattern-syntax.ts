@@ -9,6 +9,7 @@ const QUANTIFIER = /(?:([*+?])|\{(\d+)(,\d*)?\})\??/y;
 /** The escapes of one character that the flag `u` accepts. */
 const CHARACTER_ESCAPE =
   /\\(?:u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|u[\da-fA-F]{4}|x[\da-fA-F]{2}|c[a-zA-Z]|[bfnrtv])/y;
+const ESCAPE_CLASS_OR_NAME = /\\.|\[(?:\\.|[^\]\\])*\]?|\(\?P</gs;
 const CLASS_ESCAPE = /^\\[dDsSwWpP]/;
 
 /** The `source` of a leaf is a pattern for the flag `u` and the given `flags`. It never backtracks. */
@@ -19,9 +20,11 @@ export type Expression =
 
 /** Throws SyntaxError. */
 export function parsePattern(given: string): Expression {
-  // pydantic passes on flags as Python and Rust write them.
+  // pydantic passes on flags and named groups as Python and Rust write them.
   const [prefix = "", flags = ""] = /^\(\?([ims]+)\)/.exec(given) ?? [];
-  const source = given.slice(prefix.length);
+  const source = given
+    .slice(prefix.length)
+    .replace(ESCAPE_CLASS_OR_NAME, (token) => (token === "(?P<" ? "(?<" : token));
   // The runtime checks the syntax, so the parser sees only valid patterns.
   if (!isUnicodePattern(source)) new RegExp(source);
   return new PatternParser(source).choice(flags, 0);

@@ -166,7 +166,14 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
         const expected = [...model]
           .filter(([key, value]) => key.startsWith(prefix) && value !== undefined && holds(options.where, value))
           .filter(([, value]) => orderBy === undefined || includeMissing || !Number.isNaN(rank(options, value)));
-        for (const { plan } of planQuery(INDEXES, { ...options, scan: true }, [""]).plans) {
+        const scanned = run(
+          shards,
+          planQuery([], { ...options, scan: true }, [""]).plans[0].plan,
+          { after: null, limit: 100 },
+          1000,
+        );
+        const unscanned = caught(() => planQuery(INDEXES, options, [""])).plans ?? [];
+        for (const { plan } of [...unscanned, ...planQuery(INDEXES, { ...options, scan: true }, [""]).plans]) {
           const keys = [];
           for (let after = null, hasMore = true; hasMore; ) {
             const page = run(shards, plan, { after, limit, keysOnly: false }, visitsMax);
@@ -177,6 +184,8 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
           planCount += Number(plan.number > 0);
           expect(keys.toSorted()).toEqual(expected.map(([key]) => key).sort());
           expect(run(shards, plan, { after: null, limit: 0, keysOnly: true }, visitsMax).matchCount).toBe(keys.length);
+          if (orderBy !== undefined && !unscanned.some((one) => one.plan === plan))
+            expect(keys).toEqual(scanned.hits.map(({ key }) => byteString(key)));
           if (orderBy === undefined || "$or" in options.where) continue;
           const ranks = keys.map((key) => rank(options, model.get(key)) * (reverse ? -1 : 1) + 0);
           expect(ranks).toEqual([...Float64Array.from(ranks).sort()]);

@@ -7,10 +7,10 @@ const MODELS = `
 import json, typing, pydantic
 class Cat(pydantic.BaseModel):
     kind: typing.Literal["cat"]
-    lives: int | float = pydantic.Field(gt=0)
+    lives: int | float = pydantic.Field(gt=0, multiple_of=1)
 class Dog(pydantic.BaseModel):
     kind: typing.Literal["dog"]
-    name: str = pydantic.Field(pattern="(?i)^[a-z]{1,2000}$")
+    name: str = pydantic.Field(pattern="(?i)^(?P<name>[a-z]{1,2000})$")
 class Owner(pydantic.BaseModel):
     pet: Cat | Dog = pydantic.Field(discriminator="kind")
 print(json.dumps(Owner.model_json_schema()))
