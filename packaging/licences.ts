@@ -8,7 +8,6 @@ const APACHE_LICENCE = join(import.meta.dir, "../node_modules/@grpc/grpc-js/LICE
 const NOTICES: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["dist/esm/index.js", "dist/esm/wire/varint.js"],
   "@connectrpc/connect": ["dist/esm/index.js"],
-  "@connectrpc/connect-node": ["dist/esm/index.js"],
   cuint: ["lib/uint32.js"],
   seedrandom: ["seedrandom.js"],
   "yoga-layout": ["src/index.ts"],

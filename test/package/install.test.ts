@@ -13,7 +13,7 @@ import { pack, removeProjects, ROOT, succeed, temporaryProject } from "./install
 const NPM = Bun.which("npm");
 const HAS_HISTORY = existsSync(join(ROOT, ".git"));
 const PROGRAM = 'import { connect } from "envelopedb/client"; console.log(typeof connect);';
-const QUIET = ["--no-audit", "--no-fund", "--prefer-offline"];
+const QUIET = ["--no-audit", "--no-fund", "--prefer-offline", "--engine-strict"];
 /** Folders in node_modules. A new dependency that brings many others should be noticed. */
 const PACKAGES_MAX = 90;
 

@@ -4,10 +4,12 @@ import type { ReactElement } from "react";
 import type { Line, Screen } from "./screen.ts";
 
 // React chooses its build when it loads. The development build is slower and keeps a record of every render.
-Object.assign(process.env, { NODE_ENV: "production" });
-const { Box, render, Text, useApp, useInput, useWindowSize } = await import("ink");
+// ink draws nothing where it believes to run in CI. It stays at version 6, the last that installs on Node 20.
+Object.assign(process.env, { NODE_ENV: "production", CI: "false", CONTINUOUS_INTEGRATION: "false" });
+const { Box, render, Text, useApp, useInput } = await import("ink");
 const { createElement, useEffect, useReducer } = await import("react");
 
+const ALTERNATE_SCREEN = { enter: "\x1b[?1049h\x1b[H", leave: "\x1b[?1049l" };
 const KEY_NAMES: Partial<Record<keyof Key, string>> = {
   upArrow: "up",
   downArrow: "down",
@@ -31,9 +33,11 @@ const CONTROL_NAMES: Readonly<Record<string, string>> = {
 };
 
 export async function showScreen(screen: Screen): Promise<void> {
-  // Without `interactive`, ink draws nothing where the variable CI is set.
-  const options = { alternateScreen: true, interactive: true, patchConsole: false };
-  await render(createElement(Frame, { screen }), options).waitUntilExit();
+  process.stdout.write(ALTERNATE_SCREEN.enter);
+  const app = render(createElement(Frame, { screen }), { patchConsole: false });
+  const quit = (): void => app.unmount();
+  process.once("SIGINT", quit).once("SIGTERM", quit);
+  await app.waitUntilExit().finally(() => process.stdout.write(ALTERNATE_SCREEN.leave));
 }
 
 /** Quick typing arrives as one input. */
@@ -45,9 +49,11 @@ function keysOf(input: string, key: Key): readonly string[] {
 
 function Frame({ screen }: { readonly screen: Screen }): ReactElement {
   const { exit } = useApp();
-  const { columns, rows } = useWindowSize();
+  const columns = process.stdout.columns || 80;
+  const rows = process.stdout.rows || 24;
   const [, redraw] = useReducer((count: number) => count + 1, 0);
   useEffect(() => screen.start(redraw), [screen]);
+  useEffect(() => void process.stdout.on("resize", redraw), []);
   useInput((input, key) => {
     for (const name of keysOf(input, key)) {
       if (name === "q" && !screen.isTyping) return exit();

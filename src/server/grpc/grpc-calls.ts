@@ -11,8 +11,7 @@ import {
   type HandlerContext,
   type Interceptor,
 } from "@connectrpc/connect";
-import type { UniversalHandler } from "@connectrpc/connect/protocol";
-import { compressionGzip, universalRequestFromNodeRequest } from "@connectrpc/connect-node";
+import type { UniversalHandler, UniversalServerRequest } from "@connectrpc/connect/protocol";
 import * as proto from "../../../packaging/generated/envelopedb_pb.js";
 import { type EnvelopeError, ERRORS } from "../../core/errors.ts";
 import { TIMER_MS_MAX } from "../../core/text/units.ts";
@@ -21,7 +20,7 @@ import type { Gate } from "../http/calls/gate.ts";
 import { HttpError, HttpReply } from "../http/http-reply.ts";
 import { CALLER, DATABASE_SERVICE } from "./database-service.ts";
 import { replyPieces } from "./reply-pieces.ts";
-import { readMessage } from "./request-message.ts";
+import { GZIP, readMessage } from "./request-message.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
 
 const EXCHANGE = createContextKey<Exchange | null>(null);
@@ -36,7 +35,7 @@ export class GrpcCalls {
     this.#gate = gate;
     this.#expected = expected;
     const { handlers } = createConnectRouter({
-      acceptCompression: [compressionGzip],
+      acceptCompression: [GZIP],
       // Most clients accept gzip unasked. Compressing replies would cost the node more than it saves.
       compressMinBytes: Number.MAX_SAFE_INTEGER,
       jsonOptions: { ignoreUnknownFields: false },
@@ -60,11 +59,7 @@ export class GrpcCalls {
     }
     if (!URL.canParse(`http://${exchange.authority}`))
       throw new HttpError(400, "INVALID_ARGUMENT", "the host is invalid");
-    const values = createContextValues().set(EXCHANGE, exchange);
-    const request = universalRequestFromNodeRequest(exchange.request, exchange.response, null, values);
-    // These describe the body before `readMessage`.
-    request.header.delete("content-encoding");
-    request.header.delete("content-length");
+    const request = requestOf(exchange, path);
     const { status, header, body, trailer } = await handler({ ...request, body: this.#body(exchange, handler) });
     const trailers = trailer === undefined ? undefined : () => Object.fromEntries(trailer);
     // Connect has measured the message with its stand-ins.
@@ -104,6 +99,21 @@ export class GrpcCalls {
   readonly #fail = (cause: unknown): never => {
     throw cause instanceof ConnectError ? cause : grpcError(this.#expected(cause));
   };
+}
+
+/** Connect's own adapter for Node is not used, because a strict installation on Node 20 refuses its package. */
+function requestOf(exchange: Exchange, path: string): Omit<UniversalServerRequest, "body"> {
+  const { request, response, headers, authority } = exchange;
+  const header = new Headers();
+  for (const [name, value] of Object.entries(headers)) {
+    // The length and the encoding describe the body before `readMessage`.
+    if (!/^(:|content-(length|encoding)$)/.test(name)) header.append(name, String(value));
+  }
+  const closed = new AbortController();
+  ("stream" in response ? response.stream : response).once("close", () => closed.abort());
+  const contextValues = createContextValues().set(EXCHANGE, exchange);
+  const url = `http://${authority}${path}`;
+  return { httpVersion: request.httpVersion, method: "POST", url, header, signal: closed.signal, contextValues };
 }
 
 async function* withLongValues(

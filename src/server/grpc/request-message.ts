@@ -5,11 +5,11 @@
  *   unary Connect    message
  *   all others       flags u8 (1: compressed) | length u32, big-endian | message
  */
+import { promisify } from "node:util";
+import { gunzip, gzip } from "node:zlib";
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
-import { Code, ConnectError } from "@connectrpc/connect";
-import { encodeEnvelope } from "@connectrpc/connect/protocol";
-import { compressionGzip } from "@connectrpc/connect-node";
+import { type Compression, encodeEnvelope } from "@connectrpc/connect/protocol";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { bodyBytesMax, checkJsonFields, FIELDS_MAX, tooManyFields } from "../http/request-input.ts";
@@ -38,14 +38,21 @@ function unwrapped(body: Uint8Array): Uint8Array {
   throw new EnvelopeError("PROTOCOL", "the body of a call is exactly one message");
 }
 
+export const GZIP: Compression = {
+  name: "gzip",
+  compress: (bytes) => promisify(gzip)(bytes),
+  decompress: async (bytes, maxOutputLength) =>
+    bytes.length === 0 ? new Uint8Array() : promisify(gunzip)(bytes, { maxOutputLength }),
+};
+
 let lastExpansion: Promise<unknown> = Promise.resolve();
 
 /** One at a time, so that each counts as memory of its client before the next begins. */
 function expanded(exchange: Exchange, bytes: Uint8Array, bytesMax: number): Promise<Uint8Array> {
   const expansion = lastExpansion.then(async () => {
     if (exchange.isGone) throw new EnvelopeError("CANCELLED", "the client has gone");
-    const message = await compressionGzip.decompress(bytes as Uint8Array<ArrayBuffer>, bytesMax).catch((cause) => {
-      throw ConnectError.from(cause).code === Code.ResourceExhausted
+    const message = await GZIP.decompress(bytes as Uint8Array<ArrayBuffer>, bytesMax).catch((cause) => {
+      throw cause.code === "ERR_BUFFER_TOO_LARGE"
         ? new EnvelopeError("TOO_LARGE", `the expanded message is too large, the limit is ${bytesMax} bytes`)
         : new EnvelopeError("PROTOCOL", "the message is not valid gzip");
     });
