@@ -24401,7 +24401,8 @@ function numberValue(text) {
     digits = whole + fraction;
     exponent = whole.length + Number(power);
   }
-  let [start, end] = [0, digits.length];
+  let start = 0;
+  let end = digits.length;
   while (start < end && digits.charCodeAt(start) === ZERO5)
     start++;
   while (start < end && digits.charCodeAt(end - 1) === ZERO5)
@@ -27912,10 +27913,16 @@ class JsonDocument {
   *#stream(field, at, depth) {
     const bytes = this.#bytes;
     const step = field.path[depth];
+    const values = [];
     if (bytes[at] === OPEN_BRACKET2 && (typeof step === "string" || depth === field.path.length)) {
       for (let element = skipSpace(bytes, at + 1);bytes[element] !== CLOSE_BRACKET2; ) {
         this.#tested.add(1);
-        yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
+        if (step !== undefined || field.separator !== undefined)
+          yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
+        else
+          this.#addValue(element, field, values);
+        if (values.length > 0)
+          yield values.pop();
         element = skipSpace(bytes, valueEnd(bytes, element));
         if (bytes[element] === COMMA)
           element = skipSpace(bytes, element + 1);
@@ -27928,7 +27935,6 @@ class JsonDocument {
     } else if (bytes[at] === QUOTE2 && field.separator !== undefined) {
       yield* this.#tested.piecesOf(stringAt(bytes, at), field);
     } else {
-      const values = [];
       this.#addValue(at, field, values);
       if (values.length > 0)
         yield values[0];
