@@ -21,6 +21,7 @@ import { EnvelopeError, type ErrorCode } from "../../src/core/errors.ts";
 import { type LogIndex, logIndex, type NodeId, nodeId, shardId, type Term, term } from "../../src/core/ids.ts";
 import type { Result } from "../../src/record/result.ts";
 import { FIRST_SEED } from "../seed.ts";
+import { scaled } from "../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 
@@ -332,7 +333,7 @@ describe("requests", () => {
           const message = encoded((into) => encodeRequest(shardId(513), request, into));
           expectRoundTrip(message, request, decodeRequest);
         }),
-        { numRuns: 40 },
+        { numRuns: scaled(40) },
       );
     });
   }
@@ -346,7 +347,7 @@ describe("replies", () => {
           const message = encoded((into) => encodeReply(shardId(513), reply, into));
           expectRoundTrip(message, reply, decodeReply);
         }),
-        { numRuns: 25 },
+        { numRuns: scaled(25) },
       );
     });
   }
@@ -359,7 +360,7 @@ describe("replies", () => {
           const message = encoded((into) => encodeReply(shardId(513), reply, into));
           expectRoundTrip(message, reply, decodeReply);
         }),
-        { numRuns: 40 },
+        { numRuns: scaled(40) },
       );
     });
   }
@@ -383,7 +384,7 @@ test("any bytes at all decode to a message or to an error of the closed set", ()
         expect(error).toBeInstanceOf(EnvelopeError);
       }
     }),
-    { numRuns: 3000 },
+    { numRuns: scaled(3000) },
   );
 });
 

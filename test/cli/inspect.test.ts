@@ -8,6 +8,7 @@ import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { type Damage, inspectFile } from "../../src/tools/inspect.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
 import { fillShard, filesOf, fingerprint, flipBit } from "./shard-directory.ts";
+import { longTest } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -146,30 +147,33 @@ test("bytes are shown escaped and cut to a length", () => {
   expect(escapeBytes(new Uint8Array(70).fill(120))).toBe(`"${"x".repeat(64)}"… 6 more bytes`);
 });
 
-test("exit codes: 0 sound, 1 damaged, 2 not ours or not there; JSON is an object a line, and a limit hides parts", async () => {
-  using home = temporaryDirectory();
-  const directory = fillShard(home.path);
-  const segment = first(directory, ".evp");
-  const sound = await runMain(["inspect", segment, "--json", "--limit", "3"]);
-  const lines = sound.out.trim().split("\n");
-  const objects = lines.map((line): Record<string, unknown> => JSON.parse(line));
-  expect(sound.code).toBe(0);
-  expect(objects.map((one) => one["part"])).toEqual(["segment", "group", "entry", "result"]);
-  expect(objects.at(-1)).toMatchObject({ sound: true, damage: null });
-  flipBit(segment, 8192 + 100);
-  const damaged = await runMain(["inspect", segment]);
-  expect(damaged.code).toBe(1);
-  expect(damaged.out).toContain("damage: ");
-  const foreign = join(home.path, "letter.txt");
-  writeFileSync(foreign, "Dear reader, nothing here is a database.");
-  const refused = await runMain(["inspect", foreign]);
-  expect(refused).toMatchObject({ code: 2, out: "" });
-  expect(refused.err).toContain("is not a file of EnvelopeDB");
-  expect((await runMain(["inspect", join(home.path, "nothing.sst")])).code).toBe(2);
-  expect((await runMain(["inspect", home.path])).code).toBe(2);
-});
+longTest(
+  "exit codes: 0 sound, 1 damaged, 2 not ours or not there; JSON is an object a line, and a limit hides parts",
+  async () => {
+    using home = temporaryDirectory();
+    const directory = fillShard(home.path);
+    const segment = first(directory, ".evp");
+    const sound = await runMain(["inspect", segment, "--json", "--limit", "3"]);
+    const lines = sound.out.trim().split("\n");
+    const objects = lines.map((line): Record<string, unknown> => JSON.parse(line));
+    expect(sound.code).toBe(0);
+    expect(objects.map((one) => one["part"])).toEqual(["segment", "group", "entry", "result"]);
+    expect(objects.at(-1)).toMatchObject({ sound: true, damage: null });
+    flipBit(segment, 8192 + 100);
+    const damaged = await runMain(["inspect", segment]);
+    expect(damaged.code).toBe(1);
+    expect(damaged.out).toContain("damage: ");
+    const foreign = join(home.path, "letter.txt");
+    writeFileSync(foreign, "Dear reader, nothing here is a database.");
+    const refused = await runMain(["inspect", foreign]);
+    expect(refused).toMatchObject({ code: 2, out: "" });
+    expect(refused.err).toContain("is not a file of EnvelopeDB");
+    expect((await runMain(["inspect", join(home.path, "nothing.sst")])).code).toBe(2);
+    expect((await runMain(["inspect", home.path])).code).toBe(2);
+  },
+);
 
-test("what a data directory holds beside files with parts is named, with what to do instead", async () => {
+longTest("what a data directory holds beside files with parts is named, with what to do instead", async () => {
   using home = temporaryDirectory();
   writeFileSync(join(home.path, "audit.log"), '{"sequence":1}\n');
   writeFileSync(join(home.path, "LOCK"), "");

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { type Served, serve } from "./import/served-database.ts";
 import { temporaryDirectory } from "./run-main.ts";
+import { longTest } from "../scale.ts";
 
 const place = temporaryDirectory();
 const [checkpoint, trust] = [`${place.path}/checkpoint.json`, `${place.path}/trust.json`];
@@ -43,7 +44,7 @@ test("a ledger that lacks the checkpoint of another bucket names that bucket", a
   expect(await verify("other", "--against", checkpoint)).toMatch(/^1 damaged: .*\/audit\//);
 });
 
-test("a user with a prefix of the keys learns which right is missing", async () => {
+longTest("a user with a prefix of the keys learns which right is missing", async () => {
   await using closed = await serve();
   await closed.database.buckets.create("audit", { integrity: "ledger" });
   for (const user of ["root PASSWORD password ROLES admin,cluster", "ann PASSWORD password GRANT audit eu:* read"]) {

@@ -14,6 +14,7 @@ import { verifyDirectory, type VerifySummary } from "../../src/tools/verify.ts";
 import { KIB, put, ShardHarness } from "../shard/shard-harness.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
 import { fillShard, filesOf, fingerprint, flipBit } from "./shard-directory.ts";
+import { longTest } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -297,7 +298,7 @@ test("a quarantined file is noted beside what is found in it now", () => {
   expect(partsOf(quarantinePath(table), "quarantine")[0]?.fields).toMatchObject({ of: "table", damageOffset: 512 });
 });
 
-test("exit codes: 0 sound, 1 damaged, 2 in use or none of ours", async () => {
+longTest("exit codes: 0 sound, 1 damaged, 2 in use or none of ours", async () => {
   using node = copyOfNode();
   const sound = await runMain(["verify", node.path]);
   expect(sound).toMatchObject({ code: 0, err: "" });

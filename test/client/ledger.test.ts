@@ -5,6 +5,7 @@ import { open } from "../../src/embedded.ts";
 import { base64, hash } from "../proofs/model.ts";
 import { until } from "../server/http/served.ts";
 import { lyingProxy } from "./lying-proxy.ts";
+import { longTest } from "../scale.ts";
 
 let node, proxy, client;
 let bucketCount = 0;
@@ -108,7 +109,7 @@ describe.each([
   });
 });
 
-test("a walk crosses pages of many records and of long ones", async () => {
+longTest("a walk crosses pages of many records and of long ones", async () => {
   const bucket = await newLedger(node, 2100, 1);
   for (const key of ["x", "y", "z"]) await bucket.add(key, key.repeat(700_000));
   const { ledger } = client.bucket(bucket.name);

@@ -12,6 +12,7 @@ import { optionsOfUrl } from "../../src/client/transport/connect-url.ts";
 import { unpackTuple } from "../../src/wire/tuple-format.ts";
 import { rowsIn, sectionOf } from "../docs/pages.ts";
 import { FakeNode } from "./fake-node.ts";
+import { scaled } from "../scale.ts";
 
 const SEED = 29;
 let state = SEED;
@@ -44,7 +45,7 @@ function compare(a: Tuple, b: Tuple): number {
 }
 
 test(`random tuples come back, and their bytes sort as their parts (seed ${SEED})`, () => {
-  for (let i = 0; i < 5000; i++) {
+  for (let i = 0; i < scaled(5000); i++) {
     const common = some(2, () => pick(PARTS)());
     const [a, b] = [0, 1].map(() => [...common, ...some(2, () => pick(PARTS)())]);
     const bytes = encodeTuple(a);
@@ -101,7 +102,7 @@ test("a URL gives nodes, login, TLS and options", () => {
 });
 
 test(`any password survives percent-encoding, and none is quoted without it (seed ${SEED})`, () => {
-  for (let i = 0; i < 3000; i++) {
+  for (let i = 0; i < scaled(3000); i++) {
     const password = some(5, () => pick([..."/?#@%:,=& []1", "secret"])).join("");
     expect(optionsOfUrl(`envelopedb://u:${encodeURIComponent(password)}@h`, {}).password).toBe(password);
     try {

@@ -6,6 +6,7 @@ import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import { decodeRaftMessage, encodeRaftMessage } from "../../src/cluster/peers/raft-message-format.ts";
 import { beginFrame, endFrame, FrameReader, FrameType } from "../../src/wire/peer-frame-format.ts";
+import { scaled } from "../scale.ts";
 
 function frames(random: Random, count: number): { stream: Uint8Array; bodies: string[] } {
   const writer = new ByteWriter();
@@ -21,7 +22,7 @@ function frames(random: Random, count: number): { stream: Uint8Array; bodies: st
 }
 
 test("whatever the cuts, the same frames come out", () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= scaled(30); seed++) {
     const random = new Random(seed);
     const { stream, bodies } = frames(random, 40);
     const reader = new FrameReader();

@@ -3,8 +3,9 @@ import { expect, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
 import { bytes, type EmbeddedBucket, open, type SyncScanOptions } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
+import { scaled } from "../scale.ts";
 
-const STEPS = 300;
+const STEPS = scaled(300);
 const SMALL = { memtableBytes: 128 * 1024, segmentBytes: 1024 * 1024, keyBytesMax: 512, valueBytesMax: 2048 };
 const PREFIXES = ["", "a", "a", "a", "ab", "é", "{tag}", "z".repeat(253)];
 const FAR = new Date("2100-01-01");

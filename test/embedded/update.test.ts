@@ -1,5 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { ConflictError, open } from "../../src/embedded.ts";
+import { longTest } from "../scale.ts";
 
 test("ifVersion: null lets one of ten concurrent writers create a key", async () => {
   await using db = await open({ path: ":memory:" });
@@ -31,7 +32,7 @@ test("update loses none of many concurrent increments, and keeps the expiry", as
   expect(await bucket.ttl("k")).toBeGreaterThan(0);
 });
 
-test("the updates of one client do not conflict with each other", async () => {
+longTest("the updates of one client do not conflict with each other", async () => {
   await using db = await open({ path: ":memory:" });
   let callCount = 0;
   await Promise.all(Array.from({ length: 1_000 }, () => db.bucket("0").update("k", () => ++callCount)));

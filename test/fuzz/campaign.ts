@@ -29,7 +29,13 @@ const FINDINGS_MAX = 5;
 const INPUTS_PER_TURN = 64;
 const SHRINK_ROUNDS_MAX = 200;
 
-export async function runCampaign(target: FuzzTarget, inputCount: number, seed: number): Promise<CampaignResult> {
+/** Measuring the heap takes two full collections, which cost more than a short campaign. */
+export async function runCampaign(
+  target: FuzzTarget,
+  inputCount: number,
+  seed: number,
+  measuresHeap = true,
+): Promise<CampaignResult> {
   const random = new Random(seed);
   const findings: Finding[] = [];
   let acceptedCount = 0;
@@ -48,10 +54,10 @@ export async function runCampaign(target: FuzzTarget, inputCount: number, seed: 
     } else if (outcome !== "refused") findings.push(shrunk(target, inputSeed, input, outcome.what));
     // What is held for the end of a turn (a decompressor that has failed) is let go there, as in a node.
     if (i % INPUTS_PER_TURN === 0) await new Promise((resolve) => setImmediate(resolve));
-    if (i === Math.floor(inputCount / 10)) heapBytesEarly = heapBytes();
+    if (measuresHeap && i === Math.floor(inputCount / 10)) heapBytesEarly = heapBytes();
   }
   await new Promise((resolve) => setImmediate(resolve));
-  const heapBytesLate = heapBytes();
+  const heapBytesLate = measuresHeap ? heapBytes() : 0;
   return { inputCount, acceptedCount, messageCount, findings, heapBytesEarly, heapBytesLate, slowestMs };
 }
 

@@ -4,10 +4,11 @@ import { memoryUsage } from "bun:jsc";
 import { outcomeOf, runCampaign } from "./campaign.ts";
 import { FOUND } from "./found.ts";
 import { TARGETS } from "./targets.ts";
+import { IS_FULL_SCALE, scaled } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
-const INPUTS = 3_000;
+const INPUTS = scaled(3_000);
 const SEED = 20_260;
 const HEAP_GROWTH_MAX = 16 * 1024 * 1024;
 /** What was ever set aside, used or not: nothing that is only announced may be. */
@@ -17,7 +18,12 @@ describe("whatever comes is read or refused, whole or in pieces, and nothing is 
   for (const target of TARGETS) {
     test(target.name, async () => {
       const before = memoryUsage().peakCommit;
-      const { findings, acceptedCount, heapBytesEarly, heapBytesLate } = await runCampaign(target, INPUTS, SEED);
+      const { findings, acceptedCount, heapBytesEarly, heapBytesLate } = await runCampaign(
+        target,
+        INPUTS,
+        SEED,
+        IS_FULL_SCALE,
+      );
       const told = findings.map(({ inputSeed, what, input }) => ({
         inputSeed,
         what,

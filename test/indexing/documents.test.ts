@@ -6,6 +6,7 @@ import { fieldPath, parseDefinition, pathText, showDefinition } from "../../src/
 import { documentOf } from "../../src/indexing/json-document.ts";
 import { foldCase, numberValue, stringValue } from "../../src/indexing/value-format.ts";
 import { newSeed } from "../seed.ts";
+import { longTest, scaled } from "../scale.ts";
 
 const valuesIn = (json: string, path: string, field = {}) =>
   documentOf(utf8(json)).valuesOf({ path: fieldPath(path), type: "any", ...field });
@@ -28,10 +29,10 @@ test("a text is a document exactly if JSON.parse accepts it", () => {
     }, json);
     expect(documentOf(utf8(text)) !== null).toBe(isJson(text));
   });
-  fc.assert(property, { seed: newSeed(), numRuns: 5000 });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(5000) });
 });
 
-test("a member with any name and value is found, however the text is spaced", () => {
+longTest("a member with any name and value is found, however the text is spaced", () => {
   const text = fc.string({ unit: "binary", maxLength: 6 });
   const scalar = fc.oneof(text, fc.double({ noNaN: true, noDefaultInfinity: true }));
   const property = fc.property(text, scalar, fc.jsonValue({ maxDepth: 2 }), fc.nat(2), (name, value, other, indent) => {
@@ -39,7 +40,7 @@ test("a member with any name and value is found, however the text is spaced", ()
     const expected = typeof value === "string" ? stringValue(value) : numberValue(String(value));
     if (`${name}x` !== "outer") expect(valuesIn(json, pathText(["outer", name]))).toEqual([expected]);
   });
-  fc.assert(property, { seed: newSeed(), numRuns: 1000 });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(1000) });
 });
 
 test("paths enter arrays, and the last of two members counts", () => {
@@ -66,7 +67,7 @@ test("numbers sort by their exact value, and equal ones have the same bytes", ()
   const double = fc.double({ noNaN: true, noDefaultInfinity: true });
   fc.assert(
     fc.property(double, double, (a, b) => numberValue(String(a)) < numberValue(String(b)) === a < b),
-    { seed: newSeed(), numRuns: 2000 },
+    { seed: newSeed(), numRuns: scaled(2000) },
   );
 });
 
@@ -76,7 +77,7 @@ test("strings sort by their UTF-8, also with a further value behind them", () =>
     fc.pre(a !== b);
     return `${stringValue(a)}\xff` < `${stringValue(b)}\x00` === Buffer.compare(utf8(a), utf8(b)) < 0;
   });
-  fc.assert(property, { seed: newSeed(), numRuns: 2000 });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(2000) });
 });
 
 test("a shown definition gives the same definition again", () => {

@@ -11,6 +11,7 @@ import { cursorAt, planQuery } from "../../src/indexing/planner.ts";
 import { runQuery } from "../../src/indexing/query-run.ts";
 import { queryStep } from "../../src/indexing/query-step.ts";
 import { newSeed } from "../seed.ts";
+import { longTest, scaled } from "../scale.ts";
 
 const LONG = "x".repeat(300);
 const INDEXES = [
@@ -193,7 +194,7 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
       }
     },
   );
-  fc.assert(property, { seed: newSeed(), numRuns: 40 });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(40) });
   expect(planCount).toBeGreaterThan(100);
 });
 
@@ -203,7 +204,7 @@ test("an index without strays gives the order only to a query that may not scan"
   expect(planQuery(older, { orderBy: "n", scan: true }, [""]).plans.map(({ index }) => index)).toEqual([null]);
 });
 
-test("a value with 500,001 elements is tested like any other", () => {
+longTest("a value with 500,001 elements is tested like any other", () => {
   const rows = new MemoryRows();
   rows.put("long", { n: [...Array(500_000).fill(0), 2] });
   rows.put("short", { n: 1 });
@@ -250,7 +251,7 @@ test("any options are planned or refused with an error of ours", () => {
     const outcome = caught(() => planQuery(INDEXES, given, [""]));
     return outcome instanceof EnvelopeError || outcome.plans.length > 0;
   });
-  fc.assert(property, { seed: newSeed(), numRuns: 2000 });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(2000) });
 });
 
 test.each(

@@ -6,6 +6,7 @@ import { NAMED_ROWS } from "../../src/keys/command-table.ts";
 import { jsonProblem } from "../../src/core/bytes/json-text.ts";
 import { Workspace } from "../../src/keys/workspace.ts";
 import { parsedCall } from "../../src/server/binary/calls.ts";
+import { scaled } from "../scale.ts";
 
 const SEED = 29;
 const key = utf8("k");
@@ -44,7 +45,7 @@ test(`the scanner accepts exactly the UTF-8 texts that JSON.parse accepts (seed 
   const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const alphabet = [...utf8('{}[]",:\\u0e1.-+E t\n'), 0, 0x80, 0xc0, 0xe0, 0xed, 0xa0, 0xf4, 0x90];
   const counts = [0, 0];
-  for (let i = 0; i < 20_000; i++) {
+  for (let i = 0; i < scaled(20_000); i++) {
     const bytes = [...utf8(JSON.stringify(randomValue(random, random.below(3)), null, random.below(2)))];
     for (let left = random.below(3); left > 0; left--)
       bytes.splice(
@@ -62,7 +63,7 @@ test(`the scanner accepts exactly the UTF-8 texts that JSON.parse accepts (seed 
     counts[Number(isJson)]++;
     if ((jsonProblem(input) === null) !== isJson) throw new Error(`wrong about ${text(input)}`);
   }
-  expect(Math.min(...counts)).toBeGreaterThan(5000);
+  expect(Math.min(...counts)).toBeGreaterThan(scaled(5000));
 });
 
 /** The matches as pairs of parent and member. */
@@ -80,7 +81,7 @@ function modelMatches(root, steps) {
 test(`get, set and del agree with a model (seed ${SEED})`, () => {
   const random = new Random(SEED);
   let matchCount = 0;
-  for (let i = 0; i < 4000; i++) {
+  for (let i = 0; i < scaled(4000); i++) {
     const document = JSON.stringify(randomValue(random), null, random.below(3));
     const steps = Array.from({ length: 1 + random.below(2) }, () => ({
       name: pick(random, [...NAMES, "*", "*", 0, 1]),
@@ -101,7 +102,7 @@ test(`get, set and del agree with a model (seed ${SEED})`, () => {
       Array.isArray(value) ? value.filter((one) => one !== "new") : value === "new" ? undefined : value;
     expect(JSON.parse(run(document, "json.del", path).after)).toEqual(JSON.parse(JSON.stringify(model, remove)));
   }
-  expect(matchCount).toBeGreaterThan(500);
+  expect(matchCount).toBeGreaterThan(scaled(500));
 });
 
 const ODD = '{ "id": 9007199254740993, "p":1.50,"\\u0061":{} , "l":[0,1,2,3] }';

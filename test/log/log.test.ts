@@ -21,6 +21,7 @@ import {
 } from "./log-kit.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { MemoryDisk } from "./memory-disk.ts";
+import { scaled } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -416,7 +417,7 @@ describe("a full disk", () => {
   });
 
   test("a write into the zeros of a segment that finds no room is repeated, and nothing acknowledged is lost by it", () => {
-    for (let seed = 0; seed < 100; seed++) {
+    for (let seed = 0; seed < scaled(100); seed++) {
       const disk = new SimDisk(seed, { capacityBytes: 10_000_000, sync: null, copiesOnWrite: true });
       const random = new Random(seed);
       let log = openLog(disk);

@@ -5,6 +5,7 @@ import { SEGMENT_HEADER_BYTES } from "../../src/record/segment-format.ts";
 import type { Log } from "../../src/log/log.ts";
 import { append, contents, drain, entriesOf, entryOf, openLog, SEGMENT_BYTES, segmentFile } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
+import { scaled } from "../scale.ts";
 
 const VALUE_BYTES = 3000;
 /** Groups of one entry that fill a segment. */
@@ -71,7 +72,7 @@ test("what a recycled segment held before never comes back after a crash, wherev
 });
 
 test("a torn group in a recycled segment is dropped, whichever of its sectors made it", () => {
-  for (let seed = 0; seed < 60; seed++) {
+  for (let seed = 0; seed < scaled(60); seed++) {
     const disk = new MemoryDisk();
     const { log, first, last } = recycledLog(disk, 3);
     disk.heldSyncs = [];

@@ -8,6 +8,7 @@ import { createDataKey, findDataKey, headerOf } from "../../src/node/directory-k
 import { rekeyDirectory, type RekeyRequest } from "../../src/node/rekey.ts";
 import { type PlannedFault, SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { newSeed } from "../seed.ts";
+import { IS_FULL_SCALE } from "../scale.ts";
 
 const random = new Random(newSeed());
 const bytesOf = (length: number) => Uint8Array.from({ length }, () => random.below(256));
@@ -59,7 +60,7 @@ test.each([
   const callCount = whole.callCount - firstCall;
   expect(findDataKey(whole, "/d", after)?.id.toHex() !== idBefore).toBe(isRewritten);
   expect(() => findDataKey(whole, "/d", before)).toThrow(/encrypted/);
-  for (let call = 1; call <= callCount; call++) {
+  for (let call = 1; call <= callCount; call += IS_FULL_SCALE ? 1 : 10) {
     for (const fault of FAULTS) {
       const stored = directory(before);
       stored.plan(call, fault);

@@ -5,6 +5,7 @@ import { readCheckpoint } from "../../src/proofs/verifier.ts";
 import { ProofError, verifyCheckpoint, verifyHead, verifyProof } from "../../src/verify.ts";
 import { newSeed } from "../seed.ts";
 import { base64, keyList, ledger, NONCE, SIGNERS, signed, signer, state, TIME_MS, TRUST } from "./model.ts";
+import { scaled } from "../scale.ts";
 
 const [n1, n2, n3] = SIGNERS;
 const ENTRIES = Array.from({ length: 20 }, (_, n) => [`k${n}`, `v${n}`, n % 2 === 0 ? 0 : TIME_MS + n]);
@@ -145,7 +146,7 @@ test(`a changed document is rejected with a ProofError, or proves the same (seed
   const absent = state(ENTRIES).prove;
   const samples = [[grown, { after: headOf(6) }], [entry], [absent("a")], [absent("b")], [absent("c")]];
   let rejected = 0;
-  for (let round = 0; round < 2000; round++) {
+  for (let round = 0; round < scaled(2000); round++) {
     const [proof, more] = pick(samples);
     const expected = { ...more, key: Buffer.from(proof.key, "base64") };
     const documents = [proof, TRUST].map((one) => (round % 5 === 0 ? JSON.stringify(one) : one));
@@ -154,5 +155,5 @@ test(`a changed document is rejected with a ProofError, or proves the same (seed
     if (outcome instanceof ProofError) rejected += 1;
     else expect(outcome).toEqual(await verifyProof(proof, TRUST, expected));
   }
-  expect(rejected).toBeGreaterThan(1500);
+  expect(rejected).toBeGreaterThan(scaled(1500));
 });

@@ -4,6 +4,7 @@ import { Random } from "../../src/core/random.ts";
 import { ID_MIN, streamId } from "../../src/record/collections/stream-format.ts";
 import { Crc64 } from "../../src/record/rdb/rdb-input.ts";
 import { encodePayload, isIntact, readPayload } from "../../src/record/rdb/value-format.ts";
+import { scaled } from "../scale.ts";
 
 const SEED = 32;
 const words = Array.from({ length: 40 }, (_, i) => `\xff${"w".repeat(i * i)}`);
@@ -46,7 +47,7 @@ test(`changed and cut values of every type end in an error that has an offset, s
   // The stream has a listpack, which other types then take for theirs.
   const payloads = PARTS.map(encodePayload).map((payload) => payload.filter((byte, i) => byte !== 119 || i < 99));
   let refusedCount = 0;
-  for (let i = 0; i < 5000; i++) {
+  for (let i = 0; i < scaled(5000); i++) {
     const whole = random.chance(0.5) ? encodePayload(PARTS[5]) : random.pick(payloads);
     const changed = whole.slice(random.pick([0, 0, 0, 18]), random.chance(0.2) ? 30 + random.below(99) : undefined);
     changed[0] = random.chance(0.5) ? whole[0] : random.below(27);
@@ -59,5 +60,5 @@ test(`changed and cut values of every type end in an error that has an offset, s
       refusedCount += 1;
     }
   }
-  expect(refusedCount).toBeGreaterThan(2500);
+  expect(refusedCount).toBeGreaterThan(scaled(2500));
 });

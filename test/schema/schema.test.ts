@@ -11,6 +11,7 @@ import { Random } from "../../src/core/random.ts";
 import { compilePattern } from "../../src/schema/pattern.ts";
 import { CheckRun } from "../../src/schema/run.ts";
 import { Schema } from "../../src/schema/schema.ts";
+import { scaled } from "../scale.ts";
 
 const SEED = Number(process.env["SEED"] ?? 41);
 const SUITE = join(import.meta.dir, "../../../shared/data/vectors/json-schema-2020-12.tgz");
@@ -93,7 +94,7 @@ test(`ajv agrees on random schemas and values (seed ${SEED})`, () => {
   // With its tracking of evaluated properties, the code of ajv throws for some schemas.
   ajv.opts.unevaluated = false;
   const counts = [0, 0];
-  for (let i = 0; i < 1000; i++) {
+  for (let i = 0; i < scaled(1000); i++) {
     const schema = randomSchema(random);
     const [ours, theirs] = [schemaOf(schema), ajv.compile(schema)];
     for (let k = 0; k < 30; k++) {
@@ -103,26 +104,26 @@ test(`ajv agrees on random schemas and values (seed ${SEED})`, () => {
       if (fits !== theirs(value)) throw new Error(`${fits} for ${JSON.stringify({ schema, value })}`);
     }
   }
-  expect(Math.min(...counts)).toBeGreaterThan(5000);
+  expect(Math.min(...counts)).toBeGreaterThan(scaled(5000));
 });
 
 test(`a damaged schema is refused or checks values, and never throws anything else (seed ${SEED})`, () => {
   const random = new Random(SEED);
   let refusedCount = 0;
-  for (let i = 0; i < 3000; i++) {
+  for (let i = 0; i < scaled(3000); i++) {
     const damage = (_, value) => (random.chance(0.1) ? randomValue(random) : value);
     const schema = caught(() => new Schema(JSON.stringify(randomSchema(random), damage)));
     if (schema instanceof EnvelopeError) refusedCount++;
     else schema.check(utf8(JSON.stringify(randomValue(random))));
   }
-  expect(refusedCount).toBeWithin(500, 2500);
+  expect(refusedCount).toBeWithin(scaled(500), scaled(2500));
 });
 
 test(`patterns match as those of JavaScript do (seed ${SEED})`, () => {
   const random = new Random(SEED);
   const pieces = String.raw`a b . ^ $ | * + ? {2} ( ) (?: [ ] [^ - \s \S \d \W \b \n \/ \[ \u00a0 \u{1F600} \ud83d\ude00 \x61 \cJ \p{Letter} \P{Lu} 😀 :`;
   let count = 0;
-  for (let i = 0; i < 4000; i++) {
+  for (let i = 0; i < scaled(4000); i++) {
     const source = some(random, 6, () => pick(random, pieces.split(" "))).join("");
     const pattern = compilePattern(source);
     let native: RegExp;
@@ -138,7 +139,7 @@ test(`patterns match as those of JavaScript do (seed ${SEED})`, () => {
         throw new Error(JSON.stringify({ source, text }));
     }
   }
-  expect(count).toBeGreaterThan(10_000);
+  expect(count).toBeGreaterThan(scaled(10_000));
 });
 
 test.each([
@@ -151,7 +152,7 @@ test.each([
 ])(`patterns without flags match as in JavaScript: %s (seed ${SEED})`, (_, pieces, characters) => {
   const random = new Random(SEED);
   let count = 0;
-  for (let i = 0; i < 6000; i++) {
+  for (let i = 0; i < scaled(6000); i++) {
     const source = some(random, 7, () => pick(random, pieces.split(" "))).join("");
     const pattern = compilePattern(source);
     if (typeof pattern === "string") {
@@ -165,7 +166,7 @@ test.each([
         throw new Error(JSON.stringify({ source, text }));
     }
   }
-  expect(count).toBeGreaterThan(10_000);
+  expect(count).toBeGreaterThan(scaled(10_000));
 });
 
 test.each([

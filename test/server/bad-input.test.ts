@@ -3,6 +3,7 @@ import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { ANSWERED, CLOSED } from "./bad-input-table.ts";
 import { command, exchange, RawClient, startPort } from "./started-port.ts";
+import { longTest } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -74,7 +75,7 @@ test("keys and values are bytes: empty, binary, lone surrogates, names of protot
   }
 });
 
-test("a megabyte of one-byte commands is answered one by one", async () => {
+longTest("a megabyte of one-byte commands is answered one by one", async () => {
   const count = 100_000;
   const client = await RawClient.open(port);
   client.send("x\n".repeat(count));

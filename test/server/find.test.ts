@@ -5,6 +5,7 @@ import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { tamper } from "../process/compare/tampering.ts";
 import { figure, type Served, serve, until } from "./http/served.ts";
+import { longTest } from "../scale.ts";
 
 const REFUSAL = 'DUPLICATE another key has the same mail in the unique index "by"; nothing was done';
 
@@ -71,7 +72,7 @@ test("no command, transaction or script makes a duplicate, and a swap is none", 
   expect(await keysWith(bucket, { gte: "" })).toBe("key-w heir renamed key-z");
 });
 
-test("of transactions over two buckets and plain puts, one gets a unique value", async () => {
+longTest("of transactions over two buckets and plain puts, one gets a unique value", async () => {
   const users = await indexed("racing", true);
   for (let round = 0; round < 10; round++) {
     const value = { mail: `m${round}` };
@@ -100,7 +101,7 @@ test("stored duplicates fail a build, which can begin again", async () => {
   await until(async () => (await figure(served, "index_builds_unfinished")) === 0);
 });
 
-test("verify compares the tables of a stopped database, which keep no entry of a dropped index", async () => {
+longTest("verify compares the tables of a stopped database, which keep no entry of a dropped index", async () => {
   using directory = temporaryDirectory();
   {
     await using database = await open({ path: directory.path, compression: "none" });
@@ -138,7 +139,7 @@ test("an index with an alias or without case changes only the queries that name 
   await expect(count("ann@x", {})).rejects.toThrow("name it in the option index");
 });
 
-test("the event loop runs during a long query, and a query cannot test one value without end", async () => {
+longTest("the event loop runs during a long query, and a query cannot test one value without end", async () => {
   const bucket = await indexed("long");
   await bucket.putMany(Array.from({ length: 12_000 }, (_, n) => [`k${n}`, { n }]));
   let hasRun = false;

@@ -6,6 +6,7 @@ import { base64, hash } from "../proofs/model.ts";
 import { asker, basic, linesOf, type Served, serve } from "./http/served.ts";
 import { total } from "./monitor/served-node.ts";
 import { exchange } from "./started-port.ts";
+import { longTest } from "../scale.ts";
 
 const AUDIT = "/v1/buckets/audit";
 /** Its base64 has plus signs and slashes. */
@@ -125,7 +126,7 @@ test("REST drops a ledger only with force", async () => {
   expect((await served.ask("DELETE /v1/buckets/old?force=true")).status).toBe(204);
 });
 
-test("a user who may read only a prefix gets the trust file, and no hashes", async () => {
+longTest("a user who may read only a prefix gets the trust file, and no hashes", async () => {
   await say("USER ADD root PASSWORD correct-horse ROLES admin,cluster");
   redis.close();
   redis = new Bun.RedisClient(`redis://root:correct-horse@${served.client}`);

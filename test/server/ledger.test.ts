@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Database } from "../../src/client.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve } from "./http/served.ts";
+import { longTest } from "../scale.ts";
 
 const RULE = "APPENDONLY a key of a ledger can be added once, and is never changed, deleted or given an expiry";
 
@@ -76,7 +77,7 @@ test("a transaction over buckets adds its record together with its other writes,
   expect([await records(), await client.bucket("0").get("z")]).toEqual([`same ${paid}`, paid]);
 });
 
-test("an MSET of many portions with one duplicate adds nothing", async () => {
+longTest("an MSET of many portions with one duplicate adds nothing", async () => {
   await ledger("bulk");
   const pairs = Array.from({ length: 5000 }, (_, i) => `k${i} v`).join(" ");
   expect(await resp.ask("SET k4321 v", `MSET ${pairs}`)).toStartWith(RULE);

@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { z } from "zod";
 import { connect, SchemaViolationError } from "../../src/client.ts";
 import { asker, basic, figure, serve } from "./http/served.ts";
+import { longTest } from "../scale.ts";
 
 const served = await serve();
 const client = await connect({ nodes: [served.client] });
@@ -120,7 +121,7 @@ test.each([true, false])("setPath is atomic and keeps expiry and digits (schema:
   expect(call.json).toEqual({ kind: "integer", value: "1", version: expect.any(String) });
 });
 
-test("versions are numbered, survive FLUSHDB, and end with the bucket", async () => {
+longTest("versions are numbered, survive FLUSHDB, and end with the bucket", async () => {
   const bucket = await guarded();
   const { name, schemas } = bucket;
   expect([await schemas.add(AGED), await schemas.add({ type: "array" })]).toEqual([1, 2]);
@@ -180,7 +181,7 @@ test("gRPC manages schemas", async () => {
   expect((await call("ListSchemas")).versions[1]).toEqual({ version: 2, json: "true" });
 });
 
-test("check lists the old values, and a migration beside a writer mends them after an interruption", async () => {
+longTest("check lists the old values, and a migration beside a writer mends them after an interruption", async () => {
   await client.buckets.create("people");
   const bucket = client.bucket("people", { schema: z.object({ age: z.int(), visits: z.int() }) });
   const loose = client.bucket("people");
@@ -227,7 +228,7 @@ test("a check visits every value once, even if each uses up its budget", async (
   expect([found.length, new Set(found.map(({ key }) => key)).size, found[0].rule]).toEqual([30, 30, "budget"]);
 });
 
-test("changing a schema needs the right admin, checking it the right read, and seeing it any right", async () => {
+longTest("changing a schema needs the right admin, checking it the right read, and seeing it any right", async () => {
   const own = await serve();
   await using _ = own.database;
   await own.ask("PUT /v1/buckets/shop");

@@ -7,6 +7,7 @@ import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { command, KIB, put, ShardHarness } from "./shard-harness.ts";
 import { CommandType } from "../../src/record/command-format.ts";
+import { scaled } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -108,7 +109,7 @@ test("a quiet shard makes durable what nobody asked to be", () => {
 });
 
 test("a power cut takes what was not synced, and never leaves tables that know more than the log", () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= scaled(30); seed++) {
     const disk = new SimDisk(seed, { capacityBytes: 1024 * 1024 * KIB, sync: null });
     // In large segments nothing but a flush stands between a memtable's worth of writes and the power cut.
     const segmentBytes = (seed % 3 === 0 ? 256 : 4096) * KIB;

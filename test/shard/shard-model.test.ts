@@ -22,6 +22,7 @@ import {
   testOptions,
 } from "./shard-harness.ts";
 import { newSeed } from "../seed.ts";
+import { longTest, scaled } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -119,7 +120,7 @@ test.each(PLACES_OF_VALUES)(
     const random = new Random(seed);
     using harness = new ShardHarness({ options: separated(values) });
     const model = new Model();
-    for (let round = 0; round < 120; round++) {
+    for (let round = 0; round < scaled(120); round++) {
       harness.stamps.pass(random.below(60));
       for (let entry = random.between(1, 4); entry > 0; entry--) {
         const commands: TestCommand[] = [];
@@ -151,7 +152,7 @@ test.each(PLACES_OF_VALUES)(
   },
 );
 
-test("two shards that apply the same entries come to the same state, however they flush", () => {
+longTest("two shards that apply the same entries come to the same state, however they flush", () => {
   const seed = newSeed();
   const random = new Random(seed);
   using left = new ShardHarness();
@@ -247,7 +248,7 @@ test("main finds in shared memory everything up to the applied index that it loa
   expect(state.newestArena).toBe(2);
 });
 
-test("a replay that needs more than one memtable leaves no key that main would call missing", () => {
+longTest("a replay that needs more than one memtable leaves no key that main would call missing", () => {
   using harness = new ShardHarness({ memtableBytes: 64 * KIB });
   const keys = Array.from({ length: 900 }, (_, i) => `key:${i}`);
   // Nothing is flushed: no background step runs before the crash.

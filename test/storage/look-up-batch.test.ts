@@ -8,6 +8,7 @@ import { MemoryDisk } from "./support/memory-disk.ts";
 import { randomKey, randomVersions } from "./support/random-versions.ts";
 import { findIn, flush, IDENTITY, KEEP_ALL, type PlainVersion, run, SMALL, sameVersion } from "./support/versions.ts";
 import { newSeed } from "../seed.ts";
+import { scaled } from "../scale.ts";
 
 function foundBy({ found }): Omit<PlainVersion, "bucket" | "key"> | null {
   if (found === null) return null;
@@ -57,5 +58,5 @@ function checkBatches(seed: number): void {
 
 test("keys looked up together come to the same as each by itself", () => {
   const first = newSeed();
-  for (let seed = first; seed < first + 25; seed++) checkBatches(seed);
+  for (let seed = first; seed < first + scaled(25); seed++) checkBatches(seed);
 });

@@ -6,6 +6,7 @@ import type { TableRecord } from "../../src/storage/manifest-format.ts";
 import { GOLDEN_CONFIGURED_MANIFEST, GOLDEN_MANIFEST } from "./support/golden.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";
 import { flipped, IDENTITY, position } from "./support/versions.ts";
+import { longTest } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -146,7 +147,7 @@ describe("the manifest", () => {
     expect(again.takeFileNumber()).toBeGreaterThan(2000);
   });
 
-  test("goes on as it is while a disk is too full to rename a shorter one, and begins that later", () => {
+  longTest("goes on as it is while a disk is too full to rename a shorter one, and begins that later", () => {
     const disk = new MemoryDisk();
     const manifest = started(disk);
     disk.beforeChange = (change) => {

@@ -3,6 +3,7 @@ import { compareBytes } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { RunSearch } from "../../src/storage/run-search.ts";
 import type { Table } from "../../src/storage/table/table.ts";
+import { scaled } from "../scale.ts";
 
 /** The part of a table that a search uses. */
 function tableOf(smallest: Uint8Array, largest: Uint8Array): Table {
@@ -22,7 +23,7 @@ function distinctKeys(random: Random, common: Uint8Array, count: number): Uint8A
 
 test("finds the one table that spans a key, as looking at all of them does", () => {
   const random = new Random(7);
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < scaled(300); round++) {
     const common = Uint8Array.from({ length: 4 + random.below(6) }, () => random.below(2));
     const keys = distinctKeys(random, common, 2 + random.below(60));
     // Keys of other buckets at the ends.

@@ -8,6 +8,7 @@ import { decodeReply, encodeReply, ReplyType } from "../../src/wire/binary-reply
 import { decodeRequest, encodeRequest, RequestType } from "../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../src/wire/message-pack.ts";
 import { SAMPLE_REPLIES, SAMPLE_REQUESTS } from "./binary-samples.ts";
+import { scaled } from "../scale.ts";
 
 const OPERATIONS_MAX = 1000;
 
@@ -88,7 +89,7 @@ test("fields that a later version adds are passed over", () => {
 test("whatever bits are turned, a message or PROTOCOL comes of it", () => {
   const random = new Random(7);
   for (const { bytes, decode } of BODIES) {
-    for (let i = 0; i < 400; i++) {
+    for (let i = 0; i < scaled(400); i++) {
       const changed = bytes.slice();
       for (let left = 1 + random.below(3); left > 0; left--) {
         if (changed.length > 0) changed[random.below(changed.length)]! ^= 1 << random.below(8);

@@ -14,6 +14,7 @@ import {
   GREETING_FRAME_BYTES_MAX,
 } from "../../src/wire/binary-format.ts";
 import { COMPRESSIONS, compress, compressedBody, expand } from "../../src/wire/body-compression.ts";
+import { longTest } from "../scale.ts";
 
 function frame(requestId: number, type: number, body: Uint8Array): Uint8Array {
   const writer = new ByteWriter();
@@ -106,7 +107,7 @@ test("the limit is that of whoever has not been greeted, until it is said otherw
   expect(greeted.next()?.body.length).toBe(GREETING_FRAME_BYTES_MAX);
 });
 
-test("what is announced takes no memory before it comes", () => {
+longTest("what is announced takes no memory before it comes", () => {
   const readers: BinaryFrameReader[] = [];
   const start = frame(1, 2, new Uint8Array(0)).slice();
   new DataView(start.buffer).setUint32(0, 512 * 1024 * 1024, true);

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
 import { ChunkQueue } from "../../src/wire/chunk-queue.ts";
+import { scaled } from "../scale.ts";
 
 test("bytes leave in the order in which they came, however they were cut", () => {
   const seed = Math.floor(performance.now() * 1000) % 1_000_000;
@@ -8,7 +9,7 @@ test("bytes leave in the order in which they came, however they were cut", () =>
   const queue = new ChunkQueue();
   let pushed = 0;
   let shifted = 0;
-  for (let step = 0; step < 3_000; step++) {
+  for (let step = 0; step < scaled(3_000); step++) {
     if (random.below(5) < 3) {
       const chunk = new Uint8Array(random.below(3) === 0 ? random.below(6_000) : random.below(20));
       for (let i = 0; i < chunk.length; i++) chunk[i] = pushed++ % 251;

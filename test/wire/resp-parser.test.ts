@@ -5,6 +5,7 @@ import { Random } from "../../src/core/random.ts";
 import type { RespLimits } from "../../src/wire/resp-frame.ts";
 import { ParseStatus, RespParser } from "../../src/wire/resp-parser.ts";
 import { newSeed } from "../seed.ts";
+import { scaled } from "../scale.ts";
 
 const LIMITS: RespLimits = { valueBytesMax: 1000, argumentsMax: 8, lineBytesMax: 200, frameBytesMax: 3000 };
 
@@ -69,7 +70,7 @@ describe("requests", () => {
   test("are the same however the bytes were cut", () => {
     const seed = newSeed();
     const random = new Random(seed);
-    for (let round = 0; round < 400; round++) {
+    for (let round = 0; round < scaled(400); round++) {
       const stream = randomStream(random);
       const whole = parseAll([stream]);
       const pieces = parseAll(cut(stream, random));

@@ -12,6 +12,7 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex } from "../../../src/core/ids.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { Random } from "../../../src/core/random.ts";
+import { scaled } from "../../scale.ts";
 
 function shard(arenaCount = 3): { state: SharedState; pool: ArenaPool; main: MemtableSet } {
   const memory = createShardMemory(64 << 10, arenaCount);
@@ -110,7 +111,7 @@ test("arenas out of turn are refused", () => {
   expect(() => main.retire(3)).toThrow("being written");
 });
 
-for (let seed = 1; seed <= 20; seed++) {
+for (let seed = 1; seed <= scaled(20); seed++) {
   test(`over many rotations the newest version not yet retired is found (seed ${seed})`, () => {
     const random = new Random(seed);
     const { state, pool, main } = shard(random.between(3, 5));

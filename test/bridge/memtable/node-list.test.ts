@@ -12,6 +12,7 @@ import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { Random } from "../../../src/core/random.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { MAX_STAMP } from "../../../src/core/stamp.ts";
+import { scaled } from "../../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 
@@ -59,7 +60,7 @@ test("arenas are the same byte for byte, whatever the keys and however many are 
     fc.property(fc.array(put, { maxLength: 600, size: "max" }), fc.integer({ min: 2, max: 400 }), (puts, linkEvery) => {
       expect(sameBytes(arenaOf(puts, linkEvery), arenaOf(puts, 1))).toBe(true);
     }),
-    { numRuns: 60 },
+    { numRuns: scaled(60) },
   );
 });
 
@@ -91,7 +92,7 @@ test("so they are for keys behind a common prefix of any length, in one bucket o
         all.splice(cutAt * 4, 0, { bucket: 1, key: utf8(text.slice(0, cutAt) + "q".repeat(cutAt % 2)) });
       expect(sameBytes(arenaOf(all, all.length), arenaOf(all, 1))).toBe(true);
     }),
-    { numRuns: 60 },
+    { numRuns: scaled(60) },
   );
 });
 

@@ -3,6 +3,7 @@ import { encode } from "@msgpack/msgpack";
 import { expect, test } from "bun:test";
 import { heapStats } from "bun:jsc";
 import { Catalog } from "../../../src/cluster/catalog/catalog.ts";
+import { longTest } from "../../scale.ts";
 
 test("of two alterations of a bucket the later one counts, in whatever order they are heard of", () => {
   const catalog = new Catalog(0);
@@ -39,7 +40,7 @@ test("a name has one ref for everybody who holds it, also before there is a buck
   expect([catalog.ref("a") === held, held.id, catalog.list().length]).toEqual([true, 0, 16]);
 });
 
-test("names that nobody holds and that have no bucket are not kept", async () => {
+longTest("names that nobody holds and that have no bucket are not kept", async () => {
   const catalog = new Catalog(0);
   const weakRefs = (): number => heapStats().objectTypeCounts["WeakRef"] ?? 0;
   const before = weakRefs();

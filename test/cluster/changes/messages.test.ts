@@ -3,6 +3,7 @@ import { afterAll, afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { createClient } from "redis";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer, until } from "./resp-peer.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(30_000);
 
@@ -56,7 +57,7 @@ test("PUBLISH follows earlier writes, and inside MULTI is sent only by a commit"
   expect(await listener.take(3)).toEqual(["> message c committed", "> invalidate first", "> message c second"]);
 });
 
-test("a subscriber that does not read is disconnected", async () => {
+longTest("a subscriber that does not read is disconnected", async () => {
   (await peer("SUBSCRIBE flood")).socket.pause();
   const message = `PUBLISH flood ${"x".repeat(1 << 20)}`;
   let count = 0;

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { type LockOwner, WaitDieTable } from "../../../src/cluster/interactive/wait-die-table.ts";
 import { Random } from "../../../src/core/random.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 interface Runner {
   readonly owner: LockOwner;
@@ -71,8 +72,8 @@ function run(seed: number): number {
 test("the wait-for graph never has a cycle, and every transaction ends", () => {
   const first = newSeed();
   let deaths = 0;
-  for (let seed = first; seed < first + 200; seed++) deaths += run(seed);
-  expect(deaths).toBeGreaterThan(100);
+  for (let seed = first; seed < first + scaled(200); seed++) deaths += run(seed);
+  expect(deaths).toBeGreaterThan(scaled(100));
 });
 
 test("later readers do not overtake a waiting writer", () => {

@@ -8,6 +8,7 @@ import { placement } from "../../../src/cluster/members/placement.ts";
 import { type NodeId, nodeId } from "../../../src/core/ids.ts";
 import type { MemberRecord } from "../../../src/record/system/member-format.ts";
 import { FIRST_SEED } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 
@@ -94,7 +95,7 @@ test("no node has two replicas more than another, where racks are of one size", 
       const loads = loadsOf(placement(members, factor, shardCount), members);
       expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
     }),
-    { numRuns: 300 },
+    { numRuns: scaled(300) },
   );
 });
 
@@ -112,7 +113,7 @@ test("a member that comes, goes or leaves moves not much more than its own share
       const lost = loadsOf(after, [last!])[0]!;
       expect(movedCount(after, before)).toBeLessThanOrEqual(2 * lost + spareCount);
     }),
-    { numRuns: 300 },
+    { numRuns: scaled(300) },
   );
 });
 

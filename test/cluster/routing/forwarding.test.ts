@@ -19,6 +19,7 @@ import { CommandType, copyOf } from "../../../src/record/command-format.ts";
 import { NIL, OK, type Result } from "../../../src/record/result.ts";
 import type { FrameType } from "../../../src/wire/peer-frame-format.ts";
 import { LeadingGroup } from "../leading-group.ts";
+import { scaled } from "../../scale.ts";
 
 const LEADER = nodeId(2);
 const ASKER = nodeId(1);
@@ -236,7 +237,7 @@ test("long values wait for room on the way back, let short answers pass, and are
 });
 
 test("in any order of events: one answer, one execution, the order of arrival", () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= scaled(60); seed++) {
     const random = new Random(seed);
     const { outcomes, waiter, there, back, group, forwarder, server, reply, deliver } = setUp();
     const submitted: number[] = [];

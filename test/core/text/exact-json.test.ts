@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { parseExact } from "../../../src/core/text/exact-json.ts";
 import { FIRST_SEED } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 
@@ -26,7 +27,7 @@ test("every number is written as it was read", () => {
       const text = `{"a":[${numbers.join(",")}],"b":"1.0"}`;
       expect(JSON.stringify(parseExact(text))).toBe(text);
     }),
-    { seed: SEED, numRuns: 2000 },
+    { seed: SEED, numRuns: scaled(2000) },
   );
 });
 

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { indentJson, showKey, showValue, typedKey } from "../../../src/core/text/shown-bytes.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 const PIECES = fc.constantFrom(
   "\\",
@@ -28,7 +29,7 @@ test("keys and values are shown without controls, keys without loss", () => {
     expect(typedKey(showKey(bytes))).toEqual(bytes);
     expect(showKey(bytes) + showValue(bytes).text.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\p{Bidi_Control}]/u);
   });
-  fc.assert(property, { seed: newSeed(), numRuns: 1000 });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(1000) });
   expect(showKey(typedKey("\\u{110000}"))).toBe("\\\\u{110000}");
 });
 

@@ -11,6 +11,7 @@ import { decodeKeyring, encodeKeyring, newDataKey } from "../../../src/env/encry
 import { parseKey } from "../../../src/env/encryption/master-key.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 const directory = mkdtempSync(`${tmpdir()}/envelopedb-encrypted-`);
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -33,7 +34,7 @@ function create(disk: Disk, path: string, bytes: Uint8Array): void {
 
 test("random writes, truncations and reads give what a plain file gives", () => {
   const disks = [new RealDisk(), withDataKey(new RealDisk(), key)];
-  for (let round = 0; round < 40; round++) {
+  for (let round = 0; round < scaled(40); round++) {
     const span = random.pick([40, 300, 10_000]);
     const paths = disks.map((_, i) => `${directory}/${round}-${i}`);
     let files = disks.map((disk, i) => disk.open(paths[i]!, "create"));
@@ -91,7 +92,7 @@ test("equal content is stored differently in two files, and only the listed file
 });
 
 test("a power cut during appends of any length keeps every synced byte", () => {
-  for (let round = 0; round < 1500; round++) {
+  for (let round = 0; round < scaled(1500); round++) {
     const { stored, disk } = simulated();
     const file = disk.open("/d/a", "create");
     stored.syncDirectory("/d");
@@ -105,7 +106,7 @@ test("a power cut during appends of any length keeps every synced byte", () => {
 });
 
 test("a write that stopped at any byte on a full disk can be repeated, also with fewer bytes", () => {
-  for (let round = 0; round < 500; round++) {
+  for (let round = 0; round < scaled(500); round++) {
     const { stored, disk } = simulated();
     const file = disk.open("/d/a", "create");
     const [first, second] = [bytesOf(random.between(1, 40)), bytesOf(random.between(1, 40))];

@@ -20,6 +20,7 @@ import {
 } from "../log-kit.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import { newSeed } from "../../seed.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -132,7 +133,7 @@ describe("a torn tail", () => {
 });
 
 describe("damage before what was proven synced", () => {
-  test("a flipped bit at any byte is an error that names the file, and nothing is changed", () => {
+  longTest("a flipped bit at any byte is an error that names the file, and nothing is changed", () => {
     const disk = threeGroups();
     const bytes = disk.bytes(segmentFile(1));
     // The two proven groups and the segment's header; header blocks are mostly alike, so those are sampled.
@@ -146,7 +147,7 @@ describe("damage before what was proven synced", () => {
     }
   });
 
-  test("a flipped bit behind it drops the group", () => {
+  longTest("a flipped bit behind it drops the group", () => {
     const disk = threeGroups();
     const bytes = disk.bytes(segmentFile(1));
     for (let i = THIRD_GROUP; i < THIRD_GROUP + BLOCK; i += 3) {
@@ -327,7 +328,7 @@ describe("a power cut", () => {
     expect(log.firstIndex).toBeGreaterThan(25);
   });
 
-  test("at any step of a recovery, also of one that reuses a segment made ahead, loses nothing", () => {
+  longTest("at any step of a recovery, also of one that reuses a segment made ahead, loses nothing", () => {
     const random = new Random(seed);
     const ahead = manySegments();
     const log = openLog(ahead);

@@ -17,6 +17,7 @@ import {
   segmentFile,
 } from "../log-kit.ts";
 import { MemoryDisk } from "../memory-disk.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -112,7 +113,7 @@ describe("hints", () => {
     }
   });
 
-  test("with a flipped bit anywhere, or missing, lead to the log and are written again", () => {
+  longTest("with a flipped bit anywhere, or missing, lead to the log and are written again", () => {
     const whole = hinted();
     const byteCount = whole.bytes(hintFile(2)).length;
     for (let i = 0; i < byteCount; i += i < HINT_HEADER_BYTES + 40 ? 1 : 37) {

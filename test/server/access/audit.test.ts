@@ -28,6 +28,7 @@ import type { Logger } from "../../../src/env/environment.ts";
 import { openAppendFile } from "../../../src/env/disk/real-append-file.ts";
 import { RealClock } from "../../../src/env/real-clock.ts";
 import { AuditLog } from "../../../src/server/access/audit-log.ts";
+import { longTest } from "../../scale.ts";
 
 const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 const OPTIONS = { fileBytesMax: 1_000, filesKept: 3 };
@@ -167,7 +168,7 @@ async function writtenLog(): Promise<void> {
   expect(runAuditVerify(directory)).toBe(0);
 }
 
-test("lines that are removed, at the beginning, at the end or all of them, are missed", async () => {
+longTest("lines that are removed, at the beginning, at the end or all of them, are missed", async () => {
   const removals: Readonly<Record<string, () => void>> = {
     "the oldest file": () => rmSync(pathOf("audit.log.3")),
     "the oldest two files": () => remove("audit.log.3", "audit.log.2"),

@@ -10,6 +10,7 @@ import { encodeRequest, RequestType } from "../../../src/wire/binary-request-for
 import { COMPRESSIONS, compress } from "../../../src/wire/body-compression.ts";
 import { BinaryClient, HELLO, operation, rawFrame, requestFrame } from "./binary-client.ts";
 import { command, exchange, RawClient, SETTINGS, type StartedPort, startPort } from "../started-port.ts";
+import { longTest } from "../../scale.ts";
 
 let started: StartedPort | null = null;
 const clients: BinaryClient[] = [];
@@ -511,7 +512,7 @@ test("half a frame that does not go on is cut off, a connection without one is n
   expect(said(await idle.call({ type: "ping", deadlineMs: 0 }))).toBe("pong");
 });
 
-test("a client that does not read is not read from", async () => {
+longTest("a client that does not read is not read from", async () => {
   const { port, clientPort } = start({ outputBytesMax: 1024 * 1024 });
   const client = await open(port);
   await client.do(put("big", "x".repeat(100_000)));
@@ -525,7 +526,7 @@ test("a client that does not read is not read from", async () => {
   for (let id = 3; id < 153; id++) expect((await client.reply(id)).type).toBe("value");
 });
 
-test("a scan waits for a client that does not read", async () => {
+longTest("a scan waits for a client that does not read", async () => {
   const { port, clientPort } = start({ outputBytesMax: 1024 * 1024 });
   const client = await open(port);
   for (let i = 0; i < 400; i++) await client.do(put(`k${i}`, "x".repeat(50_000)));

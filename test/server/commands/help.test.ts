@@ -6,7 +6,10 @@ test("HELP lists the commands, and gives the syntax of each that takes arguments
   await using server = await serve({ shards: 1 });
   expect((await server.ask("HELP")).join(" ").split(" ")).toContainValues(["SET", "BUCKET", "HELP"]);
   expect((await server.ask("help", "set"))[0]).toStartWith("SET <key> <value> [NX|XX]");
-  expect(await server.ask("HELP", "bucket", "drop")).toEqual(["BUCKET DROP <name> [FORCE]", expect.any(String)]);
+  expect(await server.ask("HELP", "bucket", "drop")).toEqual([
+    "BUCKET DROP <name> [FORCE] [CONFIRMED]",
+    expect.any(String),
+  ]);
   expect(await server.ask("HELP", "a\r\nb")).toStartWith("-ERR no such command");
   for (const { name, arity, subcommands } of commandTable().entries) {
     if (subcommands.length > 0 || ["quit", "post", "host:"].includes(name)) continue;

@@ -9,8 +9,9 @@ import { LeastHashes } from "../../../src/server/scan/hash-page.ts";
 import { ScanCursors } from "../../../src/server/command/scan-cursors.ts";
 import { FakeCoordinator } from "../fake-coordinator.ts";
 import { command, RawClient, type StartedPort, startPort } from "../started-port.ts";
+import { scaled } from "../../scale.ts";
 
-const SEEDS = 12;
+const SEEDS = scaled(12);
 const STEPS_MAX = 2_000;
 const SLOTS = 4_096;
 

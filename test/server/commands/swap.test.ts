@@ -2,6 +2,7 @@
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
+import { longTest } from "../../scale.ts";
 
 const db = await open({ path: ":memory:", shards: 4 });
 const peer = new RespPeer(Number((await db.serve({ client: "127.0.0.1:0" })).client.split(":")[1]));
@@ -19,17 +20,21 @@ test("keys change sides with their expiry, and WATCH notices it", async () => {
   expect(await peer.ask("SELECT 0", "MGET a b both")).toBe("nil 1 1");
 });
 
-test("no concurrent increment is lost", async () => {
+longTest("no concurrent increment is lost", async () => {
   const swapped = peer.ask(...Array(10).fill("SWAPDB 0 1"));
   for (let i = 0; i < 100; i++) await db.bucket("0").increment("n");
   expect(await swapped).toBe("OK");
   expect((await db.bucket("0").increment("n", 0)) + (await db.bucket("1").increment("n", 0))).toBe(100);
 });
 
-test("wrong numbers and too many keys change nothing", async () => {
-  await db.bucket("0").putMany(Array.from({ length: 5001 }, (_, i) => [`k${i}`, i]));
-  expect(await peer.ask("SWAPDB 0 x")).toBe("ERR invalid second DB index");
-  expect(await peer.ask("SWAPDB 16 0")).toBe("ERR DB index is out of range");
-  expect(await peer.ask("SWAPDB 0 1")).toContain("at most 5000 keys");
-  expect(await peer.ask("DEL k0", "SWAPDB 0 1", "SELECT 1", "DBSIZE")).toBe("5000");
-}, 30_000);
+longTest(
+  "wrong numbers and too many keys change nothing",
+  async () => {
+    await db.bucket("0").putMany(Array.from({ length: 5001 }, (_, i) => [`k${i}`, i]));
+    expect(await peer.ask("SWAPDB 0 x")).toBe("ERR invalid second DB index");
+    expect(await peer.ask("SWAPDB 16 0")).toBe("ERR DB index is out of range");
+    expect(await peer.ask("SWAPDB 0 1")).toContain("at most 5000 keys");
+    expect(await peer.ask("DEL k0", "SWAPDB 0 1", "SELECT 1", "DBSIZE")).toBe("5000");
+  },
+  30_000,
+);

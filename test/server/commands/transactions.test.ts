@@ -5,6 +5,7 @@ import { errorResult } from "../../../src/record/result.ts";
 import { QUEUED_COMMANDS_MAX } from "../../../src/server/resp/command-queue.ts";
 import { FakeCoordinator } from "../fake-coordinator.ts";
 import { command, exchange, RawClient, type StartedPort, startPort } from "../started-port.ts";
+import { longTest } from "../../scale.ts";
 
 let server: StartedPort;
 beforeAll(() => {
@@ -66,7 +67,7 @@ test("an error while queueing spoils the transaction, and the next one is as new
   expect(await lines("MULTI", "KEYS *", "DISCARD")).toContain("not allowed inside a transaction: 'keys'");
 });
 
-test("too many commands, or too many bytes, are refused while they are queued", async () => {
+longTest("too many commands, or too many bytes, are refused while they are queued", async () => {
   const many = ["MULTI", ...Array.from({ length: QUEUED_COMMANDS_MAX + 1 }, () => "GET x"), "EXEC"];
   expect(await lines(...many)).toEndWith(
     `-ERR too many commands in a transaction, the limit is ${QUEUED_COMMANDS_MAX}\r\n${ABORTED}`,

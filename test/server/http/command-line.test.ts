@@ -63,7 +63,10 @@ test("completion knows the commands and subcommands that can run", async () => {
     ...["HGETALL ", "BUCKET CREATE ", "CONFIG "],
     ...[null, null, null, "ZRANGEBY", null],
   ]);
-  expect(complete(commands, "bucket drop x").named).toMatchObject({ name: "BUCKET DROP", usage: "<name> [FORCE]" });
+  expect(complete(commands, "bucket drop x").named).toMatchObject({
+    name: "BUCKET DROP",
+    usage: "<name> [FORCE] [CONFIRMED]",
+  });
   expect(complete(commands, "report ").matches.map(({ name }) => name)).toContain("REPORT DAY");
 });
 

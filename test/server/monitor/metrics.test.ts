@@ -11,6 +11,7 @@ import { TimedRun } from "../../../src/server/monitor/timed-run.ts";
 import { codeIn, rowsUnder } from "../../docs/pages.ts";
 import { newSeed } from "../../seed.ts";
 import { type ServedNode, serveNode, total, until } from "./served-node.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(30_000);
 
@@ -78,7 +79,7 @@ test("the manual lists every metric, and no others", async () => {
   ).toEqual(names.sort());
 });
 
-test("a user sees only the own buckets, and neither slow operations nor events nor settings", async () => {
+longTest("a user sees only the own buckets, and neither slow operations nor events nor settings", async () => {
   await using closed = await serveNode();
   for (const bucket of ["mine", "theirs"]) await closed.say("USE", bucket).then(() => closed.say("GET", "k"));
   await closed.say("USER", "ADD", "root", "PASSWORD", "root-password", "ROLES", "admin,cluster");

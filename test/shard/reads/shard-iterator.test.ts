@@ -10,6 +10,7 @@ import type { HeldReadPoint } from "../../../src/shard/store/read-points.ts";
 import { MemoryDisk } from "../../storage/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness, testOptions } from "../shard-harness.ts";
 import { FIRST_SEED } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 
@@ -140,7 +141,7 @@ test("an iterator shows what was visible at its moment, in its range, both ways,
         }
       }
     }),
-    { numRuns: 150 },
+    { numRuns: scaled(150) },
   );
 }, 60_000);
 
@@ -175,7 +176,7 @@ test("an iterator turns round anywhere, and writes, flushes and compactions betw
         expect(iterator.valid ? here(iterator) : null).toEqual(expected ?? null);
       }
     }),
-    { numRuns: 150 },
+    { numRuns: scaled(150) },
   );
 }, 60_000);
 

@@ -12,13 +12,14 @@ import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { BUCKET, command, i64, KIB, put, type TestCommand, testOptions } from "../shard-harness.ts";
 import { repair, type Replica, Replicas } from "./replicas.ts";
+import { scaled } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
 const COUNTERS = ["n0", "n1", "n2", "n3"];
 const ALL = [...KEYS, ...COUNTERS];
-const SEED_COUNT = 16;
+const SEED_COUNT = scaled(16);
 const STEPS = 260;
 const CALLS_AHEAD_MAX = 80;
 const SESSION = 77;

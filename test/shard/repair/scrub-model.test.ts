@@ -12,6 +12,7 @@ import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { readTableFile } from "../../../src/storage/table/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -142,7 +143,7 @@ test("with bits flipping in tables, whatever is said is true", () => {
   const first = newSeed();
   let refusedCount = 0;
   let flipCount = 0;
-  for (let seed = first; seed < first + 3; seed++) {
+  for (let seed = first; seed < first + scaled(3); seed++) {
     const run = new Run(seed);
     for (let i = 0; i < STEPS; i++) run.step();
     run.readAll();

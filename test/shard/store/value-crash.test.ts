@@ -9,6 +9,7 @@ import type { ValueOptions } from "../../../src/storage/tree-options.ts";
 import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { command, KIB, put, ShardHarness, type TestCommand } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 setDefaultTimeout(120_000);
 
@@ -138,7 +139,7 @@ test.each([
   const seed = newSeed();
   let kept = 0;
   let collected = 0;
-  for (let run = 0; run < 12; run++) {
+  for (let run = 0; run < scaled(12); run++) {
     const seen = runLives(seed + run, values);
     kept += seen.kept;
     collected += seen.collected;

@@ -11,6 +11,7 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { repair, Replica, Replicas } from "../repair/replicas.ts";
 import { BUCKET, command, put, testOptions } from "../shard-harness.ts";
+import { longTest } from "../../scale.ts";
 
 const INDEX = {
   ...parseDefinition("near", { fields: { v: { type: "vector", dimensions: 1, metric: "l2" } } }),
@@ -65,7 +66,7 @@ test("a candidate that moves away during a search is not taken for the nearest",
   expect(nearestTo(shard, 7.1)).toBe("k8");
 });
 
-test("after a start, the graph does not answer before it has all vectors", () => {
+longTest("after a start, the graph does not answer before it has all vectors", () => {
   using shard = new Replica();
   shard.run(...CREATE);
   fill(shard, 1500);

@@ -2,6 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { EngineProfile } from "../../../src/sim/engine/engine-profiles.ts";
 import { runEngineCampaign, runEngineSim } from "../../../src/sim/engine/engine-run.ts";
+import { IS_FULL_SCALE, scaled } from "../../scale.ts";
 
 setDefaultTimeout(120_000);
 
@@ -18,15 +19,15 @@ test("a listener is shown the whole trace", () => {
 });
 
 test.each(["faults", "crash", "bitrot"] as const)("%s: no promise is broken on an encrypted disk", async (profile) => {
-  const campaign = { profile, firstSeed: 4_000_000_000, seedCount: 4, listener: null, report: () => undefined };
+  const campaign = { profile, firstSeed: 4_000_000_000, seedCount: scaled(4), listener: null, report: () => undefined };
   expect((await runEngineCampaign(campaign)).map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
 });
 
 const CAMPAIGNS: readonly (readonly [EngineProfile, number])[] = [
-  ["mixed", 20],
-  ["crash", 12],
-  ["faults", 12],
-  ["bitrot", 20],
+  ["mixed", scaled(20)],
+  ["crash", scaled(12)],
+  ["faults", scaled(12)],
+  ["bitrot", scaled(20)],
 ];
 
 test.each(CAMPAIGNS)("%s: no promise is broken by any of %i seeds", async (profile, seedCount) => {
@@ -49,6 +50,8 @@ test.each(CAMPAIGNS)("%s: no promise is broken by any of %i seeds", async (profi
   expect(failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
   expect(restartCount).toBeGreaterThan(2 * seedCount);
   expect(readCount).toBeGreaterThan(200 * seedCount);
+  // A few seeds need not reach a compaction.
+  if (!IS_FULL_SCALE) return;
   expect(compactionCount).toBeGreaterThan(seedCount / 2);
   expect(deepestLevel).toBeGreaterThanOrEqual(2);
 });

@@ -5,10 +5,11 @@ import { MergeCursor, TwoWayMergeCursor } from "../../../src/storage/cursors/mer
 import { randomKey, randomVersions } from "../support/random-versions.ts";
 import { ArrayCursor, inOrder, type PlainVersion, put, walk, walkBack } from "../support/versions.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 test("a merge shows the versions of all sources in order, from any key on", () => {
   const first = newSeed();
-  for (let seed = first; seed < first + 40; seed++) {
+  for (let seed = first; seed < first + scaled(40); seed++) {
     const random = new Random(seed);
     const sources = Array.from({ length: random.between(0, 7) }, () => [] as PlainVersion[]);
     const all = sources.length === 0 ? [] : randomVersions(random, random.below(150));

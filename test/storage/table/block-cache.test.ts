@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { BlockCache } from "../../../src/storage/table/block-cache.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 function body(table: number, block: number, byteCount: number): Uint8Array {
   return new Uint8Array(byteCount).fill(table * 31 + block);
@@ -22,7 +23,7 @@ function heldOf(cache: BlockCache, table: number, blockCount: number): number {
 
 test("a cache gives back what was put, or nothing, and never holds more than it may", () => {
   const first = newSeed();
-  for (let seed = first; seed < first + 20; seed++) {
+  for (let seed = first; seed < first + scaled(20); seed++) {
     const random = new Random(seed);
     const bytesMax = random.between(1, 200_000);
     const cache = new BlockCache(bytesMax);

@@ -15,6 +15,7 @@ import { RunningKey } from "../../../src/storage/table/running-key.ts";
 import { newestOfEach, randomKey, randomVersions } from "../support/random-versions.ts";
 import { flipped, type PlainVersion } from "../support/versions.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 function tableKey(bucket: number, key: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(key.length + 4);
@@ -93,7 +94,7 @@ function checkFind(seed: number): void {
 describe("a block", () => {
   test("finds the newest version of every key in it, now and as of any stamp, no other key, and walks from anywhere", () => {
     const first = newSeed();
-    for (let seed = first; seed < first + 60; seed++) checkFind(seed);
+    for (let seed = first; seed < first + scaled(60); seed++) checkFind(seed);
   });
 
   test("changes its checksum with any bit and with the seed", () => {

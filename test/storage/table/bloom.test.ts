@@ -4,6 +4,7 @@ import { optimalFilterSize, optimalHashes } from "bloom-filters/dist/formulas";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { BLOOM_LINE_BYTES, bloomAdd, bloomHas, bloomLines, bloomProbes } from "../../../src/storage/table/bloom.ts";
+import { longTest } from "../../scale.ts";
 
 const BITS_PER_KEY = 10;
 
@@ -42,7 +43,7 @@ describe("the bloom filter", () => {
     }
   });
 
-  test("is wrong hardly more often than a classic filter of the same size", () => {
+  longTest("is wrong hardly more often than a classic filter of the same size", () => {
     const keyCount = 20_000;
     const filter = filterOf(keyCount);
     const bits = keyCount * BITS_PER_KEY;

@@ -25,6 +25,7 @@ import { MemoryDisk } from "../support/memory-disk.ts";
 import { newestOfEach, randomKey, randomVersions } from "../support/random-versions.ts";
 import { flipped, IDENTITY, PACKED, type PlainVersion, put, SMALL, walk, walkBack } from "../support/versions.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 const KIB = 1024;
 const ROOMY = 64 * 1024 * KIB;
@@ -120,7 +121,7 @@ function checkAgainstMapping(disk: Disk, path: string, seed: number): void {
 describe("a table read directly", () => {
   test("answers as one that is mapped, whatever the sizes", () => {
     const first = newSeed();
-    for (let seed = first; seed < first + 12; seed++) checkAgainstMapping(new MemoryDisk(), "d/1.sst", seed);
+    for (let seed = first; seed < first + scaled(12); seed++) checkAgainstMapping(new MemoryDisk(), "d/1.sst", seed);
   });
 
   test("the same on a real disk, where it can", () => {
@@ -129,7 +130,8 @@ describe("a table read directly", () => {
       const disk = new RealDisk();
       if (disk.directReadObstacle(directory) !== null) return;
       const first = newSeed();
-      for (let seed = first; seed < first + 4; seed++) checkAgainstMapping(disk, join(directory, `${seed}.sst`), seed);
+      for (let seed = first; seed < first + scaled(4); seed++)
+        checkAgainstMapping(disk, join(directory, `${seed}.sst`), seed);
     } finally {
       rmSync(directory, { recursive: true, force: true });
     }

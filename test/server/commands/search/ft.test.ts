@@ -2,6 +2,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "redis";
 import { serve } from "../../http/served.ts";
+import { longTest } from "../../../scale.ts";
 
 const served = await serve();
 afterAll(() => served.database.close());
@@ -154,7 +155,7 @@ test("a reply may be longer than a page of the shards, but not than the limit of
   redis.destroy();
 });
 
-test("a user finds only readable keys, and DD needs the right to write them", async () => {
+longTest("a user finds only readable keys, and DD needs the right to write them", async () => {
   const own = await serve();
   await using _database = own.database;
   const url = `redis://${own.client}`;

@@ -7,6 +7,7 @@ import { matches } from "../../../../src/indexing/filter.ts";
 import { documentOf } from "../../../../src/indexing/json-document.ts";
 import { planQuery } from "../../../../src/indexing/planner.ts";
 import { parseSearchQuery } from "../../../../src/server/commands/search/query-syntax.ts";
+import { scaled } from "../../../scale.ts";
 
 const SEED = Number(process.env.EDB_SEED ?? 1);
 const index = parseDefinition("i", {
@@ -68,7 +69,7 @@ test(`random queries match the documents that their trees match (seed ${SEED})`,
     body: words(),
   }));
   const documents = docs.map((doc) => documentOf(utf8(JSON.stringify(doc))));
-  for (let round = 0; round < 500; round++) {
+  for (let round = 0; round < scaled(500); round++) {
     const [query, isMatch] = randomTerm(random, 3);
     const filter = filterOf(query);
     expect([query, documents.map((one) => matches(filter, one))]).toEqual([
@@ -82,7 +83,7 @@ test(`a damaged query is understood, or refused with an offset inside it (seed $
   const random = new Random(SEED);
   const pieces = [...'(){}[]|-*@:$\\"=>~%;, \0\n😀', "=>", "KNN", "__proto__", "1e999", ""];
   let refusedCount = 0;
-  for (let round = 0; round < 5000; round++) {
+  for (let round = 0; round < scaled(5000); round++) {
     let query = randomTerm(random, 2)[0] + random.pick(["", "=>[KNN $n @v $v AS d]=>{$EF_RUNTIME: 9;}"]);
     for (let edits = random.between(1, 3); edits > 0; edits--) {
       const at = random.below(query.length + 1);

@@ -1,0 +1,17 @@
+/** The scale of the tests. It is small by default; CI and the scripts of package.json set `EDB_SCALE=full`. */
+import { test } from "bun:test";
+
+const SCALE = process.env["EDB_SCALE"] ?? "small";
+if (SCALE !== "small" && SCALE !== "full") throw new Error(`EDB_SCALE must be "small" or "full", not "${SCALE}"`);
+
+export const IS_FULL_SCALE: boolean = SCALE === "full";
+
+/** The number of seeds, inputs or rounds of a random test: a tenth of `fullCount` at the small scale. */
+export function scaled(fullCount: number): number {
+  return IS_FULL_SCALE ? fullCount : Math.ceil(fullCount / 10);
+}
+
+/** Declares an expensive test in a file of quick ones. It exists only at full scale. */
+export function longTest(name: string, body: () => unknown, timeoutMs?: number): void {
+  if (IS_FULL_SCALE) test(name, body, timeoutMs);
+}
