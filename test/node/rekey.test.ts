@@ -60,7 +60,7 @@ test.each([
   const callCount = whole.callCount - firstCall;
   expect(findDataKey(whole, "/d", after)?.id.toHex() !== idBefore).toBe(isRewritten);
   expect(() => findDataKey(whole, "/d", before)).toThrow(/encrypted/);
-  for (let call = 1; call <= callCount; call += IS_FULL_SCALE ? 1 : 10) {
+  for (let call = 1; call <= callCount; call += IS_FULL_SCALE ? 1 : Math.ceil(callCount / 4)) {
     for (const fault of FAULTS) {
       const stored = directory(before);
       stored.plan(call, fault);

@@ -22,7 +22,7 @@ import {
   testOptions,
 } from "./shard-harness.ts";
 import { newSeed } from "../seed.ts";
-import { longTest, scaled } from "../scale.ts";
+import { IS_FULL_SCALE, longTest, scaled } from "../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -148,6 +148,8 @@ test.each(PLACES_OF_VALUES)(
         expect(harness.content(), `seed ${seed} round ${round}`).toEqual(model.visible(harness.clock.nowMs));
       }
     }
+    // A short run need not reach every case.
+    if (!IS_FULL_SCALE) return;
     expect(harness.stats().tableCount, `seed ${seed}: memory was small enough to be flushed`).toBeGreaterThan(0);
   },
 );

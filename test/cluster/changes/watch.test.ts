@@ -2,6 +2,7 @@
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(30_000);
 
@@ -77,7 +78,7 @@ describe.each([
     }
   });
 
-  test("a reader that runs out of credits misses nothing, and watches do not block other calls", async () => {
+  longTest("a reader that runs out of credits misses nothing, and watches do not block other calls", async () => {
     const bucket = await newBucket(db);
     const watches = Array.from({ length: 20 }, () => bucket.watch("n"));
     await Promise.all(watches.map(({ ready }) => ready));

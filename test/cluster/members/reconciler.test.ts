@@ -6,6 +6,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { nextStep, type Standing, type Step } from "../../../src/cluster/members/reconciler.ts";
 import { type NodeId, nodeId } from "../../../src/core/ids.ts";
 import { type Configuration, isSingleChange } from "../../../src/raft/configuration.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -70,7 +71,7 @@ function objectionTo(state: State, step: Step): string | null {
   return moves.filter((list) => list.length > 0).length === 1 ? null : "does more than one thing, or nothing";
 }
 
-test("no step from any state of five nodes is more than may be taken", () => {
+longTest("no step from any state of five nodes is more than may be taken", () => {
   let stepCount = 0;
   for (const state of statesOf(5)) {
     const step = stepOf(state);

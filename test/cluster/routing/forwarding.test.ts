@@ -19,7 +19,7 @@ import { CommandType, copyOf } from "../../../src/record/command-format.ts";
 import { NIL, OK, type Result } from "../../../src/record/result.ts";
 import type { FrameType } from "../../../src/wire/peer-frame-format.ts";
 import { LeadingGroup } from "../leading-group.ts";
-import { scaled } from "../../scale.ts";
+import { longTest, scaled } from "../../scale.ts";
 
 const LEADER = nodeId(2);
 const ASKER = nodeId(1);
@@ -211,7 +211,7 @@ test("a forwarded write comes with its version, unless a member runs an older bu
   expect(results).toEqual([{ ...written, stampLow: 1 }, OK, { ...written, stampLow: 3 }]);
 });
 
-test("long values wait for room on the way back, let short answers pass, and are refused beyond a bound", () => {
+longTest("long values wait for room on the way back, let short answers pass, and are refused beyond a bound", () => {
   const { back, group, forwarder, deliver, reply } = setUp();
   // The leader lends these bytes, as a memtable does.
   const value = new Uint8Array(8 * 1024 * 1024);

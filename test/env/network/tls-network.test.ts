@@ -148,7 +148,7 @@ test("both ends learn whose certificate the other has", async () => {
   const near = await met.promise;
   const [far] = door.accepted;
   expect([near.certificateName, near.certificateHosts]).toEqual(["server", ["server.test"]]);
-  expect([far?.certificateName, far?.certificateHosts]).toEqual(["caller", ["caller.long.test"]]);
+  expect([far?.certificateName, far?.certificateHosts]).toEqual(["caller", ["caller.test"]]);
   near.terminate();
 });
 

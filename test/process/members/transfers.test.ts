@@ -1,7 +1,7 @@
 /**
  * Interactive transactions on three real nodes with four shards, while a leader is killed. The long run:
  *
- *   EDB_TRANSFERS=10000 bun --config=bunfig.long.toml test process/transfers
+ *   EDB_TRANSFERS=10000 bun run test:full process/members/transfers
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Transaction } from "../../../src/client.ts";

@@ -13,6 +13,7 @@ import { newSeed } from "../../seed.ts";
 import { repair, Replicas } from "../repair/replicas.ts";
 import { COLLECTED, separated } from "../store/separation-kit.ts";
 import { BUCKET, command, put, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -180,7 +181,7 @@ test("a repair brings back the history", () => {
   for (const { stamp, lines } of moments) expect(scan(broken, stamp, false)).toEqual(lines);
 });
 
-test("beyond 100,000 versions of a key the oldest are refused, except those of a pinned moment", () => {
+longTest("beyond 100,000 versions of a key the oldest are refused, except those of a pinned moment", () => {
   using shard = new ShardHarness({ memtableBytes: 8 << 20 });
   shard.run(keep(HOUR_MS), put("k", "first"));
   const first = shard.stamps.next();

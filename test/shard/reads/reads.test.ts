@@ -4,6 +4,7 @@ import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { PageResult } from "../../../src/record/result.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { BUCKET, command, put, ShardHarness, START_MS } from "../shard-harness.ts";
+import { longTest } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -152,29 +153,33 @@ function scanOf(isReverse: boolean, entriesMax = 10): ReadRequest {
   return { type: "scan", ...range, isReverse, keysOnly: false, entriesMax, bytesMax: 1000 };
 }
 
-test("a scan over many removed keys lets others read and write meanwhile, and sees the moment at which it began", () => {
-  for (const isReverse of [false, true]) {
-    using harness = sparse();
-    const id = harness.sendRead(scanOf(isReverse));
-    harness.shard.turn();
-    let stepCount = 0;
-    for (; harness.answerOf(id) === null; stepCount++) {
-      harness.run(put("z", String(stepCount)), put("a", String(stepCount)), put(`k00${stepCount}`, "new"));
-      if (stepCount === 2) harness.maintain("flush");
-      expect(harness.get("a")).toBe(String(stepCount));
-      harness.shard.backgroundStep();
+longTest(
+  "a scan over many removed keys lets others read and write meanwhile, and sees the moment at which it began",
+  () => {
+    for (const isReverse of [false, true]) {
+      using harness = sparse();
+      const id = harness.sendRead(scanOf(isReverse));
+      harness.shard.turn();
+      let stepCount = 0;
+      for (; harness.answerOf(id) === null; stepCount++) {
+        harness.run(put("z", String(stepCount)), put("a", String(stepCount)), put(`k00${stepCount}`, "new"));
+        if (stepCount === 2) harness.maintain("flush");
+        expect(harness.get("a")).toBe(String(stepCount));
+        harness.shard.backgroundStep();
+      }
+      expect(stepCount).toBeGreaterThan(2);
+      const result = harness.answerOf(id);
+      const entries =
+        result?.kind === "entries" ? result.entries.map(({ key, value }) => [text(key), text(value)]) : [];
+      const expected = [
+        ["a", "first"],
+        ["z", "last"],
+      ];
+      expect(entries).toEqual(isReverse ? expected.reverse() : expected);
+      expect(harness.stats().snapshotCount).toBe(0);
     }
-    expect(stepCount).toBeGreaterThan(2);
-    const result = harness.answerOf(id);
-    const entries = result?.kind === "entries" ? result.entries.map(({ key, value }) => [text(key), text(value)]) : [];
-    const expected = [
-      ["a", "first"],
-      ["z", "last"],
-    ];
-    expect(entries).toEqual(isReverse ? expected.reverse() : expected);
-    expect(harness.stats().snapshotCount).toBe(0);
-  }
-});
+  },
+);
 
 test("some key is found behind many removed ones, and round the end", () => {
   using harness = sparse();

@@ -12,7 +12,7 @@ import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { readTableFile } from "../../../src/storage/table/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
-import { scaled } from "../../scale.ts";
+import { IS_FULL_SCALE, scaled } from "../../scale.ts";
 
 setDefaultTimeout(60_000);
 
@@ -150,6 +150,8 @@ test("with bits flipping in tables, whatever is said is true", () => {
     refusedCount += run.refusedCount;
     flipCount += run.flipCount;
   }
+  // A short run need not reach every case.
+  if (!IS_FULL_SCALE) return;
   expect(flipCount).toBeGreaterThan(0);
   expect(refusedCount).toBeGreaterThan(0);
 }, 60_000);

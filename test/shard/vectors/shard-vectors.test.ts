@@ -139,7 +139,7 @@ test("expired vectors leave the graph without a search", () => {
   expect(figure(shard, "vectorCount")).toBe(1);
 });
 
-test("a full graph is used again after enough vectors were deleted, and a stop returns its memory", () => {
+longTest("a full graph is used again after enough vectors were deleted, and a stop returns its memory", () => {
   const reserved = new SharedArrayBuffer(8);
   using shard = new Replica({ graphs: { code: null, bytesMax: 120_000, reserved, areSaved: true, hold: undefined } });
   shard.run(...CREATE);

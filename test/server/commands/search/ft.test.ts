@@ -141,7 +141,7 @@ describe.each([2, 3])("RESP%d", async (RESP) => {
   });
 });
 
-test("a reply may be longer than a page of the shards, but not than the limit of replies", async () => {
+longTest("a reply may be longer than a page of the shards, but not than the limit of replies", async () => {
   const redis = await connect({ database: 5 });
   const padding = "x".repeat(500_000);
   await Promise.all(Array.from({ length: 20 }, (_, n) => redis.json.set(`k${n}`, "$", { n, padding })));

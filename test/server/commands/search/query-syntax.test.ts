@@ -101,7 +101,7 @@ test(`a damaged query is understood, or refused with an offset inside it (seed $
       refusedCount += 1;
     }
   }
-  expect(refusedCount).toBeWithin(2000, 4900);
+  expect(refusedCount).toBeWithin(scaled(2000), scaled(4900));
 });
 
 test("KNN takes its options in both forms", () => {
