@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { BackupAdmin } from "../../../src/cluster/catalog/backup-admin.ts";
 import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { run } from "../../../src/core/waiting.ts";
 import { commitKey, encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
 
 test("a backup neither reads nor skips a bucket in which a transaction is unfinished", () => {
@@ -12,7 +13,13 @@ test("a backup neither reads nor skips a bucket in which a transaction is unfini
   const waits: boolean[] = [];
   const admin = new BackupAdmin({ shardCount: 1, submitOwn: (_, work) => waits.push(gate.blocks(work, 0)) });
   const span = { stamp: { high: 1, low: 1 }, since: null };
-  admin.probe([7, 8], span, () => {});
-  admin.read(0, { type: "backup", bucket: 7, ...span, place: null, bytesMax: 1 }, () => {});
+  admin
+    .probe([7, 8], span)
+    .next()
+    .value(() => {});
+  admin
+    .read(0, { type: "backup", bucket: 7, ...span, place: null, bytesMax: 1 })
+    .next()
+    .value(() => {});
   expect(waits).toEqual([true, false, true]);
 });

@@ -11,7 +11,14 @@ for (const [bug, { changes, foundBy }] of Object.entries(PLANTED_REPAIR_BUGS)) {
   test(`the tests of repairs find: ${bug}`, async () => {
     const file = join(import.meta.dir, foundBy);
     const child = Bun.spawn(
-      [process.execPath, "test", "--preload", join(ROOT, "test/sim/planted/plant-bug.ts"), file],
+      [
+        process.execPath,
+        "--config=bunfig.long.toml",
+        "test",
+        "--preload",
+        join(ROOT, "test/sim/planted/plant-bug.ts"),
+        file,
+      ],
       {
         cwd: ROOT,
         env: { ...process.env, PLANTED_BUG: bug },
