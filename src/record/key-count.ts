@@ -1,6 +1,5 @@
 /** How many keys a bucket has, in one shard or in all, and how many of them will expire. */
-import type { Field } from "../core/bytes/message-fields.ts";
-import { list, record, u64 } from "../core/bytes/message-fields.ts";
+import { type Field, list, record, u64 } from "../core/bytes/message-fields.ts";
 
 export interface KeyCount {
   readonly keys: number;

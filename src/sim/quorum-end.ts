@@ -10,10 +10,11 @@ import { LocalBucket } from "../cluster/quorum/local-shard.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { expiryIn, isLiveAt, purgeTimeIn, stampIn, valueIn } from "../record/quorum-version-format.ts";
 import { entriesOf } from "./checks/replica-state.ts";
-import { type QuorumClients, type SimBucket, stampNumber, valueText } from "./clients/quorum-clients.ts";
+import { type QuorumClients, type SimBucket, valueText } from "./clients/quorum-clients.ts";
 import { type Calendar, DAY_MS } from "./faults/calendar.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { Scheduler } from "./world/scheduler.ts";
+import { stampNumber } from "../core/stamp.ts";
 
 const LOOK_MS = 200;
 const PATIENCE_MS = 30_000;

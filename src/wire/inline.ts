@@ -7,16 +7,12 @@
  * earlier (`SET {tag}key value`), Redis's rules apply.
  */
 import type { RequestArguments } from "./request-arguments.ts";
+import { BACKSLASH, CLOSE_BRACE, CLOSE_BRACKET, OPEN_BRACE, OPEN_BRACKET } from "../core/bytes/json-text.ts";
 
 const DOUBLE_QUOTE = 0x22;
 const SINGLE_QUOTE = 0x27;
-const BACKSLASH = 0x5c;
 const SPACE = 0x20;
 const LOWER_X = 0x78;
-const OPEN_BRACE = 0x7b;
-const CLOSE_BRACE = 0x7d;
-const OPEN_BRACKET = 0x5b;
-const CLOSE_BRACKET = 0x5d;
 
 const ESCAPES: ReadonlyMap<number, number> = new Map([
   [0x6e, 0x0a],

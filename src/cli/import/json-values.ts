@@ -16,17 +16,19 @@ import {
   type Splitter,
   TOO_LONG,
 } from "./input-record.ts";
+import {
+  BACKSLASH,
+  CLOSE_BRACE,
+  CLOSE_BRACKET,
+  COMMA,
+  OPEN_BRACE,
+  OPEN_BRACKET,
+  QUOTE,
+} from "../../core/bytes/json-text.ts";
 
 const LF = 0x0a;
 const CR = 0x0d;
 const SPACE = 0x20;
-const QUOTE = 0x22;
-const COMMA = 0x2c;
-const BACKSLASH = 0x5c;
-const OPEN_BRACKET = 0x5b;
-const CLOSE_BRACKET = 0x5d;
-const OPEN_BRACE = 0x7b;
-const CLOSE_BRACE = 0x7d;
 const MEMBER_NAME = /^"[^"\\]*(?:\\.[^"\\]*)*"(?=:)/;
 const STRUCTURE = utf8('{}[]:,"');
 

@@ -23,12 +23,14 @@ import {
 } from "../../core/bytes/message-fields.ts";
 import { HASH_BYTES, sha256 } from "../../core/bytes/sha256.ts";
 import type { CheckStep, Difference } from "../../core/reports/comparison.ts";
-import { awaited, type Waiting } from "../../core/waiting.ts";
-import { type ErrorResult, errorResult, isError, type Result } from "../../record/result.ts";
+import type { Waiting } from "../../core/waiting.ts";
+import { orThrow } from "../../record/result.ts";
 import { addHash, comparePlaces, PLACE, SHARD_END, SHARD_START } from "../../record/system/compare-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { KeyWalk } from "./key-walk.ts";
 import type { CompareParts, Replicas } from "./replicas.ts";
+import { awaitedOk } from "../api/request.ts";
+import { invalidArgument } from "../../core/errors.ts";
 
 /** A step begins no further page after this time. */
 const STEP_MS = 500;
@@ -44,7 +46,7 @@ const CURSOR = record({
   bytes: u64,
 });
 const START = { shard: 0, from: SHARD_START, unknown: [], isSplit: false, keys: 0, bytes: 0 };
-const BAD_CURSOR = errorResult("INVALID_ARGUMENT", "this is not the cursor of a check");
+const BAD_CURSOR = invalidArgument("this is not the cursor of a check");
 
 export interface CheckParts {
   readonly node: CompareParts;
@@ -54,16 +56,15 @@ export interface CheckParts {
 }
 
 /** `cursor` is null for the first step. */
-export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<CheckStep | ErrorResult> {
+export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<CheckStep> {
   const { node, dispatcher, replicas, walk } = parts;
   const shards = node.lanes.length;
   const given =
     cursor === null
       ? { ...START, sum: new Uint8Array(HASH_BYTES) }
       : decodeWhole(CURSOR, Buffer.from(cursor, "base64url"));
-  if (given === null || given.shard >= shards || given.sum.length !== HASH_BYTES) return BAD_CURSOR;
-  const refreshed = yield* awaited<Result>((done) => dispatcher.buckets.refresh(done));
-  if (isError(refreshed)) return refreshed;
+  if (given === null || given.shard >= shards || given.sum.length !== HASH_BYTES) throw BAD_CURSOR;
+  yield* awaitedOk((done) => dispatcher.buckets.refresh(done));
   const names = new Map(node.catalog.list().map(({ id, name }) => [id, name]));
   const state = { ...given };
   const differences: Difference[] = [];
@@ -71,8 +72,7 @@ export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<Ch
   const untilMs = node.time.monotonicMs() + STEP_MS;
   do {
     const { shard } = state;
-    const page = yield* walk.page(shard, state.from, SHARD_END, state.unknown);
-    if (isError(page)) return page;
+    const page = orThrow(yield* walk.page(shard, state.from, SHARD_END, state.unknown));
     for (const { bucket, sum, keyCount, byteCount } of page.parts) {
       const name = names.get(bucket);
       if (name === undefined) continue;

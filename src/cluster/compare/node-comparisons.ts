@@ -6,7 +6,6 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { CheckStep, ReplicaRoots } from "../../core/reports/comparison.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
-import { type ErrorResult, orThrow } from "../../record/result.ts";
 import { Feature } from "../api/features.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
@@ -100,8 +99,8 @@ export class NodeComparisons {
     run(work, () => this.#running.delete(kind));
   }
 
-  *#answer<Value>(work: Waiting<Value | ErrorResult>): Waiting<Value> {
+  *#answer<Value>(work: Waiting<Value>): Waiting<Value> {
     if (!this.#parts.node.features.isAgreed(Feature.compare)) throw NOT_UPGRADED;
-    return orThrow(yield* work);
+    return yield* work;
   }
 }

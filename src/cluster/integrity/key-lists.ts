@@ -9,7 +9,7 @@
 import { encode } from "@msgpack/msgpack";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { CATALOG_SHARD, NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
-import { awaited, awaitedAll, run, SharedRun, type Waiting } from "../../core/waiting.ts";
+import { awaited, awaitedAll, run, runCatching, SharedRun, type Waiting } from "../../core/waiting.ts";
 import { keyListText } from "../../proofs/note-format.ts";
 import type { Trust } from "../../proofs/proof.ts";
 import { majorityOf } from "../../raft/quorum.ts";
@@ -21,6 +21,8 @@ import { Feature } from "../api/features.ts";
 import type { SystemAccess } from "../catalog/bucket-admin.ts";
 import type { SignAsk } from "./sign-format.ts";
 import type { Signatures, SigningParts } from "./signatures.ts";
+import { awaitedValue } from "../api/request.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 
 /** Every head carries the signed lists. This is room for about 70 lists of three members. */
 const SIGNED_CHARS_MAX = 32 * 1024;
@@ -29,7 +31,7 @@ const CLUSTER_BYTES = 16;
 /** How often the leader asks for keys although no member has changed. It finds a replaced file that way. */
 const CHECK_MS = 5_000;
 
-const NOT_UPGRADED = errorResult("UNAVAILABLE", "signed heads need a newer build on every member");
+const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "signed heads need a newer build on every member");
 const TOO_FEW_KEYS = errorResult("UNAVAILABLE", "too few members have told their signing keys; it is safe to retry");
 const DISAGREES = errorResult("UNAVAILABLE", "it knows other members or replicas");
 
@@ -54,17 +56,17 @@ export class KeyLists {
   }
 
   /** The latest list, after an attempt to bring it up to date. */
-  renewed(done: (list: KeyList | ErrorResult) => void): void {
-    if (this.#node.features.isAgreed(Feature.integrity)) this.#renewals.join(done);
-    else done(NOT_UPGRADED);
+  *renewed(): Waiting<KeyList> {
+    if (!this.#node.features.isAgreed(Feature.integrity)) throw NOT_UPGRADED;
+    return yield* awaitedValue<KeyList>((done) => this.#renewals.join(done));
   }
 
   /** The list for a head. Shard 0 is asked only if the known list is in doubt, and if it can answer. */
-  *forHead(isInDoubt: boolean): Waiting<KeyList | ErrorResult> {
+  *forHead(isInDoubt: boolean): Waiting<KeyList> {
     const known = this.#present;
     const mayAsk = this.#node.lanes[CATALOG_SHARD]!.leader !== NO_NODE;
     if (known === null || (mayAsk && (isInDoubt || !this.#fits(known)))) yield* this.#refresh();
-    return this.#present ?? (yield* awaited((done) => this.renewed(done)));
+    return this.#present ?? (yield* this.renewed());
   }
 
   /** The first part of the origins that this node signs for; null while there is no list. */
@@ -81,7 +83,7 @@ export class KeyLists {
     const isQuiet = nowMs < this.#checkedMs + CHECK_MS || this.#node.members.list().length === 1;
     if (present !== null && this.#fits(present) && isQuiet) return;
     this.#checkedMs = nowMs;
-    this.renewed(() => undefined);
+    runCatching(this.renewed());
   }
 
   /** Whether a leaving member is still needed to sign the list that omits it. */

@@ -21,6 +21,7 @@ import { KeyLists, trustOf } from "./key-lists.ts";
 import { type HeadAsk, ownHeadText } from "./own-heads.ts";
 import { type Judge, Signatures, type SigningParts } from "./signatures.ts";
 import { StateProofs, type UnsignedProof } from "./state-proofs.ts";
+import { isLedger } from "../../core/bucket-kinds.ts";
 
 const REQUESTS_MAX = 16_384;
 /** The limits of what waits for signatures: different heads, and the values of their proofs. */
@@ -70,11 +71,11 @@ export class NodeIntegrity implements Integrity {
   }
 
   *trust(): Waiting<Trust> {
-    return trustOf(yield* awaitedValue<KeyList>((done) => this.keyLists.renewed(done)));
+    return trustOf(yield* this.keyLists.renewed());
   }
 
   *clusters(): Waiting<readonly string[]> {
-    const list = orThrow(yield* this.keyLists.forHead(false));
+    const list = yield* this.keyLists.forHead(false);
     return [list.cluster, ...list.earlierClusters];
   }
 
@@ -116,11 +117,10 @@ export class NodeIntegrity implements Integrity {
     const deadlineMs = clock.monotonicMs() + this.#node.settings.requestTimeoutMs;
     for (let isRetry = false; ; isRetry = true) {
       yield* shardWithIntegrity(this.#dispatcher, bucket);
-      const list = orThrow(yield* this.keyLists.forHead(isRetry));
+      const list = yield* this.keyLists.forHead(isRetry);
       const { id } = bucket;
-      const isLedger = bucket.settings.integrity === "ledger";
       const unsigned = yield* catching(
-        isLedger ? this.#ledger(bucket, key, challenge) : this.#state(bucket, key, challenge),
+        isLedger(bucket.settings) ? this.#ledger(bucket, key, challenge) : this.#state(bucket, key, challenge),
       );
       const hasFailed = unsigned instanceof EnvelopeError;
       if (hasFailed && bucket.id === id) throw unsigned;

@@ -1,8 +1,7 @@
 /** Begins the interactive transactions of this node's clients, and serves the locks of its shards. Main thread only. */
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
-import { run, type Waiting } from "../../core/waiting.ts";
+import { run, runCatching, type Waiting } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import { type Done, integerResult, OK, orThrow, type Result } from "../../record/result.ts";
 import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
@@ -57,17 +56,13 @@ export class NodeTransactions implements Interactive {
   hold(locks: readonly WantedLock[], delayMs: number): KeyHold {
     const { node } = this.#host;
     const set = Object.assign(new LockSet(this.#host, this.#newOwner()), { delayMs });
-    function* take(isCommitting: boolean, done: (isHeld: boolean) => void): Waiting {
-      if (!node.features.isAgreed(Feature.interactiveTransactions)) return done(false);
-      try {
-        yield* set.take(locks, isCommitting);
-      } catch (cause) {
-        if (cause instanceof EnvelopeError) return done(false);
-        throw cause;
-      }
-      done(true);
-    }
-    return { take: (isCommitting, done) => run(take(isCommitting, done)), release: () => set.close() };
+    return {
+      take(isCommitting, done) {
+        if (!node.features.isAgreed(Feature.interactiveTransactions)) return done(false);
+        runCatching(set.take(locks, isCommitting), (error) => done(error === undefined));
+      },
+      release: () => set.close(),
+    };
   }
 
   #newOwner(): LockOwner {
@@ -78,7 +73,7 @@ export class NodeTransactions implements Interactive {
   }
 
   settle(once: Once, done: Done): void {
-    run(this.#settle(once, done));
+    run(this.#settle(once), done);
   }
 
   /**
@@ -87,7 +82,7 @@ export class NodeTransactions implements Interactive {
    * later. A commit that already has its locks may still be decided, so the command is repeated when the locks are
    * gone.
    */
-  *#settle(once: Once, done: Done): Waiting {
+  *#settle(once: Once): Waiting<Result> {
     const failing = new Write().set(CommandType.transaction, NO_BYTES, FAILING).with({ once, isVersioned: false });
     failing.bucket = EMPTY_BUCKET;
     for (const work of [failing, AFTER_LOCKS, failing]) {
@@ -95,11 +90,11 @@ export class NodeTransactions implements Interactive {
         this.#host.dispatcher,
         this.#host.node.lanes.map((_, shard) => ({ shard, work })),
       );
-      if (results.some(isCommitted)) return done(integerResult(1));
+      if (results.some(isCommitted)) return integerResult(1);
       const error = results.find((one) => one.kind === "error" && one.code !== "CONFLICT");
-      if (error !== undefined) return done(error);
+      if (error !== undefined) return error;
     }
-    done(integerResult(0));
+    return integerResult(0);
   }
 
   *locks(): Waiting<readonly ListedLock[]> {

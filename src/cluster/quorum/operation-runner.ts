@@ -19,6 +19,7 @@ import type { ReplicaLinks } from "./replica-links.ts";
 import type { RingBucket } from "./ring.ts";
 import type { RingKeeper } from "./ring-keeper.ts";
 import { ValueWindow } from "./value-window.ts";
+import { isQuorum } from "../../core/bucket-kinds.ts";
 
 /** A read asks the remaining owners when it has waited between one and two of these intervals. */
 const HEDGE_MS = 20;
@@ -68,7 +69,7 @@ export abstract class Operation {
     const bucket = context.ring.current?.buckets.get(ref.id);
     if (bucket !== undefined && (!context.parts.local.isStarting || this.isLate)) this.attempt(bucket);
     else if (ref.id === 0) this.fail(errorResult("NO_BUCKET", `no such bucket: ${ref.name}`));
-    else if (this.isLate || ref.settings.consistency !== "quorum") this.fail(NO_RING);
+    else if (this.isLate || !isQuorum(ref.settings)) this.fail(NO_RING);
     else context.park(this, bucket === undefined);
   }
 

@@ -6,8 +6,7 @@
  * from before the read until after it. Main thread only.
  */
 import type { ValuesResult } from "../../bridge/gets-format.ts";
-import type { Result } from "../../record/result.ts";
-import { errorResult, NIL } from "../../record/result.ts";
+import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { Proof, ReadMode, Waiter } from "../api/request.ts";
 import { hasLongValue, LONG_VALUE_BYTES, LongResults } from "./long-results.ts";
 import { ShardGets } from "./shard-gets.ts";

@@ -125,3 +125,10 @@ const copy: (
   sourceStart: number,
   sourceEnd: number,
 ) => number = Buffer.prototype.copy;
+
+/** A copy with room for more numbers. */
+export function grown(numbers: Uint32Array, length = 2 * numbers.length): Uint32Array<ArrayBuffer> {
+  const larger = new Uint32Array(length);
+  larger.set(numbers);
+  return larger;
+}

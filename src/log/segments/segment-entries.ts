@@ -4,6 +4,7 @@
  * a sealed segment may stay in its hint until the first read (`load`). The shard's thread only.
  */
 import { assert } from "../../core/assert.ts";
+import { grown } from "../../core/bytes/bytes.ts";
 
 const ENTRIES_MIN = 64;
 
@@ -67,10 +68,4 @@ export class SegmentEntries {
     this.byteCounts = grown(this.byteCounts, room);
     this.checksums = grown(this.checksums, room);
   }
-}
-
-function grown(column: Uint32Array, room: number): Uint32Array {
-  const larger = new Uint32Array(room);
-  larger.set(column);
-  return larger;
 }

@@ -4,8 +4,7 @@
  * old bucket existed: at the snapshot's moment, or by entries of the catalog that are older than the bucket's end.
  * Main thread only.
  */
-import { bucketKey, decodeBucketEntry, PENDING_PREFIX } from "../../record/system/catalog-format.ts";
-import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
+import { bucketKey, decodeBucketEntry, FENCE_PREFIX, PENDING_PREFIX } from "../../record/system/catalog-format.ts";
 import type { Moments, PastGuard, PinnedRead } from "../../cluster/moments/moments.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";

@@ -9,8 +9,7 @@ import type { Waiter } from "../../cluster/api/request.ts";
 import type { Clock } from "../../env/clock.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { OperationReply } from "../../wire/binary-messages.ts";
-import { type ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
-import { bytesIn } from "../port/read-estimate.ts";
+import { bytesIn, type ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
 import { detachedResult, failure, operationReply, type ReplyForm } from "./replies.ts";
 
 /** Largest size of a reply in its frame besides its value, except errors. */

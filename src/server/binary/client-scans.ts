@@ -12,6 +12,7 @@ import type { SessionParts } from "./pending-requests.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { failure, readRetry } from "./replies.ts";
 import { type ScanSource, ScanStream } from "./scan-stream.ts";
+import { supports } from "../../core/bucket-kinds.ts";
 
 /** A count takes one such page in each turn, so that other clients are served in between. */
 const COUNTED_PAGE_ENTRIES = 2048;
@@ -109,8 +110,8 @@ export class ClientScans {
     const { moments, status, buckets } = coordinator;
     if (request.type === "scan") {
       const { partition } = request;
-      const isQuorum = buckets.ref(request.bucket).settings.consistency === "quorum";
-      if (moments.isLocal && !isQuorum && partition === undefined) return new OneMomentScan(coordinator, request.limit);
+      const hasPast = supports(buckets.ref(request.bucket).settings, "past");
+      if (moments.isLocal && hasPast && partition === undefined) return new OneMomentScan(coordinator, request.limit);
       const level = parseLevel(request.level ?? "") ?? undefined;
       return {
         shardCount: status.shardCount,

@@ -48,8 +48,14 @@ import {
 import { replaceFile } from "../../log/replace-file.ts";
 import type { Segment } from "../../log/segments/segment.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { coversRange, joined, SESSION_RANGE, spanOf, tableKeyOf } from "../../storage/table/key-ranges.ts";
-import type { KeyRange } from "../../storage/table/key-ranges.ts";
+import {
+  coversRange,
+  joined,
+  type KeyRange,
+  SESSION_RANGE,
+  spanOf,
+  tableKeyOf,
+} from "../../storage/table/key-ranges.ts";
 import { rangeOf, rangesOverlap } from "../../storage/compaction/older-ranges.ts";
 import type { Tree } from "../../storage/tree.ts";
 import type { UndecidedKeys } from "../store/undecided-keys.ts";

@@ -10,8 +10,7 @@
 import type { SharedState } from "../../bridge/shared-state.ts";
 import { compareBytes } from "../../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../../core/errors.ts";
-import { tableKeyOf } from "../../storage/table/key-ranges.ts";
-import type { KeyRange } from "../../storage/table/key-ranges.ts";
+import { type KeyRange, tableKeyOf } from "../../storage/table/key-ranges.ts";
 
 interface Undecided {
   readonly range: KeyRange;

@@ -10,6 +10,7 @@ import type { EntryPlace, Log } from "../../log/log.ts";
 import type { CommandReader } from "../../record/command-format.ts";
 import type { ValueLocator } from "../../storage/compaction/separating-cursor.ts";
 import type { ValueOptions } from "../../storage/tree-options.ts";
+import { grown } from "../../core/bytes/bytes.ts";
 
 const PLACES_MIN = 64;
 
@@ -124,10 +125,4 @@ class PlaceColumns implements ValueLocator {
     this.#offsets = grown(this.#offsets);
     this.#byteCounts = grown(this.#byteCounts);
   }
-}
-
-function grown(column: Uint32Array): Uint32Array<ArrayBuffer> {
-  const larger = new Uint32Array(column.length * 2);
-  larger.set(column);
-  return larger;
 }

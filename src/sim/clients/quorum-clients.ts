@@ -6,7 +6,7 @@
 import { waiterOf } from "../../cluster/api/request.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Level } from "../../core/levels.ts";
-import { firstStampAt, type Stamp, stampMs } from "../../core/stamp.ts";
+import { firstStampAt, type Stamp, stampMs, stampNumber } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { stampIn } from "../../record/quorum-version-format.ts";
 import { type EntriesResult, OK, type Result } from "../../record/result.ts";
@@ -44,10 +44,6 @@ export interface SimBucket {
   /** By key. */
   readonly histories: Map<string, QuorumHistory>;
   readonly inUse: { readonly history: QuorumHistory; usesLeft: number }[];
-}
-
-export function stampNumber({ high, low }: Stamp): bigint {
-  return (BigInt(high) << 32n) | BigInt(low);
 }
 
 export function valueText(value: Uint8Array): string {

@@ -4,7 +4,7 @@
  * before the manifest contains it. Owned by one job.
  */
 import { assert } from "../../core/assert.ts";
-import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, equalBytes, grown } from "../../core/bytes/bytes.ts";
 import type { FileNumber, ValueFileId } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
@@ -260,7 +260,7 @@ export class TableWriter {
     const { bytes, byteCount, sharedBytes } = this.#key;
     if (this.#block.entryCount === 0) this.#anchors.push(bytes.slice(0, Math.min(sharedBytes + 1, byteCount)));
     if (this.#keyCount === 0) this.#smallest = bytes.slice(0, byteCount);
-    if (this.#keyCount === this.#hashes.length) this.#hashes = twice(this.#hashes);
+    if (this.#keyCount === this.#hashes.length) this.#hashes = grown(this.#hashes);
     this.#hashes[this.#keyCount++] = murmur3(key, 0, key.length, bucket);
     this.#notePrefix(bucket, key);
   }
@@ -271,7 +271,7 @@ export class TableWriter {
     if (prefixFilterBytes === 0 || key.length < prefixFilterBytes) return;
     const hash = murmur3(key, 0, prefixFilterBytes, bucket);
     if (this.#prefixCount > 0 && this.#prefixHashes[this.#prefixCount - 1] === hash) return;
-    if (this.#prefixCount === this.#prefixHashes.length) this.#prefixHashes = twice(this.#prefixHashes);
+    if (this.#prefixCount === this.#prefixHashes.length) this.#prefixHashes = grown(this.#prefixHashes);
     this.#prefixHashes[this.#prefixCount++] = hash;
   }
 
@@ -306,10 +306,4 @@ function addAll(
   count: number,
 ): void {
   for (let i = 0; i < count; i++) bloomAdd(region, start, lines, probes, hashes[i]!);
-}
-
-function twice(numbers: Uint32Array<ArrayBuffer>): Uint32Array<ArrayBuffer> {
-  const larger = new Uint32Array(numbers.length * 2);
-  larger.set(numbers);
-  return larger;
 }

@@ -21,11 +21,10 @@ import { ConnectionShare } from "../../port/connection-share.ts";
 import { bytesIn } from "../../port/read-estimate.ts";
 import { errorReply } from "../../command/texts.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
-import type { TurnTaker } from "../../port/turn-shares.ts";
+import type { Pace, TurnTaker } from "../../port/turn-shares.ts";
 import type { Exchange } from "../exchange.ts";
 import { thrown } from "../http-reply.ts";
 import type { LongValues } from "./long-values.ts";
-import type { Pace } from "../../port/turn-shares.ts";
 
 const REQUEST_ID = 1;
 /** Costs in the units of connection-share.ts. */
