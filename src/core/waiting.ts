@@ -78,7 +78,7 @@ export function awaitedAll<Item, Value>(
   return awaited((done) => gather<Value>(items.length, (place, answer) => start(items[place]!, answer), done));
 }
 
-/** Runs all works at once, and throws the first error when all have ended. */
+/** Runs all works at once, and throws the first error when all have ended, even one that a work has returned. */
 export function* runAll<Value>(works: readonly Waiting<Value>[]): Waiting<Value[]> {
   const outcomes = yield* awaitedAll(works, runCatching<Value>);
   for (const outcome of outcomes) if (outcome instanceof EnvelopeError) throw outcome;

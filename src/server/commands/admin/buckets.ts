@@ -11,7 +11,7 @@ import {
   whyFixed,
 } from "../../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import { catching, runAll, type Waiting } from "../../../core/waiting.ts";
+import { awaitedAll, catching, runCatching, type Waiting } from "../../../core/waiting.ts";
 import type { KeyUseReport } from "../../../core/reports/key-use-report.ts";
 import { visibleJson } from "../../../core/text/visible-text.ts";
 import type { Actor } from "../../admin/actor.ts";
@@ -269,7 +269,8 @@ function* emptyAll(coordinator: Coordinator): Waiting {
   const failures = new Map<string, EnvelopeError>();
   for (let first = 0; first < names.length; first += EMPTIED_AT_ONCE) {
     const group = names.slice(first, first + EMPTIED_AT_ONCE);
-    const errors = yield* runAll(group.map((name) => catching(emptyIfFilled(coordinator, name))));
+    const works = group.map((name) => emptyIfFilled(coordinator, name));
+    const errors = yield* awaitedAll(works, runCatching<void>);
     // A bucket that was dropped meanwhile has no keys either.
     for (const [at, error] of errors.entries())
       if (error !== undefined && error.code !== "NO_BUCKET") failures.set(group[at]!, error);
