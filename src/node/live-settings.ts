@@ -11,7 +11,7 @@
  */
 import { Feature, type Features } from "../cluster/api/features.ts";
 import type { SettingsCatalog } from "../cluster/catalog/settings-catalog.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { caught, EnvelopeError } from "../core/errors.ts";
 import type { SettingState } from "../core/reports/node-figures.ts";
 import type { Environment } from "../env/environment.ts";
 import type { SettingChanges } from "../record/system/cluster-settings-format.ts";
@@ -131,13 +131,7 @@ export class LiveSettings implements SettingsControl {
   }
 
   #save(own: ChangedSettings): EnvelopeError | null {
-    try {
-      writeChangedSettings(this.#home.disk, this.#start.data, own);
-      return null;
-    } catch (cause) {
-      if (cause instanceof EnvelopeError) return cause;
-      throw cause;
-    }
+    return caught(() => writeChangedSettings(this.#home.disk, this.#start.data, own)) ?? null;
   }
 
   #dropOutdated(): void {

@@ -14,7 +14,7 @@
 import { encode } from "@msgpack/msgpack";
 import { viewOf } from "../core/bytes/bytes.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
-import { corruption, EnvelopeError } from "../core/errors.ts";
+import { caught, corruption, EnvelopeError } from "../core/errors.ts";
 import type { NodeId } from "../core/ids.ts";
 import { decodePack } from "./decode-pack.ts";
 
@@ -60,8 +60,8 @@ export function decodeConfiguration(body: Uint8Array, source: string): Configura
 }
 
 function membersIn(map: Uint8Array): ConfigurationMember[] | null {
-  const fields = decodeMap(map);
-  if (!Array.isArray(fields?.members)) return null;
+  const fields = caught(() => decodePack(map, "a configuration") as { readonly members?: unknown } | null);
+  if (fields instanceof EnvelopeError || !Array.isArray(fields?.members)) return null;
   const members: ConfigurationMember[] = [];
   let lastId = 0;
   for (const item of fields.members as unknown[]) {
@@ -71,15 +71,6 @@ function membersIn(map: Uint8Array): ConfigurationMember[] | null {
     members.push(member);
   }
   return members.some(({ role }) => role === "voter") ? members : null;
-}
-
-function decodeMap(map: Uint8Array): { readonly members?: unknown } | null {
-  try {
-    return decodePack(map, "a configuration") as { readonly members?: unknown } | null;
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return null;
-    throw cause;
-  }
 }
 
 function memberOf(item: unknown): ConfigurationMember | null {

@@ -111,7 +111,7 @@ export function continueWith(
   const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);
   const fences = new Fences();
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
-  const quarantine = Quarantine.open(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
+  const quarantine = new Quarantine(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
   const applier = new Applier(context);
   applier.onDamage = (cause) => cause instanceof LedgerGap || (quarantine.note(cause) && quarantine.isDurable);
   context.onReadDamage = (cause) => quarantine.note(cause);

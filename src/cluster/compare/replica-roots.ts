@@ -12,6 +12,7 @@ import { readAtLeader, shardWithIntegrity } from "../integrity/integrity-reads.t
 import { logProve } from "../integrity/state-proofs.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { CheckParts } from "./database-check.ts";
+import { isState } from "../../core/bucket-kinds.ts";
 
 interface NodeRoot {
   readonly node: NodeId;
@@ -21,7 +22,7 @@ interface NodeRoot {
 export function* replicaRoots(parts: CheckParts, bucket: BucketRef): Waiting<ReplicaRoots> {
   const shard = yield* shardWithIntegrity(parts.dispatcher, bucket);
   const { integrity } = bucket.settings;
-  const roots = yield* (integrity === "state" ? stateRoots : ledgerRoots)(parts, shard, bucket);
+  const roots = yield* (isState(bucket.settings) ? stateRoots : ledgerRoots)(parts, shard, bucket);
   const replicas = roots.map(({ node, top }) => ({
     node: parts.replicas.nameOf(node),
     position: top?.position ?? null,

@@ -3,9 +3,15 @@
  * index. A leading `$` or `$.` stands for the document. Numbers keep their digits (exact-json.ts).
  */
 import { isRawNumber, parseExact, parseIfJson } from "./exact-json.ts";
-import { BACKSLASH, CLOSE_BRACE, CLOSE_BRACKET, OPEN_BRACE, OPEN_BRACKET, QUOTE } from "../bytes/json-text.ts";
 
 const JSON_DEPTH_MAX = 512;
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const OPEN_BRACE = 0x7b;
+const CLOSE_BRACE = 0x7d;
+const OPEN_BRACKET = 0x5b;
+const CLOSE_BRACKET = 0x5d;
 
 const DECODER = new TextDecoder("utf-8", { fatal: true });
 const STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;

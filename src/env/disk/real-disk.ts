@@ -27,7 +27,7 @@ import {
 } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { assert } from "../../core/assert.ts";
-import { EnvelopeError, isDiskFull } from "../../core/errors.ts";
+import { caught, EnvelopeError, isDiskFull } from "../../core/errors.ts";
 import { DirectIoReader } from "./direct-io-reader.ts";
 import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
@@ -214,14 +214,7 @@ class RealFile implements DiskFile {
   }
 
   beginSync(done: (failure: EnvelopeError | null) => void): void {
-    let failure: EnvelopeError | null = null;
-    try {
-      this.sync();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      failure = cause;
-    }
-    done(failure);
+    done(caught(() => this.sync()) ?? null);
   }
 
   startWriteback(end: number): void {

@@ -89,7 +89,8 @@ export class Quarantine {
   #retryAtMs = 0;
   #listener: QuarantineListener = () => undefined;
 
-  private constructor(
+  /** Reads the records of a directory and applies them to tree and log. Throws FOREIGN_DIRECTORY, NEWER_FORMAT, IO. */
+  constructor(
     disk: Disk,
     directory: string,
     identity: LogIdentity,
@@ -107,23 +108,8 @@ export class Quarantine {
     this.#clock = clock;
     this.#logger = logger;
     this.#undecided = undecided;
-  }
-
-  /** Reads the records of a directory and applies them to tree and log. Throws FOREIGN_DIRECTORY, NEWER_FORMAT, IO. */
-  static open(
-    disk: Disk,
-    directory: string,
-    identity: LogIdentity,
-    tree: Tree,
-    log: Log,
-    clock: Clock,
-    logger: Logger,
-    undecided: UndecidedKeys,
-  ): Quarantine {
-    const quarantine = new Quarantine(disk, directory, identity, tree, log, clock, logger, undecided);
-    for (const name of disk.list(directory)) quarantine.#load(name);
-    for (const { damage } of tree.liveTables) if (damage !== null) quarantine.note(damage);
-    return quarantine;
+    for (const name of disk.list(directory)) this.#load(name);
+    for (const { damage } of tree.liveTables) if (damage !== null) this.note(damage);
   }
 
   /** All records, for repairs and statistics. */

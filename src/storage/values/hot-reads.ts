@@ -3,7 +3,7 @@
  * gone or damaged, or the command has another key with the same hash, it is a miss, and the tables are searched. Shard
  * thread.
  */
-import { readU32 } from "../../core/bytes/bytes.ts";
+import { grown, readU32 } from "../../core/bytes/bytes.ts";
 import { CommandReader } from "../../record/command-format.ts";
 import { type FoundVersion, VersionKind } from "../../record/version.ts";
 import { HotKeys } from "./hot-keys.ts";
@@ -64,11 +64,7 @@ export class KeyHashes {
   hashes = new Uint32Array(HASHES_MIN);
 
   add(hash: number): void {
-    if (this.count === this.hashes.length) {
-      const larger = new Uint32Array(this.hashes.length * 2);
-      larger.set(this.hashes);
-      this.hashes = larger;
-    }
+    if (this.count === this.hashes.length) this.hashes = grown(this.hashes);
     this.hashes[this.count++] = hash;
   }
 }
