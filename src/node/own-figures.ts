@@ -17,6 +17,7 @@ import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { diskSpace, openDescriptorCount } from "../env/system-figures.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
+import { sumOf } from "../overview/latencies.ts";
 
 /** The addresses and the certificate of the open ports. */
 export interface PortState {
@@ -57,16 +58,16 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     memoryBytes: {
       // The runtime counts buffers by their reserved size, also the untouched parts of memtables.
       heap: Math.max(0, heapUsed - external),
-      memtables: sum(
+      memtables: sumOf(
         stores,
         ({ storage }) => storage.memtableBytes + (storage.arenasInUse - 1) * storage.memtableBytesMax,
       ),
-      blockCache: sum(threads, ({ blockCacheBytes }) => blockCacheBytes) + localCacheBytes,
-      tableIndexes: sum(stores, ({ storage }) => storage.tableIndexBytes),
-      hotKeys: sum(stores, ({ storage }) => storage.hotKeyBytes),
-      states: sum(shards, ({ storage }) => storage.stateBytes),
-      vectors: sum(shards, ({ storage }) => storage.vectorBytes),
-      rings: sum(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
+      blockCache: sumOf(threads, ({ blockCacheBytes }) => blockCacheBytes) + localCacheBytes,
+      tableIndexes: sumOf(stores, ({ storage }) => storage.tableIndexBytes),
+      hotKeys: sumOf(stores, ({ storage }) => storage.hotKeyBytes),
+      states: sumOf(shards, ({ storage }) => storage.stateBytes),
+      vectors: sumOf(shards, ({ storage }) => storage.vectorBytes),
+      rings: sumOf(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
       clients: port.memory.bytes,
     },
     connections: connectionFigures(port),
@@ -147,8 +148,4 @@ function connectionFigures(port: ClientPort): ConnectionFigures {
     receivedBytes: traffic.receivedBytes,
     sentBytes: traffic.sentBytes,
   };
-}
-
-function sum<Item>(items: readonly Item[], of: (item: Item) => number): number {
-  return items.reduce((total, item) => total + of(item), 0);
 }

@@ -52,6 +52,11 @@ export function resolveWith(work: Waiting<unknown>, waiter: Waiter, tag = 0): vo
   });
 }
 
+/** A request for work of the coordinator. */
+export function working(start: (node: Coordinator) => Waiting<unknown>): Request {
+  return (node, waiter, tag) => resolveWith(start(node), waiter, tag);
+}
+
 /** A request that is made only when it reaches its node, for example from the node's clock. */
 export function atNode(make: (node: Coordinator) => Request): Request {
   return (node, ...reply) => make(node)(node, ...reply);

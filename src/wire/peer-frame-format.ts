@@ -13,7 +13,7 @@
  * `refused`. Both sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
  */
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { EMPTY_BYTES, plainBytes, readU32 } from "../core/bytes/bytes.ts";
+import { EMPTY_BYTES, copyWithRoom, plainBytes, readU32 } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
@@ -189,9 +189,7 @@ export class FrameReader {
 
   #reserve(byteCount: number): void {
     if (this.#partial.length >= byteCount) return;
-    const larger = new Uint8Array(byteCount);
-    larger.set(this.#partial.subarray(0, this.#partialBytes));
-    this.#partial = larger;
+    this.#partial = copyWithRoom(this.#partial.subarray(0, this.#partialBytes), byteCount);
   }
 
   /** Length of the frame at `offset` if it is complete, otherwise 0. */

@@ -14,7 +14,7 @@
  * Unusual lengths are parsed again by `parseI64`, which is strict.
  */
 import { assert } from "../core/assert.ts";
-import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { copyWithRoom, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { freeBytes, grownBytes } from "../core/bytes/slab-bytes.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { splitInline } from "./inline.ts";
@@ -377,11 +377,7 @@ export class RespParser {
     const bounded = known > 0 ? Math.min(doubled, known) : doubled;
     const byteCount = Math.max(needed, bounded);
     if (this.#held.length > HELD_BYTES_KEPT) this.#held = grownBytes(this.#held, byteCount);
-    else {
-      const larger = new Uint8Array(byteCount);
-      larger.set(this.#held.subarray(0, this.#limit));
-      this.#held = larger;
-    }
+    else this.#held = copyWithRoom(this.#held.subarray(0, this.#limit), byteCount);
     this.#bytes = this.#held;
   }
 }

@@ -4,7 +4,7 @@
  * Formats with fixed offsets write through a DataView instead. Any thread, one at a time.
  */
 import { assert } from "../assert.ts";
-import { setU64, utf8, writeLatin1 } from "./bytes.ts";
+import { copyWithRoom, setU64, utf8, writeLatin1 } from "./bytes.ts";
 
 export class ByteWriter {
   /** Replaced when it grows. Only the first `length` bytes are valid. */
@@ -119,9 +119,7 @@ export class ByteWriter {
   }
 
   #grow(needed: number): void {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
+    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
   }
 
   #replace(bytes: Uint8Array): void {

@@ -132,3 +132,10 @@ export function grown(numbers: Uint32Array, length = 2 * numbers.length): Uint32
   larger.set(numbers);
   return larger;
 }
+
+/** New memory of `byteCount` bytes that begins with a copy of `bytes`. */
+export function copyWithRoom(bytes: Uint8Array, byteCount: number): Uint8Array<ArrayBuffer> {
+  const larger = new Uint8Array(byteCount);
+  larger.set(bytes);
+  return larger;
+}

@@ -5,6 +5,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { DirectoryLock, Disk, DiskFile, OpenMode } from "../disk.ts";
 import type { AppendFile } from "../append-file.ts";
+import { copyWithRoom } from "../../core/bytes/bytes.ts";
 
 const OBSTACLE = "the files are in memory";
 
@@ -27,11 +28,7 @@ export class FileContent {
 
   /** New bytes read as zeros. */
   resize(byteCount: number): void {
-    if (byteCount > this.data.length) {
-      const larger = new Uint8Array(Math.max(byteCount, this.data.length * 2));
-      larger.set(this.whole());
-      this.data = larger;
-    }
+    if (byteCount > this.data.length) this.data = copyWithRoom(this.whole(), Math.max(byteCount, this.data.length * 2));
     this.data.fill(0, byteCount, this.size);
     this.size = byteCount;
   }

@@ -1,6 +1,6 @@
 /** DUMP and RESTORE, which exchange values of all types with Redis (record/rdb/value-format.ts). Any thread. */
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import { OK_REPLY, type Reply } from "../../record/collections/reply-format.ts";
 import { decodeFields, idInKey } from "../../record/collections/stream-format.ts";
 import type { StreamPart } from "../../record/rdb/stream-value-format.ts";
@@ -86,13 +86,9 @@ function restore(keys: Keyspace, args: Args): Reply {
 
 function withLoggedPayload(args: Args): Args | ErrorResult {
   const given = bytesOfString(args[3]!);
-  try {
-    const logged = loggedPayload(given);
-    return logged === given ? args : args.with(3, byteString(logged));
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return badPayload(cause).result;
-    throw cause;
-  }
+  const logged = caught(() => loggedPayload(given));
+  if (logged instanceof EnvelopeError) return badPayload(logged).result;
+  return logged === given ? args : args.with(3, byteString(logged));
 }
 
 function badPayload({ code, message }: EnvelopeError): Refusal {

@@ -18,7 +18,7 @@ import { keyRange } from "../store/key-range.ts";
 import type { Recovered } from "../recovery.ts";
 import { ShardIterator } from "./shard-iterator.ts";
 import type { HeldReadPoint, ReadPoint } from "../store/read-points.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import { withKeyType } from "../../core/key-types.ts";
 
 /** This many removed keys in a row count as one entry of a page, which bounds the time that a page takes. */
@@ -180,11 +180,6 @@ export class DirectMoment {
   }
 
   #orRelease(run: () => void): void {
-    try {
-      run();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      this.release();
-    }
+    if (caught(run) instanceof EnvelopeError) this.release();
   }
 }

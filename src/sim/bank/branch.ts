@@ -8,7 +8,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { readAtOnce, resolveWith, write, writing } from "../requests.ts";
+import { readAtOnce, working, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import { Books } from "./books.ts";
@@ -38,7 +38,7 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: numb
   const books = new Books(tasks);
   function* work(): Task {
     for (let isOpen = false; !isOpen; ) {
-      const result = yield (node, waiter) => resolveWith(node.buckets.create(BUCKET, { placement: "single" }), waiter);
+      const result = yield working((node) => node.buckets.create(BUCKET, { placement: "single" }));
       isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
     }
     while (!tasks.isClosing)

@@ -21,6 +21,7 @@ import {
   transact,
   transactBulk,
   unchanged,
+  working,
   write,
   type WriteOperation,
   writing,
@@ -102,7 +103,7 @@ export function* transferAndDoubt(teller: Pick<Teller, "books" | "random">, ackn
 /** Repeats a transfer whose outcome is unknown. */
 function* transferOnce(teller: Teller): Task {
   if (teller.once === null) {
-    const opened = yield (coordinator, waiter) => resolveWith(coordinator.clients.openSession("", SESSION_MS), waiter);
+    const opened = yield working((coordinator) => coordinator.clients.openSession("", SESSION_MS));
     if (opened.kind !== "integer") return;
     teller.once = { session: Number(opened.value), sequence: 0 };
   }
@@ -265,7 +266,7 @@ export function* backUp({ books }: Teller): Task {
     books.checkTotal(accountsIn(journals), askedAt, how);
     books.work.backups += 1;
   }
-  for (const pin of pins) yield ({ moments }, waiter) => resolveWith(moments.release(pin), waiter);
+  for (const pin of pins) yield working(({ moments }) => moments.release(pin));
 }
 
 /** Reads the rows of both buckets; null after an error. */

@@ -9,7 +9,7 @@ import { NONCE_BYTES, parseKey, parseKeyList, parseNote } from "../../proofs/not
 import type { Head, Proof, Trust, VerifiedHead } from "../../proofs/proof.ts";
 import { type ErrorResult, errorResult, isError, OK } from "../../record/result.ts";
 import type { Witness } from "../checks/witness.ts";
-import { outcomeOfWork, resolveWith } from "../requests.ts";
+import { outcomeOfWork, working } from "../requests.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 
 /** Transactions write this bucket together with a ledger or a state. No other client of the simulation uses it. */
@@ -39,7 +39,7 @@ export class Auditor {
   /** Returns the id. Several clients do this at once, so one often finds a ledger that another has not revealed. */
   *create(bucket: string, settings: Partial<BucketSettings>): Task<number> {
     for (;;) {
-      const result = yield (node, waiter) => resolveWith(node.buckets.create(bucket, settings), waiter);
+      const result = yield working((node) => node.buckets.create(bucket, settings));
       if (result.kind === "error" && result.code !== "BUCKET_EXISTS") continue;
       const id = yield* asked(({ buckets }) =>
         awaitedValue<number>((done) => done(buckets.list().find(({ name }) => name === bucket)?.id ?? 0)),

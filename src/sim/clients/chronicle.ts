@@ -20,7 +20,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { encodeBit } from "../../record/strings/part-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import { takeMoment, type Task, type Tasks } from "../tasks.ts";
-import { resolveWith, write, writing } from "../requests.ts";
+import { working, write, writing } from "../requests.ts";
 
 const KEPT = { name: "13" };
 const KEYS = Array.from({ length: 8 }, (_, i) => utf8(`chronicle${i}`));
@@ -70,10 +70,7 @@ export class Chronicle {
 
   /** After the last fault a reader must get one more moment. Then it reads its first moment again. */
   *#read(): Task {
-    while (
-      (yield (node, waiter) => resolveWith(node.buckets.alter(KEPT.name, { historyMs: LONG_MS }), waiter)).kind ===
-      "error"
-    );
+    while ((yield working((node) => node.buckets.alter(KEPT.name, { historyMs: LONG_MS }))).kind === "error");
     let first: Seen | null = null;
     for (let isLast = false; !isLast; ) {
       const mayEnd = this.#tasks.isClosing;

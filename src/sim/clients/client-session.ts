@@ -10,7 +10,7 @@ import { isDefinite, isError, onceOutcomeOf, type Outcome, requestOf, type Write
 import type { Call } from "../checks/history.ts";
 import { describeResult } from "../checks/key-model.ts";
 import type { Range, Scheduler } from "../world/scheduler.ts";
-import { type Request, resolveWith } from "../requests.ts";
+import { type Request, working } from "../requests.ts";
 
 const SEND_AGAIN_MS: Range = { min: 0, max: 60 };
 /** Chance that commands are sent again through another node. */
@@ -112,13 +112,13 @@ export class ClientSession<Connection> {
     const abandoned = (): void => {
       this.#isOpening = false;
     };
-    const open: Request = (node, waiter, tag) => resolveWith(node.clients.openSession("", this.#ttlMs), waiter, tag);
+    const open: Request = working((node) => node.clients.openSession("", this.#ttlMs));
     this.#host.send(connection, { answered, abandoned }, open);
   }
 
   #close(connection: Connection, number: number): void {
     this.#number = null;
-    const close: Request = (node, waiter, tag) => resolveWith(node.clients.closeSession(number), waiter, tag);
+    const close: Request = working((node) => node.clients.closeSession(number));
     this.#host.send(connection, { answered: () => undefined }, close);
   }
 

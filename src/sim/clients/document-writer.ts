@@ -7,7 +7,7 @@ import { ERRORS } from "../../core/errors.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Doc, DocumentHistory, KeyState } from "../checks/document-history.ts";
-import { atNode, type Request, resolveWith, transact, write, writing } from "../requests.ts";
+import { atNode, type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import type { Auditor } from "./auditor.ts";
 import { PREFIXES, randomDoc } from "./random-documents.ts";
@@ -43,7 +43,7 @@ export class DocumentWriter {
   /** `judge` gets each answer that is certain, after the model has taken it. */
   *task(judge: (writes: readonly DocumentWrite[], result: Result) => void): Task {
     const { tasks } = this.#auditor;
-    const opened = yield (node, waiter) => resolveWith(node.clients.openSession("", SESSION_MS), waiter);
+    const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
     for (let sequence = 1; !tasks.isClosing; sequence++) {
       const isOnce = opened.kind === "integer" && tasks.random.chance(0.4);
       const slots = this.#chooseSlots();

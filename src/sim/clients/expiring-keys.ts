@@ -20,9 +20,9 @@ import {
   readAtOnce,
   reading,
   type Request,
-  resolveWith,
   transact,
   transactBulk,
+  working,
   write,
   writing,
 } from "../requests.ts";
@@ -55,7 +55,7 @@ export class ExpiringKeys {
 
   *#hold(holder: number): Task {
     const settings = { historyMs: KEPT_MS, changesMs: KEPT_MS };
-    while ((yield (node, waiter) => resolveWith(node.buckets.alter(BUCKET.name, settings), waiter)).kind === "error");
+    while ((yield working((node) => node.buckets.alter(BUCKET.name, settings))).kind === "error");
     if (holder === 0) yield (node, waiter) => this.#watch(node, waiter);
     const { random } = this.#tasks;
     while (!this.#tasks.isClosing) {

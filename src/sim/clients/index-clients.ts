@@ -20,7 +20,7 @@ import { type Nearest, nearest } from "../../server/find/nearest.ts";
 import { countFound, type Found, find } from "../../server/find/queries.ts";
 import type { Asker } from "../../server/find/shard-reads.ts";
 import { type Doc, DocumentHistory, valuesOf } from "../checks/document-history.ts";
-import { resolveWith } from "../requests.ts";
+import { working } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { type Auditor, asked } from "./auditor.ts";
 import { type DocumentWrite, DocumentWriter } from "./document-writer.ts";
@@ -168,16 +168,12 @@ export class IndexClients {
     const { tasks } = this.#auditor;
     while (!tasks.isClosing) {
       const [bucket, history] = tasks.random.pick([...this.#histories]);
-      yield (node, waiter) => resolveWith(node.buckets.lookUp(bucket), waiter);
+      yield working((node) => node.buckets.lookUp(bucket));
       if (!tasks.random.chance(0.04)) continue;
       const emptying = { sentAt: this.#auditor.tick(), endedAt: Infinity };
       history.emptyings.push(emptying);
-      while (
-        isError(
-          yield ({ buckets }, waiter) => resolveWith(buckets.renew(bucket, { ifId: buckets.ref(bucket).id }), waiter),
-        )
-      )
-        yield (node, waiter) => resolveWith(node.buckets.lookUp(bucket), waiter);
+      while (isError(yield working(({ buckets }) => buckets.renew(bucket, { ifId: buckets.ref(bucket).id }))))
+        yield working((node) => node.buckets.lookUp(bucket));
       emptying.endedAt = this.#auditor.tick();
     }
   }

@@ -15,7 +15,7 @@ import { readCheckpoint } from "../../proofs/verifier.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import { encodeRecord, nodeHash, recordHash } from "../../record/ledger/ledger-format.ts";
 import { type ErrorResult, isError, type Result } from "../../record/result.ts";
-import { readAtOnce, type Request, resolveWith, transact, write, writing } from "../requests.ts";
+import { readAtOnce, type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { asked, type Auditor, PLAIN_BUCKET } from "./auditor.ts";
 
@@ -53,7 +53,7 @@ export class LedgerClients {
   *#write(): Task {
     const { tasks } = this.#auditor;
     yield* this.#auditor.create(LEDGER, SETTINGS);
-    const opened = yield (node, waiter) => resolveWith(node.clients.openSession("", SESSION_MS), waiter);
+    const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
     for (let sequence = 1; !tasks.isClosing; sequence++) {
       const isOnce = opened.kind === "integer" && tasks.random.chance(0.4);
       yield* this.#add(isOnce ? { session: Number(opened.value), sequence } : undefined);

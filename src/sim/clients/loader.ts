@@ -6,7 +6,7 @@
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import type { Task, Tasks } from "../tasks.ts";
-import { reading, type Request, resolveWith, transact, writing } from "../requests.ts";
+import { reading, type Request, transact, working, writing } from "../requests.ts";
 
 /** No other client of the simulation uses it. */
 const BUCKET = "11";
@@ -18,12 +18,12 @@ export function* load(tasks: Tasks): Task {
   const { random, violations } = tasks;
   for (let round = 0; !tasks.isClosing; round++) {
     const keys = Array.from({ length: random.between(1, KEY_COUNT) }, (_, i) => utf8(`load/${round}/${i}`));
-    const opened = yield (node, waiter) => resolveWith(node.clients.openSession("", SESSION_MS), waiter);
+    const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
     if (opened.kind !== "integer") continue;
     const session = Number(opened.value);
     const attempt = batchOf(keys, "loaded", { session, sequence: 1 });
     if (!(yield* acknowledged(() => attempt))) continue;
-    if (random.chance(0.7)) yield (node, waiter) => resolveWith(node.clients.closeSession(session), waiter);
+    if (random.chance(0.7)) yield working((node) => node.clients.closeSession(session));
     if (!(yield* acknowledged((tries) => batchOf(keys, `newer.${tries}`, undefined)))) continue;
     // The copy that was held up.
     yield attempt;

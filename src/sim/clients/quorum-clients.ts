@@ -11,7 +11,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { stampIn } from "../../record/quorum-version-format.ts";
 import { type EntriesResult, OK, type Result } from "../../record/result.ts";
 import { type Found, type QuorumCall, QuorumHistory, type StoredVersion } from "../checks/quorum-history.ts";
-import { atNode, readStamped, type Request, resolveWith, write, writing } from "../requests.ts";
+import { atNode, readStamped, type Request, working, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 import { QuorumResets } from "./quorum-resets.ts";
@@ -108,7 +108,7 @@ export class QuorumClients {
       // A client may give up before the answer comes, so it looks for the bucket instead.
       const exists = (node: SimNode): boolean => (node.coordinator?.buckets.ref(name).id ?? 0) !== 0;
       while (!this.#tasks.isClosing && !this.#nodes.some(exists))
-        yield (node, waiter) => resolveWith(node.buckets.create(name, { consistency: "quorum", replicas }), waiter);
+        yield working((node) => node.buckets.create(name, { consistency: "quorum", replicas }));
     }
     while (!this.#tasks.isClosing) {
       const bucket = this.buckets[random.chance(0.7) ? 0 : 1]!;

@@ -7,7 +7,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isError } from "../../record/result.ts";
 import { brief } from "../checks/key-model.ts";
-import { atNode, type Request, resolveWith, transact, write, writing } from "../requests.ts";
+import { atNode, type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { type Auditor, PLAIN_BUCKET } from "./auditor.ts";
 
@@ -58,7 +58,7 @@ export class StateClients {
   }
 
   #requestOf({ key, value, expires }: Change): Request {
-    if (key === null) return (node, waiter) => resolveWith(node.buckets.renew(STATE), waiter);
+    if (key === null) return working((node) => node.buckets.renew(STATE));
     const { random } = this.#auditor.tasks;
     return atNode((node) => {
       const expiryMs = expires ? node.wallMs() + random.between(1, LIFE_MS_MAX) : 0;

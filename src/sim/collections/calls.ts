@@ -14,7 +14,7 @@ import type { ErrorResult, Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
 import { pipeline, scriptError } from "../bank/script-requests.ts";
-import { type Request, resolveWith, transact, write, writing } from "../requests.ts";
+import { type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { type Command, REFUSED } from "./model.ts";
 
@@ -86,7 +86,7 @@ export class CommandSender {
 
   *#sendOnce(bucket: string, commands: readonly Command[], padding: string): Task<Replies> {
     if (this.#once === null) {
-      const opened = yield (node, waiter) => resolveWith(node.clients.openSession("", SESSION_MS), waiter);
+      const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
       if (opened.kind !== "integer") return "refused";
       this.#once = { session: Number(opened.value), sequence: 0 };
     }

@@ -10,7 +10,7 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK } from "../../record/result.ts";
 import { startScripts } from "../bank/script-requests.ts";
-import { atNode, resolveWith, write, writing } from "../requests.ts";
+import { atNode, working, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
@@ -64,7 +64,7 @@ export class CollectionClients {
 
   *#setUp(): Task {
     for (let isOpen = false; !isOpen; ) {
-      const result = yield (node, waiter) => resolveWith(node.buckets.create(SINGLE, { placement: "single" }), waiter);
+      const result = yield working((node) => node.buckets.create(SINGLE, { placement: "single" }));
       isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
     }
     const { teams, producerCount, calmQueueCount } = this.#tasks.isCrowded ? CROWDED : ALONE;

@@ -3,7 +3,7 @@
  * nothing and leaves the result in the EntryReader. `BlockCursor` iterates and assembles the current key. Any thread;
  * objects are not shared.
  */
-import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, copyWithRoom, readU32 } from "../../core/bytes/bytes.ts";
 import { compareStamps, MAX_STAMP, type Stamp } from "../../core/stamp.ts";
 import {
   type BlockPlace,
@@ -304,9 +304,7 @@ export class BlockCursor {
   }
 
   #growKey(keyBytes: number): void {
-    const larger = new Uint8Array(keyBytes * 2);
-    larger.set(this.tableKey);
-    this.tableKey = larger;
+    this.tableKey = copyWithRoom(this.tableKey, keyBytes * 2);
     this.#key = EMPTY_BYTES;
   }
 }

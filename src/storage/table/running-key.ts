@@ -3,6 +3,7 @@
  * pass, and copies only the bytes that differ. One thread.
  */
 import { BUCKET_BYTES, writeTableKey } from "./block-format.ts";
+import { copyWithRoom } from "../../core/bytes/bytes.ts";
 
 export class RunningKey {
   bytes = new Uint8Array(256);
@@ -16,11 +17,7 @@ export class RunningKey {
   moveTo(bucket: number, key: Uint8Array): number {
     const before = this.byteCount;
     const end = BUCKET_BYTES + key.length;
-    if (end > this.bytes.length) {
-      const larger = new Uint8Array(2 * end);
-      larger.set(this.bytes);
-      this.bytes = larger;
-    }
+    if (end > this.bytes.length) this.bytes = copyWithRoom(this.bytes, 2 * end);
     const bytes = this.bytes;
     this.byteCount = end;
     if (bucket !== this.#bucket) {
