@@ -35,9 +35,14 @@ async function single(name: string, options = ""): Promise<number> {
 /** How many entries the commands add to the log of each shard. */
 async function entriesOf(...commands: string[]): Promise<number[]> {
   const indexes = async () => (await served.ask("GET /status")).json.shards.map(({ commitIndex }) => commitIndex);
-  const before = await indexes();
-  await resp.ask(...commands);
-  return (await indexes()).map((index, shard) => index - before[shard]);
+  const added = async () => {
+    const before = await indexes();
+    await resp.ask(...commands);
+    return (await indexes()).map((index, shard) => index - before[shard]);
+  };
+  // An entry of the node's own periodic work may fall into one of the two runs.
+  const first = await added();
+  return (await added()).map((count, shard) => Math.min(count, first[shard]));
 }
 
 const onlyIn = (home: number): number[] => [0, 1, 2, 3].map((shard) => (shard === home ? 1 : 0));
@@ -60,7 +65,7 @@ test("MSET, MULTI and a script are one entry in one shard, also after FLUSHDB", 
     expect(await entriesOf(MSET)).toEqual(onlyIn(home));
     expect(await entriesOf("MULTI", ...KEYS.map((key) => `INCR ${key}`), "EXEC")).toEqual(onlyIn(home));
     expect(await entriesOf("EVAL redis.call('incr','k1');redis.call('incr','k2') 0")).toEqual(onlyIn(home));
-    expect(await resp.ask("MGET k0 k1 k2")).toBe("2 3 3");
+    expect(await resp.ask("MGET k0 k1 k2")).toBe("3 5 5");
     expect(await resp.ask("FLUSHDB", "DBSIZE")).toBe("0");
   }
 });

@@ -168,7 +168,6 @@ test("RESP and REST manage schemas", async () => {
   expect((await served.ask(`GET ${at}/schemas`)).json).toEqual({ versions: [] });
 });
 
-// The service is served from the bundle in lib/, which `bun run build:lib` renews.
 test("gRPC manages schemas", async () => {
   const { name: bucket } = await guarded();
   const call = async (method, more = {}) =>

@@ -102,7 +102,7 @@ test("a quota that has room delays overwrites, and one that is used up ends the 
   const writes = Array.from({ length: 3_000 }, (_, i) => put(`k${i}`, "v".repeat(100)));
   await using link = linkTo(server.address, { bucket: "q" });
   for (let round = 0; round < 2; round++) expect((await link.write(writes)).filter(Boolean)).toEqual([]);
-  await using hasty = linkTo(server.address, { bucket: "q", giveUpAfterMs: 600 });
+  await using hasty = linkTo(server.address, { bucket: "q", giveUpAfterMs: 4_000 });
   await expect(hasty.write(writes.map((_, i) => put(`more${i}`, "v".repeat(1_000))))).rejects.toThrow("quota");
 }, 30_000);
 

@@ -2,7 +2,6 @@ import { expect, test } from "bun:test";
 import { BackupAdmin } from "../../../src/cluster/catalog/backup-admin.ts";
 import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { run } from "../../../src/core/waiting.ts";
 import { commitKey, encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
 
 test("a backup neither reads nor skips a bucket in which a transaction is unfinished", () => {
