@@ -36,6 +36,6 @@ test("a search finds the nearest vector", async () => {
 
 test("the console, top and the completion of a shell answer", async () => {
   expect(await (await fetch(`http://${served.http}/console/`)).text()).toContain("EnvelopeDB");
-  expect((await served.cli("top", "--once")).out).toContain("n1");
+  expect((await served.cli("top")).out).toContain("n1");
   expect((await cli("completion", "bash")).out).toContain("complete");
 });
