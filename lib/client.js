@@ -61,6 +61,11 @@ function concatBytes(pieces) {
 function readU32(bytes, offset) {
   return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
 }
+function copyWithRoom(bytes, byteCount) {
+  const larger = new Uint8Array(byteCount);
+  larger.set(bytes);
+  return larger;
+}
 var ENCODER, DECODER, RECENT, TWO_32 = 4294967296, EMPTY_BYTES, LOOP_BYTES_MAX = 24, copy;
 var init_bytes = __esm(() => {
   ENCODER = new TextEncoder;
@@ -1729,9 +1734,7 @@ class ByteWriter {
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
+    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
   }
   #replace(bytes) {
     this.bytes = bytes;

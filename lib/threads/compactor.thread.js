@@ -145,6 +145,15 @@ function isDiskFull(failure) {
 function corruption(file, offset, what) {
   return new EnvelopeError("CORRUPTION", `${what} in ${file} at offset ${offset}`, { file, offset, what });
 }
+function caught(work) {
+  try {
+    return work();
+  } catch (cause) {
+    if (cause instanceof EnvelopeError)
+      return cause;
+    throw cause;
+  }
+}
 
 // src/env/disk/directory-hold.ts
 import {
@@ -1009,15 +1018,7 @@ class RealFile {
     }
   }
   beginSync(done) {
-    let failure = null;
-    try {
-      this.sync();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError))
-        throw cause;
-      failure = cause;
-    }
-    done(failure);
+    done(caught(() => this.sync()) ?? null);
   }
   startWriteback(end) {
     const start = this.#writebackEnd;
@@ -1148,6 +1149,16 @@ function copyBytes(source, start, end, target, offset) {
 }
 var LOOP_BYTES_MAX = 24;
 var copy = Buffer.prototype.copy;
+function grown(numbers, length = 2 * numbers.length) {
+  const larger = new Uint32Array(length);
+  larger.set(numbers);
+  return larger;
+}
+function copyWithRoom(bytes, byteCount) {
+  const larger = new Uint8Array(byteCount);
+  larger.set(bytes);
+  return larger;
+}
 
 // src/core/bytes/crc32.ts
 var SCRATCH = new Uint8Array(new ArrayBuffer(1024));
@@ -1827,9 +1838,7 @@ class ByteWriter {
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
+    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
   }
   #replace(bytes) {
     this.bytes = bytes;
@@ -3035,9 +3044,7 @@ class BlockCursor {
     this.#offset = place.start;
   }
   #growKey(keyBytes) {
-    const larger = new Uint8Array(keyBytes * 2);
-    larger.set(this.tableKey);
-    this.tableKey = larger;
+    this.tableKey = copyWithRoom(this.tableKey, keyBytes * 2);
     this.#key = EMPTY_BYTES;
   }
 }
@@ -3206,11 +3213,8 @@ class RunningKey {
   moveTo(bucket, key) {
     const before = this.byteCount;
     const end = BUCKET_BYTES + key.length;
-    if (end > this.bytes.length) {
-      const larger = new Uint8Array(2 * end);
-      larger.set(this.bytes);
-      this.bytes = larger;
-    }
+    if (end > this.bytes.length)
+      this.bytes = copyWithRoom(this.bytes, 2 * end);
     const bytes = this.bytes;
     this.byteCount = end;
     if (bucket !== this.#bucket) {
@@ -3852,7 +3856,7 @@ class TableWriter {
     if (this.#keyCount === 0)
       this.#smallest = bytes.slice(0, byteCount);
     if (this.#keyCount === this.#hashes.length)
-      this.#hashes = twice(this.#hashes);
+      this.#hashes = grown(this.#hashes);
     this.#hashes[this.#keyCount++] = murmur3(key, 0, key.length, bucket);
     this.#notePrefix(bucket, key);
   }
@@ -3864,7 +3868,7 @@ class TableWriter {
     if (this.#prefixCount > 0 && this.#prefixHashes[this.#prefixCount - 1] === hash)
       return;
     if (this.#prefixCount === this.#prefixHashes.length)
-      this.#prefixHashes = twice(this.#prefixHashes);
+      this.#prefixHashes = grown(this.#prefixHashes);
     this.#prefixHashes[this.#prefixCount++] = hash;
   }
   #endBlock() {
@@ -3891,11 +3895,6 @@ class TableWriter {
 function addAll(region, start, lines, probes, hashes, count) {
   for (let i = 0;i < count; i++)
     bloomAdd(region, start, lines, probes, hashes[i]);
-}
-function twice(numbers) {
-  const larger = new Uint32Array(numbers.length * 2);
-  larger.set(numbers);
-  return larger;
 }
 
 // src/storage/compaction/rewrite-job.ts

@@ -1007,15 +1007,7 @@ class RealFile {
     }
   }
   beginSync(done) {
-    let failure = null;
-    try {
-      this.sync();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError))
-        throw cause;
-      failure = cause;
-    }
-    done(failure);
+    done(caught(() => this.sync()) ?? null);
   }
   startWriteback(end) {
     const start = this.#writebackEnd;
@@ -1146,6 +1138,11 @@ function copyBytes(source, start, end, target, offset) {
 }
 var LOOP_BYTES_MAX = 24;
 var copy = Buffer.prototype.copy;
+function copyWithRoom(bytes, byteCount) {
+  const larger = new Uint8Array(byteCount);
+  larger.set(bytes);
+  return larger;
+}
 
 // src/core/bytes/crc32.ts
 var SCRATCH = new Uint8Array(new ArrayBuffer(1024));
@@ -1790,9 +1787,7 @@ class ByteWriter {
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
+    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
   }
   #replace(bytes) {
     this.bytes = bytes;

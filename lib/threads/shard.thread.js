@@ -1389,15 +1389,7 @@ class RealFile {
     }
   }
   beginSync(done) {
-    let failure = null;
-    try {
-      this.sync();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError))
-        throw cause;
-      failure = cause;
-    }
-    done(failure);
+    done(caught(() => this.sync()) ?? null);
   }
   startWriteback(end) {
     const start = this.#writebackEnd;
@@ -1564,6 +1556,16 @@ function copyBytes(source, start, end, target, offset) {
 }
 var LOOP_BYTES_MAX = 24;
 var copy = Buffer.prototype.copy;
+function grown(numbers, length = 2 * numbers.length) {
+  const larger = new Uint32Array(length);
+  larger.set(numbers);
+  return larger;
+}
+function copyWithRoom(bytes, byteCount) {
+  const larger = new Uint8Array(byteCount);
+  larger.set(bytes);
+  return larger;
+}
 
 // src/core/bytes/crc32.ts
 var SCRATCH = new Uint8Array(new ArrayBuffer(1024));
@@ -2073,11 +2075,8 @@ class FileContent {
     this.data.set(bytes, position);
   }
   resize(byteCount) {
-    if (byteCount > this.data.length) {
-      const larger = new Uint8Array(Math.max(byteCount, this.data.length * 2));
-      larger.set(this.whole());
-      this.data = larger;
-    }
+    if (byteCount > this.data.length)
+      this.data = copyWithRoom(this.whole(), Math.max(byteCount, this.data.length * 2));
     this.data.fill(0, byteCount, this.size);
     this.size = byteCount;
   }
@@ -2656,9 +2655,7 @@ class ByteWriter {
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
+    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
   }
   #replace(bytes) {
     this.bytes = bytes;
@@ -4779,8 +4776,8 @@ function decodeConfiguration(body, source) {
   return members ?? corruption(source, CHECKSUM_BYTES, "a configuration that is none");
 }
 function membersIn(map) {
-  const fields = decodeMap(map);
-  if (!Array.isArray(fields?.members))
+  const fields = caught(() => decodePack(map, "a configuration"));
+  if (fields instanceof EnvelopeError || !Array.isArray(fields?.members))
     return null;
   const members = [];
   let lastId = 0;
@@ -4792,15 +4789,6 @@ function membersIn(map) {
     members.push(member);
   }
   return members.some(({ role }) => role === "voter") ? members : null;
-}
-function decodeMap(map) {
-  try {
-    return decodePack(map, "a configuration");
-  } catch (cause) {
-    if (cause instanceof EnvelopeError)
-      return null;
-    throw cause;
-  }
 }
 function memberOf(item) {
   const { id, name, incarnation, peerAddress, role } = item ?? {};
@@ -6734,11 +6722,6 @@ class SegmentEntries {
     this.byteCounts = grown(this.byteCounts, room);
     this.checksums = grown(this.checksums, room);
   }
-}
-function grown(column, room) {
-  const larger = new Uint32Array(room);
-  larger.set(column);
-  return larger;
 }
 
 // src/log/segments/segment-scan.ts
@@ -10017,11 +10000,8 @@ class RunningKey {
   moveTo(bucket, key) {
     const before = this.byteCount;
     const end = BUCKET_BYTES + key.length;
-    if (end > this.bytes.length) {
-      const larger = new Uint8Array(2 * end);
-      larger.set(this.bytes);
-      this.bytes = larger;
-    }
+    if (end > this.bytes.length)
+      this.bytes = copyWithRoom(this.bytes, 2 * end);
     const bytes = this.bytes;
     this.byteCount = end;
     if (bucket !== this.#bucket) {
@@ -10339,7 +10319,7 @@ class TableWriter {
     if (this.#keyCount === 0)
       this.#smallest = bytes.slice(0, byteCount);
     if (this.#keyCount === this.#hashes.length)
-      this.#hashes = twice(this.#hashes);
+      this.#hashes = grown(this.#hashes);
     this.#hashes[this.#keyCount++] = murmur3(key, 0, key.length, bucket);
     this.#notePrefix(bucket, key);
   }
@@ -10351,7 +10331,7 @@ class TableWriter {
     if (this.#prefixCount > 0 && this.#prefixHashes[this.#prefixCount - 1] === hash)
       return;
     if (this.#prefixCount === this.#prefixHashes.length)
-      this.#prefixHashes = twice(this.#prefixHashes);
+      this.#prefixHashes = grown(this.#prefixHashes);
     this.#prefixHashes[this.#prefixCount++] = hash;
   }
   #endBlock() {
@@ -10378,11 +10358,6 @@ class TableWriter {
 function addAll(region, start, lines, probes, hashes, count) {
   for (let i = 0;i < count; i++)
     bloomAdd(region, start, lines, probes, hashes[i]);
-}
-function twice(numbers) {
-  const larger = new Uint32Array(numbers.length * 2);
-  larger.set(numbers);
-  return larger;
 }
 
 // src/storage/arriving-tables.ts
@@ -10689,9 +10664,7 @@ class BlockCursor {
     this.#offset = place.start;
   }
   #growKey(keyBytes) {
-    const larger = new Uint8Array(keyBytes * 2);
-    larger.set(this.tableKey);
-    this.tableKey = larger;
+    this.tableKey = copyWithRoom(this.tableKey, keyBytes * 2);
     this.#key = EMPTY_BYTES;
   }
 }
@@ -14492,11 +14465,8 @@ class KeyHashes {
   count = 0;
   hashes = new Uint32Array(HASHES_MIN);
   add(hash) {
-    if (this.count === this.hashes.length) {
-      const larger = new Uint32Array(this.hashes.length * 2);
-      larger.set(this.hashes);
-      this.hashes = larger;
-    }
+    if (this.count === this.hashes.length)
+      this.hashes = grown(this.hashes);
     this.hashes[this.count++] = hash;
   }
 }
@@ -16349,7 +16319,7 @@ function encodeAccessRecord(kind, entry) {
   return encode(inOrder(kind, entry));
 }
 function decodeAccessChange(kind, bytes) {
-  const change = decodeMap2(bytes);
+  const change = decodeMap(bytes);
   const expected = count2(change["expected"]) ?? refuse("a change without a revision");
   return { expected, record: recordOf(kind, fields(change["record"])) };
 }
@@ -16357,7 +16327,7 @@ function withRevision(record, revision, id) {
   return "hash" in record ? { ...record, id, revision } : { ...record, revision };
 }
 function revisionOf2(bytes) {
-  const { revision, id } = decodeMap2(bytes);
+  const { revision, id } = decodeMap(bytes);
   return { revision: count2(revision) ?? refuse("an entry without a revision"), id: count2(id) ?? 0 };
 }
 function inOrder(kind, entry) {
@@ -16379,7 +16349,7 @@ function faultIn(kind, map) {
 function fields(value) {
   return value !== null && typeof value === "object" ? value : {};
 }
-function decodeMap2(bytes) {
+function decodeMap(bytes) {
   return fields(decodePack(bytes, "an entry of users"));
 }
 function refuse(what) {
@@ -17690,14 +17660,10 @@ function restore(keys, args) {
 }
 function withLoggedPayload(args) {
   const given = bytesOfString(args[3]);
-  try {
-    const logged = loggedPayload(given);
-    return logged === given ? args : args.with(3, byteString(logged));
-  } catch (cause) {
-    if (cause instanceof EnvelopeError)
-      return badPayload(cause).result;
-    throw cause;
-  }
+  const logged = caught(() => loggedPayload(given));
+  if (logged instanceof EnvelopeError)
+    return badPayload(logged).result;
+  return logged === given ? args : args.with(3, byteString(logged));
 }
 function badPayload({ code, message }) {
   return code === "TOO_LARGE" ? refusal(message, code) : refusal(`Bad data format: ${message}`);
@@ -24756,10 +24722,10 @@ function encodeMemberRecord(record) {
   return encode(recordMap(record));
 }
 function decodeMemberRecord(bytes) {
-  return memberRecordOf(decodeMap3(bytes)) ?? refuse2("a member without its fields");
+  return memberRecordOf(decodeMap2(bytes)) ?? refuse2("a member without its fields");
 }
 function decodeMemberList(bytes) {
-  return memberListOf(decodeMap3(bytes)) ?? refuse2("a list of members that is none");
+  return memberListOf(decodeMap2(bytes)) ?? refuse2("a list of members that is none");
 }
 function encodeCensus({ version, nextId, stayingCount, replicationFactor = 0 }) {
   const bytes = new Uint8Array(replicationFactor === 0 ? CENSUS_BYTES : LONG_CENSUS_BYTES);
@@ -24783,7 +24749,7 @@ function decodeCensus(bytes) {
   return bytes.length === CENSUS_BYTES ? counts : { ...counts, replicationFactor: view.getUint32(12, true) };
 }
 function decodeAdmission(bytes) {
-  const { incarnation, peerAddress, rack, ifId } = decodeMap3(bytes) ?? {};
+  const { incarnation, peerAddress, rack, ifId } = decodeMap2(bytes) ?? {};
   if (!isIncarnation(incarnation))
     return refuse2("no incarnation of a data directory");
   if (!isPeerAddress(peerAddress))
@@ -24793,7 +24759,7 @@ function decodeAdmission(bytes) {
   return { incarnation, peerAddress, rack, ...typeof ifId === "number" && { ifId } };
 }
 function decodeRetirement2(bytes) {
-  return RETIREMENT2(decodeMap3(bytes)) ?? refuse2("a retirement without its fields");
+  return RETIREMENT2(decodeMap2(bytes)) ?? refuse2("a retirement without its fields");
 }
 function memberListOf(value) {
   const list = LIST(value);
@@ -24828,7 +24794,7 @@ function memberRecordOf(value) {
   const { forced, ...unforced } = record;
   return forced ? record : unforced;
 }
-function decodeMap3(bytes) {
+function decodeMap2(bytes) {
   return decodePack(bytes, "a message about members");
 }
 function refuse2(what) {
@@ -31169,15 +31135,11 @@ class Quarantine {
     this.#clock = clock;
     this.#logger = logger;
     this.#undecided = undecided;
-  }
-  static open(disk, directory, identity, tree, log, clock, logger, undecided) {
-    const quarantine = new Quarantine(disk, directory, identity, tree, log, clock, logger, undecided);
     for (const name of disk.list(directory))
-      quarantine.#load(name);
+      this.#load(name);
     for (const { damage } of tree.liveTables)
       if (damage !== null)
-        quarantine.note(damage);
-    return quarantine;
+        this.note(damage);
   }
   get records() {
     return [...this.#records.values()];
@@ -31492,17 +31454,12 @@ class PlaceColumns {
     return !this.#isDamaged(this.segmentId);
   }
   #grow() {
-    this.#stampsHigh = grown2(this.#stampsHigh);
-    this.#stampsLow = grown2(this.#stampsLow);
-    this.#segmentIds = grown2(this.#segmentIds);
-    this.#offsets = grown2(this.#offsets);
-    this.#byteCounts = grown2(this.#byteCounts);
+    this.#stampsHigh = grown(this.#stampsHigh);
+    this.#stampsLow = grown(this.#stampsLow);
+    this.#segmentIds = grown(this.#segmentIds);
+    this.#offsets = grown(this.#offsets);
+    this.#byteCounts = grown(this.#byteCounts);
   }
-}
-function grown2(column) {
-  const larger = new Uint32Array(column.length * 2);
-  larger.set(column);
-  return larger;
 }
 
 // src/bridge/memtable/arena-pool.ts
@@ -32653,7 +32610,7 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
   const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);
   const fences = new Fences;
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
-  const quarantine = Quarantine.open(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
+  const quarantine = new Quarantine(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
   const applier = new Applier(context);
   applier.onDamage = (cause) => cause instanceof LedgerGap || quarantine.note(cause) && quarantine.isDurable;
   context.onReadDamage = (cause) => quarantine.note(cause);
