@@ -45,6 +45,7 @@ function start(command: readonly string[], cwd: string) {
 }
 
 async function takeReadme(cwd: string, base: number): Promise<void> {
+  succeed([process.execPath, "install", "--frozen-lockfile"], cwd);
   await start([process.execPath, "run", "cluster", "--base-port", String(base)], cwd).until(
     /each node runs 1 shard and 1 worker\n.*leaders: shard 0 n\d/s,
   );

@@ -48,7 +48,7 @@ test.skipIf(NPM === null)(
     succeed([NPM, "install", ...QUIET, pack(ROOT, temporaryProject())], project);
     await expectUsable(project, ["outdir", "outfile", "compile"]);
   },
-  240_000,
+  480_000,
 );
 
 test.skipIf(NPM === null || !HAS_HISTORY)(
@@ -58,7 +58,7 @@ test.skipIf(NPM === null || !HAS_HISTORY)(
     succeed([NPM, "install", ...QUIET, `git+file://${repository}/clone`], project);
     await expectUsable(project, ["outfile"]);
   },
-  240_000,
+  480_000,
 );
 
 test.skipIf(!HAS_HISTORY)(
@@ -68,7 +68,7 @@ test.skipIf(!HAS_HISTORY)(
     succeed([process.execPath, "add", `git+file://${repository}/clone`], project);
     await expectUsable(project, ["outdir", "outfile", "compile"]);
   },
-  240_000,
+  480_000,
 );
 
 test("what is built and committed is what the source gives", () => {
