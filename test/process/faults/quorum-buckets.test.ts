@@ -97,7 +97,9 @@ test("both sites write at LOCAL_QUORUM while their link is cut, and cluster repa
     await said(client, "READ LEVEL quorum");
     expect(await said(client, "GET both")).toMatch(node === WEST ? /^-NOQUORUM/ : /^0$/);
   }
-  expect((await tool(WEST, "doctor")).out).toMatch(/--force n1[\s\S]*n3 has dropped 4 hints/);
+  expect((await tool(WEST, "doctor")).out).toMatch(
+    /n1 does not answer[\s\S]*cluster recover[\s\S]*n3 has dropped 4 hints/,
+  );
 
   cluster.links.heal();
   await allConnected();

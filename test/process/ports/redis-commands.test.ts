@@ -16,7 +16,7 @@ beforeAll(async () => {
   if (!isThere) return;
   server = await startRedis();
   client = new Redis({ host: "127.0.0.1", port: server.port });
-}, 30_000);
+});
 
 afterAll(async () => {
   client?.disconnect();

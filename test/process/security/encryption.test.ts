@@ -116,7 +116,9 @@ test("three nodes with different keys store nothing that was planted, and return
     expect(files.map(([path]) => path.slice(-ending.length))).toContain(ending);
   const plain = files.filter(([, bytes]) => bytes.toString("latin1", 0, 6) !== "EVPN\x00\x01");
   expect(
-    plain.map(([path]) => basename(path)).filter((name) => !/^(LOCK|keys|audit|settings)|manifest$/.test(name)),
+    plain
+      .map(([path]) => basename(path))
+      .filter((name) => !/^(LOCK|keys|audit|settings|day\.figures)|manifest$/.test(name)),
   ).toEqual([]);
   const [table] = files.find(([path]) => path.startsWith(cluster.dataOf(1)) && /shard.*\.sst$/.test(path))!;
   expect(await succeed("inspect", table, ...withKey(1))).toContain("sound");

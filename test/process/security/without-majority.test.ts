@@ -90,4 +90,4 @@ test("it logs users in with their rights, hears of revocations later, and is nev
     "reason",
     "this node does not know the users yet",
   );
-}, 25_000);
+});
