@@ -80,7 +80,8 @@ test("it logs users in with their rights, hears of revocations later, and is nev
   await cluster.restart(LEADER);
   expect(await said(LEADER, ROOT, `TOKEN REVOKE ${token}`)).toBe("OK");
   await cluster.restart(LONE);
-  await until(async () => (await said(LONE, `token ${token}`, "USE carts", "GET a1")) === "NOAUTH");
+  // A revocation that arrives between AUTH and GET closes the connection.
+  await until(async () => (await said(LONE, `token ${token}`, "USE carts", "GET a1").catch(String)) === "NOAUTH");
 
   await Promise.all([cluster.kill(LEADER), cluster.kill(LONE)]);
   rmSync(copy);
