@@ -76,12 +76,11 @@ test("pipelined requests for long records are taken a few at a time", async () =
   await db.bucket("audit").add("long", "x".repeat(200_000));
   let [openCount, most] = [0, 0];
   const { read } = NodeIntegrity.prototype;
-  using _ = spyOn(NodeIntegrity.prototype, "read").mockImplementation(function (bucket, query, done) {
+  using _ = spyOn(NodeIntegrity.prototype, "read").mockImplementation(function* (bucket, query) {
     most = Math.max(most, ++openCount);
-    read.call(this, bucket, query, (answer) => {
-      openCount -= 1;
-      done(answer);
-    });
+    const answer = yield* read.call(this, bucket, query);
+    openCount -= 1;
+    return answer;
   });
   const request = { type: "ledgerRecords", deadlineMs: 0, bucket: "audit", from: 0, limit: 1 } as const;
   const ids = Array.from({ length: 60 }, () => binary.send(request));
