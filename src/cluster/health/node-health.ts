@@ -173,9 +173,13 @@ export class NodeHealth {
     }));
   }
 
-  /** A shard's group for display. */
+  /**
+   * A shard's group for display. A leader shows only committed members, as it does in its report: a voter that it has
+   * merely proposed cannot help to replace it.
+   */
   groupOf(shard: number): GroupView {
-    const { voters, learners } = this.configurationOf(shard);
+    const { group } = at(this.#lanes, shard);
+    const { voters, learners } = group.accepting ? group.committedConfiguration : this.configurationOf(shard);
     const named = (ids: readonly number[]): string[] => ids.map((id) => this.#members.nameOf(id) ?? `(${id})`);
     const others = this.#connected.flatMap((node) => this.#gossip.reportOf(node)?.differing ?? []);
     const found = [...(this.comparisons?.differing ?? []), ...others].filter((one) => one.shard === shard);

@@ -22,3 +22,23 @@ test("a leaving member has departed only by the report of a present leader that 
   const led = [{ shard: 0, term: 1, voters: [1, 2], learners: [] }];
   expect([departedAfter(4, led), departedAfter(5, []), departedAfter(5, led)]).toEqual([[], [], [3]]);
 });
+
+test("a leader shows a new voter only after the change is committed", () => {
+  const members = { list: () => [], nameOf: (id) => `n${id}`, onChange: () => undefined };
+  const configuration = { voters: [1, 2, 3], learners: [] };
+  const committedConfiguration = { voters: [1, 2], learners: [3] };
+  const group = {
+    shard: 0,
+    term: 1,
+    leader: 1,
+    accepting: true,
+    isMember: true,
+    configuration,
+    committedConfiguration,
+  };
+  const time = new ClusterTime(new StillClock(), QUIET);
+  const health = new NodeHealth(nodeId(1), members, {}, [{ group }], time, QUIET, new Random(1), 1);
+  expect(health.groupOf(0)).toMatchObject({ voters: ["n1", "n2"], learners: ["n3"] });
+  group.committedConfiguration = configuration;
+  expect(health.groupOf(0)).toMatchObject({ voters: ["n1", "n2", "n3"], learners: [] });
+});
