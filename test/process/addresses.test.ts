@@ -4,6 +4,7 @@ import { cpSync } from "node:fs";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { runMain } from "../cli/run-main.ts";
 import { TestCluster } from "./test-cluster.ts";
+import { until } from "../until.ts";
 
 setDefaultTimeout(120_000);
 
@@ -25,11 +26,10 @@ async function ask(cluster: TestCluster, node: number, ...command: string[]): Pr
 /** Waits until each of these nodes is connected with all members. */
 async function connected(cluster: TestCluster, nodes: readonly number[]): Promise<void> {
   for (const node of nodes) {
-    for (;;) {
+    await until(async () => {
       const members = (await cluster.status(node))?.members ?? [];
-      if (members.length >= nodes.length && members.every((member) => member.connected)) break;
-      await Bun.sleep(50);
-    }
+      return members.length >= nodes.length && members.every((member) => member.connected);
+    });
   }
 }
 
@@ -53,7 +53,7 @@ test("a member that comes back at another address is found by all, whatever thei
   await connected(cluster, [0, 1, 2]);
   const listed = async () =>
     (await runMain(["cluster", "status", "--target", `127.0.0.1:${cluster.clientPorts[2]}`])).out;
-  while (!(await listed()).includes(newAddress)) await Bun.sleep(50);
+  await until(async () => (await listed()).includes(newAddress));
   // Those that have the old address in their settings know better.
   for (const node of [0, 2]) {
     await cluster.kill(node);

@@ -2,6 +2,7 @@
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { TestCluster } from "./test-cluster.ts";
+import { until } from "../until.ts";
 
 setDefaultTimeout(90_000);
 
@@ -26,10 +27,6 @@ async function serviceOf(running: TestCluster, node: number): Promise<Service | 
 
 async function isServed(running: TestCluster, node: number): Promise<boolean> {
   return (await serviceOf(running, node))?.shards.every(({ readable }) => readable) === true;
-}
-
-async function until(condition: () => Promise<boolean>): Promise<void> {
-  while (!(await condition())) await Bun.sleep(50);
 }
 
 test("a follower that is cut off is not healthy, names no leader, and says whom it cannot reach and since when", async () => {

@@ -8,6 +8,7 @@ import { replyText } from "../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { RawClient } from "../server/started-port.ts";
 import { TestCluster } from "./test-cluster.ts";
+import { until } from "../until.ts";
 
 const TEST_MS_MAX = 120_000;
 const VALUE = "v".repeat(1_000);
@@ -60,13 +61,13 @@ test(
     for (const client of clients) expect(await said(client, "USE", "small")).toBe("OK");
     await fill(second, "a");
     // The quota can be exceeded until the first count, but not after it.
-    while ((await said(third, "SET", "more", VALUE)) === "OK") await Bun.sleep(20);
+    await until(async () => (await said(third, "SET", "more", VALUE)) !== "OK");
     expect(await said(first, "GET", "a0")).toBe(VALUE);
     expect(await told(first, "small", "quota-bytes")).toBe(QUOTA_VALUES * 1024);
     expect(await told(first, "small", "bytes")).toBeGreaterThan((QUOTA_VALUES * 1024) / 3);
     const keys = await told(first, "small", "keys");
     for (let i = 0; i < keys; i++) await said(first, "DEL", `a${i}`);
-    while ((await said(second, "SET", "b", VALUE)) !== "OK") await Bun.sleep(50);
+    await until(async () => (await said(second, "SET", "b", VALUE)) === "OK");
     expect(await said(first, "BUCKET", "QUOTA", "small", "0")).toBe("OK");
     // The leader of the other shard learns the change a moment later, or when it is asked.
     for (const client of clients) expect(await told(client, "small", "quota-bytes")).toBe(0);

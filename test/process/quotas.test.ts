@@ -2,11 +2,12 @@
 import { expect, test } from "bun:test";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { TestCluster } from "./test-cluster.ts";
+import { until } from "../until.ts";
 
 test("a leader without the catalog learns of a quota", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 3, workers: 0, flags: ["--replication-factor", "1"] });
   try {
-    while (!(await cluster.status(0))?.shards.every(({ voters }) => voters.length === 1)) await Bun.sleep(50);
+    await until(async () => (await cluster.status(0))?.shards.every(({ voters }) => voters.length === 1));
     const client = await cluster.client([await cluster.leader()]);
     expect(replyText(await client.command("BUCKET", "CREATE", "small", "KEYS", "60"))).toBe("OK");
     await client.command("USE", "small");

@@ -18,6 +18,7 @@ import { join } from "node:path";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { crc32 } from "../../src/core/bytes/crc32.ts";
 import { TestCluster } from "./test-cluster.ts";
+import { until } from "../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -253,7 +254,7 @@ test("an older manifest put back is refused, and no table is removed for it", as
   client.close();
   await flush();
   // The log lets go of what is in tables a little later.
-  while (files(".evp").length > 3) await Bun.sleep(20);
+  await until(() => files(".evp").length <= 3);
   await cluster.kill(0);
   const manifests = files(".manifest");
   const tables = files(".sst");

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets, type TargetTls } from "../../src/client/target.ts";
+import { until } from "../until.ts";
 import { freePorts } from "./free-ports.ts";
 import { PeerLinks } from "./members/peer-links.ts";
 
@@ -222,25 +223,26 @@ export class TestCluster {
   }
 
   /** The node that leads a shard, once one of those asked does and says so. */
-  async leader(shard = 0, asked: readonly number[] = this.nodes): Promise<number> {
-    for (;;) {
+  leader(shard = 0, asked: readonly number[] = this.nodes): Promise<number> {
+    return until(async () => {
       for (const node of asked) {
         if (!this.#processes.has(node)) continue;
         const status = await this.status(node);
         const found = status?.shards[shard];
         if (found?.role === "leader" && found.leader === `n${node + 1}` && (await this.#answers(node))) return node;
       }
-      await Bun.sleep(20);
-    }
+      return null;
+    });
   }
 
   /** Transfers the leadership of shard 0 to a node. */
   async handOver(to: number): Promise<void> {
     const client = await this.client([to]);
-    while ((await this.leader()) !== to) {
+    await until(async () => {
+      if ((await this.leader()) === to) return true;
       await client.command("MEMBER", "TRANSFER", "0", `n${to + 1}`);
-      await Bun.sleep(50);
-    }
+      return false;
+    }, 50);
     client.close();
   }
 
@@ -263,7 +265,7 @@ export class TestCluster {
   async caughtUp(ahead: number): Promise<void> {
     const applied = async (node: number): Promise<number> => (await this.status(node))?.shards[0]?.appliedIndex ?? 0;
     const wanted = await applied(ahead);
-    for (const node of this.nodes) while ((await applied(node)) < wanted) await Bun.sleep(50);
+    for (const node of this.nodes) await until(async () => (await applied(node)) >= wanted);
   }
 
   client(nodes: readonly number[], replyTimeoutMs = REPLY_MS_MAX): Promise<RespClient> {

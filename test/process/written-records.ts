@@ -2,6 +2,7 @@
 import { expect } from "bun:test";
 import { type Reply, replyText } from "../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { until } from "../until.ts";
 
 export const VALUE_BYTES = 32 * 1024;
 const WRITES_TOGETHER = 8;
@@ -52,7 +53,7 @@ export class WrittenRecords {
 
   /** Writes resume without a restart. */
   async writeUntilTaken(): Promise<void> {
-    while ((await this.#write()).kind === "error") await Bun.sleep(50);
+    await until(async () => (await this.#write()).kind !== "error");
   }
 
   /** Reads back what was acknowledged, each `step`-th record of it. */

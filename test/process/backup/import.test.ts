@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { Random } from "../../../src/core/random.ts";
 import { ELECTION_MS, MAIN, TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 const TEST_MS_MAX = 300_000;
 const CITIES = join(import.meta.dir, "../../../../shared/data/cities.jsonl.gz");
@@ -60,8 +61,8 @@ test(
     const importing = startImport(running, leader);
     await reached(running, lines.length >> 2, others);
     running.signal(leader, "SIGSTOP");
-    const until = performance.now() + 2 * ELECTION_MS;
-    for (let i = 0; performance.now() < until; i++) await written(running, others, String(i));
+    const endMs = performance.now() + 2 * ELECTION_MS;
+    for (let i = 0; performance.now() < endMs; i++) await written(running, others, String(i));
     await written(running, others, "after");
     // Asked while it cannot answer: what it says when it wakes must not be what it remembers.
     const questions = Array.from({ length: 10 }, () => stale.command("GET", "register"));
@@ -99,14 +100,14 @@ async function startImport(running: TestCluster, first: number): Promise<string>
 async function reached(running: TestCluster, position: number, nodes: readonly number[]): Promise<void> {
   const client = await running.client(nodes);
   const key = keyOf(lines[position] ?? "");
-  while (replyText(await client.command("GET", key)) === null) await Bun.sleep(2);
+  await until(async () => replyText(await client.command("GET", key)) !== null, 2);
   client.close();
 }
 
 /** Writes the register until the write is acknowledged. */
 async function written(running: TestCluster, nodes: readonly number[], value: string): Promise<void> {
   const client = await running.client(nodes);
-  while ((await client.command("SET", "register", value)).kind === "error") await Bun.sleep(20);
+  await until(async () => (await client.command("SET", "register", value)).kind !== "error");
   client.close();
 }
 

@@ -11,6 +11,7 @@ import { MultiSemaphore, Semaphore } from "redis-semaphore";
 import { Server } from "socket.io";
 import { io } from "socket.io-client";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -36,7 +37,7 @@ beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 2, shards: 2, workers: 0, flags: ["--election-ms", "600"] });
   ports = cluster.clientPorts;
   for (const node of cluster.nodes)
-    while ((await redisAt(node).hset("ready", node, 1).catch(String)) !== 1) await Bun.sleep(50);
+    await until(async () => (await redisAt(node).hset("ready", node, 1).catch(String)) === 1);
 });
 
 afterEach(async () => {

@@ -6,6 +6,7 @@ import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../../src/client/target.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { MAIN } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -58,7 +59,7 @@ test("a process that logs more than anybody reads is not held up, and says after
   expect(new TextDecoder().decode(value)).toBe("logged\n");
   // The reader begins when its file exists.
   await Bun.write(errors, "");
-  while (!readFileSync(errors, "utf8").includes("log lines were lost")) await Bun.sleep(20);
+  await until(() => readFileSync(errors, "utf8").includes("log lines were lost"));
   child.kill("SIGKILL");
   const lines = readFileSync(errors, "utf8").split("\n").slice(0, -1);
   const entries = lines.map((line): Record<string, unknown> => JSON.parse(line));

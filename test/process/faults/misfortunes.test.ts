@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -150,8 +151,8 @@ test("the connections between the leader and another node die without a word; ne
     const links = cluster.links.both(leader, other);
     for (const link of links) link.swallow();
     for (const link of links) link.heal();
-    while (links.some((link) => link.deadCount > 0)) await Bun.sleep(20);
-    for (const node of [leader, other]) while (!(await seesAll(node))) await Bun.sleep(20);
+    await until(() => !links.some((link) => link.deadCount > 0));
+    for (const node of [leader, other]) await until(() => seesAll(node));
     expect(replyText(await ask(other, "SET", "reconnected", "1"))).toBe("OK");
   }));
 

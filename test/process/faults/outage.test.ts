@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { Client, credentials, status } from "@grpc/grpc-js";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 const [SERVING, NOT_SERVING, SERVICE_UNKNOWN] = ["0801", "0802", "0803"];
 let cluster: TestCluster;
@@ -41,7 +42,7 @@ test("grpc.health.v1 follows the readiness of a node", async () => {
     client.makeServerStreamRequest("/grpc.health.v1.Health/Watch", encode, decode, name).on("error", () => undefined);
   expect(await check("other")).toBe("NOT_FOUND");
   expect(await once(watch("other"), "data")).toEqual([SERVICE_UNKNOWN]);
-  while ((await check("")) !== SERVING) await Bun.sleep(50);
+  await until(async () => (await check("")) === SERVING);
   expect(await check("envelopedb.v1.Database")).toBe(SERVING);
   const changes = watch("")[Symbol.asyncIterator]();
   expect((await changes.next()).value).toBe(SERVING);

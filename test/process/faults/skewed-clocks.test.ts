@@ -7,6 +7,7 @@ import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -81,7 +82,7 @@ test("when a clock that was an hour ahead is put right, keys live as long as was
   const [leader, follower] = [await running.client([AHEAD]), await running.client([BEHIND])];
   expect(await leader.command("SET", "before", "1", "PX", String(TEN_MINUTES_MS))).toMatchObject({ text: "OK" });
   running.setClock(AHEAD, 0);
-  while ((await hoursOff(running, AHEAD)) !== 0) await Bun.sleep(20);
+  await until(async () => (await hoursOff(running, AHEAD)) === 0);
 
   const end = Math.round((Date.now() + TEN_MINUTES_MS) / 1000);
   for (const [key, client] of [["leader", leader] as const, ["follower", follower] as const]) {
@@ -123,7 +124,7 @@ test("a follower notices that its clock is half a second ahead of the leader's, 
   const follower = await running.client([2]);
   const behindMs = async () =>
     Number(/clock_behind_ms:(-?\d+)/.exec(replyText(await follower.command("INFO", "all")) ?? "")?.[1]);
-  while ((await behindMs()) === 0) await Bun.sleep(50);
+  await until(async () => (await behindMs()) !== 0);
   expect(await behindMs()).toBeLessThan(-450);
   follower.close();
 });

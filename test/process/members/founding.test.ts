@@ -7,6 +7,7 @@ import { rmSync } from "node:fs";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(120_000);
 
@@ -71,7 +72,7 @@ test("what the survivor of a lost majority holds is served again after a recover
   }
   // With replicas of their own they continue without the survivor.
   const voterCounts = async () => (await cluster!.status(0))?.shards.map(({ voters }) => voters.length).join();
-  while ((await voterCounts()) !== "3,3") await Bun.sleep(50);
+  await until(async () => (await voterCounts()) === "3,3");
   await cluster.kill(0);
   for (const shard of [0, 1]) await cluster.leader(shard, [1, 2]);
   for (const key of KEYS) expect(await ask(2, "GET", key)).toBe("kept");

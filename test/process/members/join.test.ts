@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(120_000);
 
@@ -22,11 +23,10 @@ async function membersAt(node: number): Promise<Map<string, boolean>> {
 
 async function allConnected(nodes: readonly number[], count: number): Promise<void> {
   for (const node of nodes) {
-    for (;;) {
+    await until(async () => {
       const members = await membersAt(node);
-      if (members.size === count && [...members.values()].every((connected) => connected)) break;
-      await Bun.sleep(50);
-    }
+      return members.size === count && [...members.values()].every((connected) => connected);
+    });
   }
 }
 
@@ -153,7 +153,7 @@ test("members are shown, added and removed from any node; what would cost a quor
 
   // Replicas may have moved to n4 by now. Without n3 and n4, every shard of n2 needs it.
   await Promise.all([cluster.kill(2), cluster.kill(3)]);
-  while ([...(await membersAt(1)).values()].filter((connected) => connected).length > 2) await Bun.sleep(50);
+  await until(async () => [...(await membersAt(1)).values()].filter((connected) => connected).length <= 2);
   const refused = await run("remove", "n2");
   expect([refused.code, refused.err.includes("NO_QUORUM")]).toEqual([1, true]);
   expect(refused.err).toMatch(/would be left with [01] of [23] voters connected|has no leader/);

@@ -7,6 +7,7 @@ import { cpSync, rmSync } from "node:fs";
 import { runMain } from "../../cli/run-main.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(300_000);
 
@@ -27,9 +28,9 @@ afterEach(async () => {
 async function settled(nodes: readonly number[]): Promise<void> {
   const names = nodes.map((node) => `n${node + 1}`);
   const voterCount = Math.min(3, nodes.length);
-  for (;;) {
+  await until(async () => {
     const statuses = await Promise.all(nodes.map((node) => cluster.status(node)));
-    const isSettled = statuses.every(
+    return statuses.every(
       (status) =>
         status?.members
           .map(({ name }) => name)
@@ -44,19 +45,18 @@ async function settled(nodes: readonly number[]): Promise<void> {
             voters.every((name) => names.includes(name)),
         ),
     );
-    if (isSettled) return;
-    await Bun.sleep(50);
-  }
+  });
 }
 
 async function removed(node: number, asked: number): Promise<void> {
   const target = ["--target", `127.0.0.1:${cluster.clientPorts[asked]}`];
-  for (;;) {
+  await until(async () => {
     const { code, err } = await runMain(["cluster", "remove", `n${node + 1}`, ...target]);
-    if (code === 0) return;
+    if (code === 0) return true;
     // A shard that elects its leader just now is not known to have a quorum.
     expect(err).toContain("NO_QUORUM");
-  }
+    return false;
+  });
 }
 
 test("from one to five and back, with a node lost for good in between", async () => {

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { PeerLink, PeerLinks } from "./peer-links.ts";
+import { until } from "../../until.ts";
 
 let server: Server;
 let accepted: Socket[];
@@ -46,11 +47,11 @@ class Line {
   }
 
   async until(received: string): Promise<void> {
-    while (this.received !== received) await Bun.sleep(2);
+    await until(() => this.received === received, 2);
   }
 
   async untilClosed(): Promise<void> {
-    while (!this.closed) await Bun.sleep(2);
+    await until(() => this.closed, 2);
   }
 }
 

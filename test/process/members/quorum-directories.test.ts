@@ -10,6 +10,7 @@ import { verifyDirectory } from "../../../src/tools/verify.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -130,5 +131,5 @@ test.skipIf(!isInHistory(RELEASE))(`no quorum bucket is created while a member r
   expect(await create()).toMatch(/^TRYAGAIN .*needs a newer build on every member/);
   expect(readdirSync(cluster.dataOf(0)).filter((name) => /ring|catalog|local/.test(name))).toEqual([]);
   await cluster.replace(1, MAIN);
-  while ((await create()) !== "OK") await Bun.sleep(50);
+  await until(async () => (await create()) === "OK");
 });

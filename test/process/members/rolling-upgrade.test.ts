@@ -10,6 +10,7 @@ import { cli } from "../../cli/import/served-database.ts";
 import { isInHistory, type OldBuild, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 import { UpgradeLoad } from "./upgrade-load.ts";
+import { until } from "../../until.ts";
 
 /** The first release that promises rolling upgrades. */
 const RELEASE = "eb7339e";
@@ -79,7 +80,7 @@ test.skipIf(!hasRelease)(
     writer.close();
     const shardOf = (node: number): string => join(running.dataOf(node), "shard-0000");
     const hasKept = (path: string) => readdirSync(path, { recursive: true }).some((name) => name.includes(".kept."));
-    while (!hasKept(shardOf(0))) await Bun.sleep(20);
+    await until(() => hasKept(shardOf(0)));
     await running.restart(2);
     await running.caughtUp(0);
     expect(hasKept(shardOf(2))).toBe(true);
@@ -105,10 +106,9 @@ async function expectOldNeighbours(running: TestCluster): Promise<void> {
 /** Waits until every node says that all features are agreed. */
 async function agreed(running: TestCluster): Promise<void> {
   for (const node of running.nodes) {
-    for (;;) {
+    await until(async () => {
       const { features = [] } = (await running.status(node)) ?? {};
-      if (features.length > 0 && features.every((feature) => feature.agreed)) break;
-      await Bun.sleep(50);
-    }
+      return features.length > 0 && features.every((feature) => feature.agreed);
+    });
   }
 }

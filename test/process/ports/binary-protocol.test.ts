@@ -6,6 +6,7 @@ import type { KeyOperation } from "../../../src/wire/binary-messages.ts";
 import type { BinaryReply, Topology } from "../../../src/wire/binary-reply-format.ts";
 import { BinaryClient, HELLO, operation } from "../../server/binary/binary-client.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 // Processes are started here, on machines that may be busy.
 setDefaultTimeout(60_000);
@@ -41,13 +42,12 @@ function isWhole({ members, leaders }: Topology): boolean {
 }
 
 /** The topology once each node has said where it is, and each shard has a leader. */
-async function settledTopology(client: BinaryClient): Promise<Topology> {
-  for (;;) {
+function settledTopology(client: BinaryClient): Promise<Topology> {
+  return until(async () => {
     const reply = await client.call({ type: "topology", deadlineMs: 0 });
     if (reply.type !== "topology") throw new Error(reply.type);
-    if (isWhole(reply.topology)) return reply.topology;
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+    return isWhole(reply.topology) && reply.topology;
+  });
 }
 
 async function bucketSeed(client: BinaryClient): Promise<number> {
@@ -223,7 +223,7 @@ test("a write that is sent again tells the version of the first time, through ev
   for (const node of cluster.nodes) {
     const client = await open(node);
     for (const key of keys) {
-      while (!("version" in (await client.do(put(key, ""), { tellsVersion: true })))) await Bun.sleep(10);
+      await until(async () => "version" in (await client.do(put(key, ""), { tellsVersion: true })));
     }
     client.close();
   }

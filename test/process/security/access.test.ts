@@ -11,6 +11,7 @@ import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { type Login, parseTargets } from "../../../src/client/target.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(120_000);
 
@@ -51,14 +52,8 @@ function shown(reply: Reply): string {
 }
 
 /** Until the node has heard of it: nothing else tells when. */
-async function logIn(port: number, login: Login): Promise<RespClient> {
-  for (;;) {
-    try {
-      return await connect(port, login);
-    } catch {
-      await Bun.sleep(100);
-    }
-  }
+function logIn(port: number, login: Login): Promise<RespClient> {
+  return until(() => connect(port, login).catch(() => null), 100);
 }
 
 function contentsUnder(path: string): string {
@@ -101,7 +96,7 @@ test("users hold on every node, through a crash, and their end reaches whoever i
   expect(await say(reader, "GET", "k")).toBe("v");
   expect(await say(root, "USER", "DEL", "ann")).toBe("OK");
   // The connection is cut, and the next one is not let in.
-  while ((await say(reader, "GET", "k").catch(() => "cut")) === "v") await Bun.sleep(50);
+  await until(async () => (await say(reader, "GET", "k").catch(() => "cut")) !== "v");
   expect(await connect(third, ANN).then(() => "in", String)).toContain("WRONGPASS");
   for (const client of [root, stranger, reader]) client.close();
   for (const node of cluster.nodes) expect(runAuditVerify(cluster.dataOf(node))).toBe(0);
@@ -112,16 +107,15 @@ test("a node without a replica of the catalog hears of users and of their end", 
   const { clientPorts } = cluster;
   const holder = await cluster.leader(0);
   const other = holder === 0 ? 1 : 0;
-  for (;;) {
+  await until(async () => {
     const status = await cluster.status(holder);
-    if (status?.shards[0]?.voters.length === 1) break;
-    await Bun.sleep(100);
-  }
+    return status?.shards[0]?.voters.length === 1;
+  });
   const root = await closeCluster(clientPorts[holder] ?? 0);
   const reader = await logIn(clientPorts[other] ?? 0, ANN);
   expect(await say(reader, "SET", "k", "w")).toBe("NOPERM");
   expect(await say(root, "USER", "SET", "ann", "DISABLED")).toBe("OK");
-  while ((await say(reader, "PING").catch(() => "cut")) === "PONG") await Bun.sleep(100);
+  await until(async () => (await say(reader, "PING").catch(() => "cut")) !== "PONG", 100);
   for (const client of [root, reader]) client.close();
 });
 
@@ -245,7 +239,7 @@ test("no node of a new cluster is open before the first user, also if only one n
   expect(await anonymously(0, "AUTH", "root", ROOT.password)).toBe("TRYAGAIN");
   const atReadiness = async (node: number): Promise<string[]> => {
     if (node > 0) await cluster?.restart(node);
-    while ((await httpStatus(node, "/health/ready")) !== 200) await Bun.sleep(1);
+    await until(async () => (await httpStatus(node, "/health/ready")) === 200, 1);
     return [await anonymously(node, "SET", "k", "v"), await anonymously(node, "AUTH", "root", ROOT.password)];
   };
   expect(await Promise.all(cluster.nodes.map(atReadiness))).toEqual(cluster.nodes.map(() => ["NOAUTH", "OK"]));
@@ -253,7 +247,7 @@ test("no node of a new cluster is open before the first user, also if only one n
 
 test("every node that has known users is closed when it is started alone, with or without a replica of them", async () => {
   cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flags: ["--replication-factor", "2"] });
-  while ((await cluster.status(await cluster.leader()))?.shards[0]?.voters.length !== 2) await Bun.sleep(50);
+  await until(async () => (await cluster.status(await cluster.leader()))?.shards[0]?.voters.length === 2);
   for (const node of cluster.nodes) expect(await anonymously(node, "PING")).toBe("PONG");
   (await closeCluster(cluster.clientPorts[0] ?? 0)).close();
   for (const port of cluster.clientPorts) (await logIn(port, ANN)).close();

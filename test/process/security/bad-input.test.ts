@@ -8,6 +8,7 @@ import type { Socket } from "bun";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -44,7 +45,7 @@ test("many idle connections leave the others undisturbed, and go without a trace
   expect(await connectedClients()).toBeGreaterThanOrEqual(count);
   expect(idle.every((client) => !client.isClosed)).toBe(true);
   for (const client of idle) client.drop();
-  while ((await connectedClients()) > 10) await Bun.sleep(20);
+  await until(async () => (await connectedClients()) <= 10);
   await expectOrder();
 });
 
@@ -86,7 +87,7 @@ describe("half a request is closed after a while,", () => {
     client.send("PING\r\n");
     await Bun.sleep(2 * FRAME_IDLE_MS);
     client.send("PING\r\n");
-    while (client.received < "+PONG\r\n".length * 2) await Bun.sleep(10);
+    await until(() => client.received >= "+PONG\r\n".length * 2);
     expect(client.isClosed).toBe(false);
     client.drop();
   });
@@ -118,11 +119,11 @@ test.skipIf(!isLinux)("a million of the shortest commands are all answered, in b
   const together = 10_000;
   for (let sent = 0; sent < count; sent += together) await client.sendAll("x\n".repeat(together));
   await expectOrder();
-  while (client.receivedLines < count && !client.isClosed) await Bun.sleep(10);
+  await until(() => client.receivedLines >= count || client.isClosed);
   expect(client.receivedLines).toBe(count);
   for (let sent = 0; sent < count; sent += together) await client.sendAll("\n".repeat(together));
   client.send("PING\r\n");
-  while (client.receivedLines === count && !client.isClosed) await Bun.sleep(10);
+  await until(() => client.receivedLines !== count || client.isClosed);
   expect(client.receivedLines).toBe(count + 1);
   client.drop();
   // Sixty megabytes of replies; the rest is garbage that is not collected yet.

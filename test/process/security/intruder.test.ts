@@ -24,6 +24,7 @@ import { type BinaryRequest, encodeRequest, RequestType } from "../../../src/wir
 import { PackReader } from "../../../src/wire/message-pack.ts";
 import { HELLO, operation } from "../../server/binary/binary-client.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { until } from "../../until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -112,7 +113,7 @@ async function audited(fields: Readonly<Record<string, string>>): Promise<void> 
     const lines = readFileSync(join(cluster.dataOf(node), "audit.log"), "utf8").split("\n");
     return lines.slice(0, -1).some(isIt);
   };
-  while (!cluster.nodes.some(hasIt)) await Bun.sleep(20);
+  await until(() => cluster.nodes.some(hasIt));
 }
 
 /** Says something at a port and waits until it is closed; what it answered. */
