@@ -22,11 +22,10 @@ import {
   refuseInsideDatabase,
 } from "./cluster/cluster-layout.ts";
 import { type GivenSettings, hasDatabase, settingsOf } from "./node-settings.ts";
-import { stopSignals, whenAborted } from "./stop-signals.ts";
+import { STOP_MS_MAX, stopSignals, whenAborted } from "./stop-signals.ts";
 import { printWarning, warnOfVariables } from "./surroundings.ts";
 import { masterKeyOf } from "../node/directory-keys.ts";
 
-const STOP_MS_MAX = 5_000;
 const STANDARD_OUTPUT = 1;
 
 interface Failure {

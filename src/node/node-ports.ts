@@ -19,6 +19,7 @@ import type { NodeNetworks } from "./node-tls.ts";
 import { ClientPort } from "../server/client-port.ts";
 import type { HttpNode, HttpSettings, NodeStatus } from "../server/http/http-node.ts";
 import type { HttpPort } from "../server/http-port.ts";
+import { Drain } from "../server/port/drain.ts";
 import type { NodeControl } from "../server/port/node-control.ts";
 import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
 import { hostname } from "node:os";
@@ -50,7 +51,7 @@ export interface OpenPorts {
   status(): NodeStatus;
   /** Runs when a client requests the node's shutdown. Without a listener such requests are refused. */
   onShutdown(run: () => void): void;
-  /** Accepts no more clients. Open requests are answered, and their replies sent as far as clients read them. */
+  /** Accepts no more clients, and resolves when the commands that have begun are answered (server/port/drain.ts). */
   close(): Promise<void>;
   /** Final work after the last client. */
   end(): Promise<void>;
@@ -94,14 +95,14 @@ export async function openPorts(
   let status: () => NodeStatus;
   const httpPort = (): HttpPort =>
     (http ??= loadHttp({ port: clients, settings: httpSettings(settings), status: () => status() }));
-  const close = async (): Promise<void> => {
-    clients.close();
+  const drain = new Drain(new RealClock(), () => core.failure !== null);
+  const close = (): Promise<void> => {
     listener?.close();
-    http?.close();
     networks.stop();
+    return drain.answer(http === undefined ? [clients] : [clients, http]);
   };
   const end = async (): Promise<void> => {
-    await Promise.all([monitor.stop(), door.stop()]).finally(() => http?.end(new RealClock()));
+    await Promise.all([monitor.stop(), door.stop(), drain.linger()]).finally(() => http?.end());
   };
   try {
     door.start();

@@ -23,6 +23,7 @@ import { RespConnection } from "./resp/resp-connection.ts";
 import { ClientMemory } from "./port/client-memory.ts";
 import type { CommandTable } from "./command/command-table.ts";
 import { commandTable } from "./commands.ts";
+import type { DrainingPort } from "./port/drain.ts";
 import { NO_CONTROL, type NodeControl } from "./port/node-control.ts";
 import { type PortClient, refusingWith } from "./connection/connection-port.ts";
 import type { PortConnection } from "./connection/port-connection.ts";
@@ -40,7 +41,7 @@ const SWEEP_MS_MIN = 5;
 /** A scratch array grown beyond this is not kept. */
 const SCRATCH_BYTES_KEPT = 256 * 1024;
 
-export class ClientPort implements BinaryPort, RespPort {
+export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly coordinator: Coordinator;
   readonly clock: Clock;
   readonly log: Logger;
@@ -90,7 +91,8 @@ export class ClientPort implements BinaryPort, RespPort {
   readonly #stalled = new Set<PortClient>();
   #reliefRegistered = false;
   #sweep: Timer | null = null;
-  #closed = false;
+  /** The connections that the port had when it was closed; null until then. */
+  #last: readonly PortConnection[] | null = null;
 
   settings: ClientPortSettings;
 
@@ -188,13 +190,28 @@ export class ClientPort implements BinaryPort, RespPort {
     return [...this.#connections.values()];
   }
 
-  /** Stops accepting. Each connection closes when its requests are answered and sent. */
   close(): void {
-    this.#closed = true;
+    this.#last = this.connections();
     this.#notifications.configure("");
     for (const listener of this.#listeners) listener.close();
     this.#listeners.length = 0;
+    for (const connection of this.#last) connection.endInput();
+  }
+
+  finish(): void {
     for (const connection of this.connections()) connection.finish();
+  }
+
+  giveUp(): void {
+    for (const connection of this.connections()) connection.giveUp();
+  }
+
+  get isDrained(): boolean {
+    return this.#connections.size === 0;
+  }
+
+  get hasSockets(): boolean {
+    return this.#last?.some(({ isSocketClosed }) => !isSocketClosed) === true;
   }
 
   /**
@@ -271,7 +288,7 @@ export class ClientPort implements BinaryPort, RespPort {
 
   /** Accepts a connection in RESP3 whose login was checked by another port. Throws OVERLOADED. */
   acceptAs(connection: Connection, identity: Identity | null): RespConnection {
-    if (this.#closed || this.isFull) throw new EnvelopeError("OVERLOADED", "the node accepts no more connections");
+    if (this.isFull) throw new EnvelopeError("OVERLOADED", "the node accepts no more connections");
     const client = this.#open(connection);
     client.login.assume(identity);
     client.session.version = 3;
@@ -279,7 +296,11 @@ export class ClientPort implements BinaryPort, RespPort {
   }
 
   #accept(connection: Connection): ConnectionHandler {
-    return this.#closed || this.isFull ? this.#refuse(connection) : this.#open(connection);
+    if (this.isFull) return this.#refuse(connection);
+    const client = this.#open(connection);
+    // A handshake of TLS may end after the listener has closed.
+    if (this.#last !== null) client.finish();
+    return client;
   }
 
   #open(connection: Connection): RespConnection {

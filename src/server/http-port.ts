@@ -5,7 +5,7 @@
  *
  * This file owns the connections. They count towards the limits of the client port. Main thread only.
  */
-import type { Clock, Timer } from "../env/clock.ts";
+import type { Timer } from "../env/clock.ts";
 import type { Connection, ConnectionHandler } from "../env/network.ts";
 import type { ClientPort } from "./client-port.ts";
 import { Dispatch } from "./http-dispatch.ts";
@@ -17,16 +17,16 @@ import type { HttpNode } from "./http/http-node.ts";
 import { HttpParsers } from "./http/http-parsers.ts";
 import type { LongValue } from "./http/calls/long-values.ts";
 import { ReadRoom } from "./http/calls/read-room.ts";
+import type { DrainingPort } from "./port/drain.ts";
 import { refusingWith } from "./connection/connection-port.ts";
 
 /** Accepted beyond `connectionsMax`, so that supervisors reach a node whose client port is full. */
 const SPARE_CONNECTIONS = 8;
 const FULL = new HttpError(503, "OVERLOADED", "the node has too many connections (connectionsMax)");
-const LAST_REPLIES_MS = 500;
 const SWEEP_MS_MAX = 500;
 const SWEEPS_PER_IDLE_TIME = 4;
 
-export class HttpPort implements ConnectionHome {
+export class HttpPort implements ConnectionHome, DrainingPort {
   readonly port: ClientPort;
   readonly parsers = new HttpParsers();
   readonly readRoom: ReadRoom;
@@ -35,7 +35,7 @@ export class HttpPort implements ConnectionHome {
   readonly #dispatch: Dispatch;
   readonly #connections = new Set<HttpConnection>();
   readonly #refuse: (socket: Connection) => ConnectionHandler;
-  #onLastClosed: (() => void) | null = null;
+  #isClosed = false;
   #sweep: Timer | null = null;
 
   constructor(node: HttpNode) {
@@ -46,22 +46,27 @@ export class HttpPort implements ConnectionHome {
     this.#dispatch = new Dispatch(node, this.#gate);
   }
 
-  /** Call this after closing the listener. Open requests are answered, and streams end with SHUTTING_DOWN. */
+  /** Call this after closing the listener. Open requests are answered, and watches end with SHUTTING_DOWN. */
   close(): void {
+    this.#isClosed = true;
     this.#gate.close();
     for (const connection of this.#connections) connection.finish();
   }
 
-  /**
-   * After `close`: gives the last replies a moment to leave, then closes what is left. `clock` must outlive the node.
-   */
-  async end(clock: Clock): Promise<void> {
-    if ([...this.#connections].some(({ isAnswering }) => isAnswering)) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      this.#onLastClosed = resolve;
-      clock.after(LAST_REPLIES_MS, resolve);
-      await promise;
-    }
+  giveUp(): void {
+    this.#gate.giveUp();
+  }
+
+  get isDrained(): boolean {
+    return !this.#connections.values().some(({ isAnswering }) => isAnswering);
+  }
+
+  get hasSockets(): boolean {
+    return this.#connections.size > 0;
+  }
+
+  /** Closes the connections that are left after the drain. */
+  end(): void {
     for (const connection of this.#connections) connection.end();
   }
 
@@ -73,7 +78,6 @@ export class HttpPort implements ConnectionHome {
     this.#connections.delete(connection);
     this.port.memory.others.delete(connection);
     this.#count();
-    if (this.#connections.size === 0) this.#onLastClosed?.();
   }
 
   accept(socket: Connection): ConnectionHandler {
@@ -83,6 +87,8 @@ export class HttpPort implements ConnectionHome {
     this.port.memory.others.add(connection);
     this.#count();
     if (this.#sweep === null) this.#sweepLater();
+    // A handshake of TLS may end after the listener has closed.
+    if (this.#isClosed) connection.finish();
     return connection;
   }
 

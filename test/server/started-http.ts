@@ -26,7 +26,7 @@ export function startHttp(
     const stop = (): void => {
       listener.close();
       http.close();
-      void http.end(new RealClock());
+      http.end();
       clients.stop();
     };
     return { address: `127.0.0.1:${listener.port}`, clients, stop };

@@ -78,6 +78,7 @@ export function startPort(changes: Partial<ClientPortSettings> = {}, parts: Port
       if (deliveries !== null) clearInterval(deliveries);
       coordinator.deliverAll();
       clientPort.close();
+      clientPort.finish();
     },
   };
 }

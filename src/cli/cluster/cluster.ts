@@ -21,7 +21,7 @@ import {
 import { type ShardLeader, shardLeaders } from "./cluster-status.ts";
 import { launcherGone } from "../launcher.ts";
 import { ownProcess, typedCommand } from "../own-command.ts";
-import { stopSignals, whenAborted } from "../stop-signals.ts";
+import { STOP_MS_MAX, stopSignals, whenAborted } from "../stop-signals.ts";
 import { textTable } from "../text-table.ts";
 import { LOG_WARN, parseLogLine, readableEntry } from "../../core/text/log-line.ts";
 import { RealDisk } from "../../env/disk/real-disk.ts";
@@ -30,7 +30,6 @@ import { findDataKey, type KeySettings, masterKeyOf } from "../../node/directory
 import { homePath } from "../surroundings.ts";
 
 const READY_MS_MAX = 120_000;
-const STOP_MS_MAX = 5_000;
 const FIRST_LEADERS_MS = 10_000;
 const POLL_FAST_MS = 100;
 const POLL_MS = 1_000;

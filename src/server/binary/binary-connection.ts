@@ -168,6 +168,10 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     this.session.scans.endGrants();
   }
 
+  protected answerAsUnknown(): void {
+    this.session.giveUp();
+  }
+
   /** An idle reader and an empty output hold no memory. */
   protected giveBack(): void {}
 

@@ -149,6 +149,11 @@ export class BinarySession {
       this.#tellTopology(this.#services.topology.current());
   }
 
+  /** The node stops, and cannot wait for the open requests any longer. */
+  giveUp(): void {
+    this.#pending.giveUpAll();
+  }
+
   /** The client has disconnected. */
   end(): void {
     this.#pending.close();

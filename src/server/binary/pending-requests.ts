@@ -11,6 +11,7 @@ import type { BinaryReply, BinaryLimits } from "../../wire/binary-reply-format.t
 import { type ReplyForm, failure, readRetry } from "./replies.ts";
 import type { CompressionName } from "../../wire/binary-messages.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
+import { STOPPED_BEFORE_RESULT } from "../command/texts.ts";
 import type { Guard } from "./guard.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
@@ -43,6 +44,8 @@ export interface SessionParts {
 }
 
 const NO_FORMS: readonly ReplyForm[] = [];
+const UNKNOWN = failure("UNKNOWN_OUTCOME", STOPPED_BEFORE_RESULT, "unknown");
+const STOPPED = failure("SHUTTING_DOWN", "this node is stopping; use another one", "safe");
 
 export class PendingRequests {
   readonly #clock: Clock;
@@ -158,6 +161,12 @@ export class PendingRequests {
   #giveUp(pending: PendingRequest, code: "DEADLINE_EXCEEDED" | "CANCELLED", message: string): void {
     const text = pending.mayWrite ? `${message}; it may have been executed` : message;
     this.answerEarly(pending, failure(code, text, pending.mayWrite ? "unknown" : readRetry(code)));
+  }
+
+  /** Answers all requests, because the node stops. */
+  giveUpAll(): void {
+    this.#followers.clear();
+    for (const pending of [...this.#byId.values()]) this.answerEarly(pending, pending.mayWrite ? UNKNOWN : STOPPED);
   }
 
   /** The client has disconnected; nothing is answered any more. */

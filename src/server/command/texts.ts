@@ -98,6 +98,8 @@ export function errorReply(code: ErrorCode, message: string): string {
   return hasWord ? message : `${ERRORS[code].word} ${message}`;
 }
 
+export const STOPPED_BEFORE_RESULT = "the node stopped before it had the result; it may have been executed";
+
 /** The text for a client; null if it is no error. */
 export function errorOf(result: Result | null): string | null {
   return result?.kind === "error" ? errorReply(result.code, result.message) : null;

@@ -10,7 +10,7 @@
  * `outputBytesMax`.
  *
  * A client that has closed its sending side may still read. Its requests are executed and answered, then the connection
- * closes. Main thread only.
+ * closes. A node that stops ends the input of its connections in the same way (port/drain.ts). Main thread only.
  */
 import { LONG_WRITE_SHARE } from "../../core/young-garbage.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
@@ -65,11 +65,13 @@ export abstract class PortConnection
   /** Whether it takes requests. Afterwards it closes as soon as everything is answered and sent. */
   isOpen = true;
   isGone = false;
+  /** Both sides have closed, or the socket was reset. */
+  isSocketClosed = false;
   #isDirty = false;
   #isSocketFull = false;
   #isPumping = false;
   #isStalled = false;
-  /** The client sends nothing more. */
+  /** The client sends nothing more, or the node stops and ignores it. */
   #hasAllInput = false;
   #commandsAtRest = 0;
   /** The connection of another protocol that has taken over the socket. */
@@ -122,6 +124,8 @@ export abstract class PortConnection
   protected abstract repliesLeft(): void;
   /** The client sends nothing more, so open scans get no further credits. */
   protected abstract inputEnded(): void;
+  /** Answers every request that has begun and has no result. The connection closes afterwards. */
+  protected abstract answerAsUnknown(): void;
   /** Frees spare buffers: the connection has been idle for a while. */
   protected abstract giveBack(): void;
   /** Frees all resources of the closed connection. */
@@ -130,7 +134,7 @@ export abstract class PortConnection
   // ── from the network ──
 
   onData(bytes: Uint8Array): void {
-    if (!this.isOpen) {
+    if (!this.isOpen || this.#hasAllInput) {
       this.#successor?.onData(bytes);
       return;
     }
@@ -162,6 +166,7 @@ export abstract class PortConnection
 
   onClose(): void {
     if (this.#successor !== null) return this.#successor.onClose();
+    this.isSocketClosed = true;
     if (!this.isGone) this.#close();
   }
 
@@ -206,6 +211,21 @@ export abstract class PortConnection
     this.isOpen = false;
     this.wait?.drop();
     this.touch();
+  }
+
+  /** Executes only the requests that have arrived. Later input is read and dropped, so that no client waits to write. */
+  endInput(): void {
+    this.#gate.open();
+    this.onEnd();
+  }
+
+  /** After `finish`: answers what has no result, sends as much as the socket takes, and half-closes. */
+  giveUp(): void {
+    this.answerAsUnknown();
+    if (this.isGone) return;
+    this.sendReplies(Number.POSITIVE_INFINITY);
+    this.#close();
+    this.connection.shutdown();
   }
 
   /** A closed socket looks like a half-closed one, so a blocked client has left when its input ends. */

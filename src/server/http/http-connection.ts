@@ -21,6 +21,8 @@ import { errorJson, type HttpError, jsonText } from "./http-reply.ts";
 import { type HttpParsers, IDLE_MS_MAX, type ParserEvents } from "./http-parsers.ts";
 
 const HTTP2_START = Buffer.from("PRI ");
+/** Tells the client that nothing was executed, so that it sends the request elsewhere. */
+const HTTP2_REFUSED_STREAM = 7;
 
 /** The port of a connection. */
 export interface ConnectionHome extends ExchangeCommons {
@@ -73,9 +75,9 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     return this.#home;
   }
 
-  /** A session of HTTP/2 may hold frames of replies that have ended. */
+  /** Whether a reply has yet to leave. Requests that are still queued when the connection ends get none. */
   get isAnswering(): boolean {
-    return this.#exchanges.size > 0 || this.#session !== null;
+    return (this.#exchanges.size > 0 && this.#stream.writable) || this.#stream.writableLength > 0;
   }
 
   // ── from the network ──
@@ -114,6 +116,11 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
 
   onRequest(request: NodeRequest, response: NodeResponse): void {
     const exchange = new Exchange(this, request, response);
+    if (this.isFinishing) {
+      if (this.#session === null) this.#stream.hold(true);
+      else exchange.cut(HTTP2_REFUSED_STREAM);
+      return;
+    }
     this.#isHeadDue = false;
     this.#exchanges.add(exchange);
     if (this.#session === null) this.#stream.hold(this.#exchanges.size > 1);

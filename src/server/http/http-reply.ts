@@ -114,3 +114,8 @@ export async function streamedReply(
   // The second header keeps nginx from collecting the stream.
   return new HttpReply(200, { "content-type": type, "x-accel-buffering": "no" }, body());
 }
+
+/** The code for a cancelled call that may have been executed. Clients take SHUTTING_DOWN for "not executed". */
+export function codeOfDoubt(code: ErrorCode): ErrorCode {
+  return code === "SHUTTING_DOWN" ? "UNKNOWN_OUTCOME" : code;
+}

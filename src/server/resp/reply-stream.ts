@@ -148,6 +148,11 @@ export class ReplyStream {
     this.#advance();
   }
 
+  /** Answers every slot that has no answer with an error. No result may come afterwards. */
+  failAll(error: string): void {
+    while (this.#slots.count > 0) this.answer(this.#slots.head, (reply) => reply.error(error));
+  }
+
   /** Replaces `answer` when the client has gone. Only a listener still needs the outcome. */
   answerUnsent(tag: number, write: (reply: RespWriter) => void): void {
     if (tag !== this.#listenedTag) return;

@@ -38,6 +38,7 @@ import { ClientPortions } from "./client-portions.ts";
 import { addPush, ReplyStream } from "./reply-stream.ts";
 import type { RespPort } from "./resp-port.ts";
 import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
+import { errorReply, STOPPED_BEFORE_RESULT } from "../command/texts.ts";
 import { selectedName } from "../access/bucket-name.ts";
 
 /** Reads are gathered up to this expected size, so large values are read one by one. */
@@ -108,6 +109,13 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   protected inputEnded(): void {}
+
+  protected answerAsUnknown(): void {
+    // A blocked command has no slot. It has outlived `finish` only if its attempt is under way.
+    if (this.wait?.isBlocked === true) this.defer();
+    this.transactions.holdsReplies = false;
+    this.replies.failAll(errorReply("UNKNOWN_OUTCOME", STOPPED_BEFORE_RESULT));
+  }
 
   protected giveBack(): void {
     this.#intake.parser.giveBack();

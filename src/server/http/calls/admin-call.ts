@@ -19,7 +19,7 @@ import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";
 import type { Exchange } from "../exchange.ts";
 import { TOO_MANY_REQUESTS } from "./session-call.ts";
-import { HttpError, thrown } from "../http-reply.ts";
+import { codeOfDoubt, HttpError, thrown } from "../http-reply.ts";
 import { OVER_RATE } from "../../command/texts.ts";
 
 /** The cost in the units of connection-share.ts. */
@@ -72,15 +72,13 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
 
   // ── for the caller ──
 
-  finish(reason: EnvelopeError): void {
-    if (this.commandCount === 0) this.cancel(reason);
-  }
-
   cancel({ code, message }: EnvelopeError): void {
     const { shownAs } = this.#work;
     const isSafe = this.commandCount === 0 || (shownAs !== null && !mayWrite(shownAs));
     const doubt = isSafe || shownAs === null ? "" : "; it may have been executed";
-    this.#outcome.reject(thrown({ code, message: message + doubt, retry: isSafe ? "safe" : "unknown" }));
+    this.#outcome.reject(
+      thrown({ code: isSafe ? code : codeOfDoubt(code), message: message + doubt, retry: isSafe ? "safe" : "unknown" }),
+    );
     this.#end();
   }
 

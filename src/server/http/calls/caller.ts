@@ -25,8 +25,8 @@ import type { KeyOperation } from "../../../wire/binary-messages.ts";
 /** A request or function under way. */
 interface OpenCall {
   loginChanged?(): void;
-  /** Ends the call unless its only answer is already on the way. */
-  finish(reason: EnvelopeError): void;
+  /** Ends the call if it would wait without end. */
+  finish?(reason: EnvelopeError): void;
   /** Ends the call at once. */
   cancel(reason: EnvelopeError): void;
 }
@@ -44,6 +44,8 @@ export class Caller {
   readonly #calls = new Set<OpenCall>();
   /** The error for all further calls, once the request is ending. */
   #refusal: EnvelopeError | null = null;
+  /** Set when the node begins to stop. */
+  #stopping: EnvelopeError | null = null;
   #deadline: Timer | null = null;
 
   constructor(port: ClientPort, exchange: Exchange, identity: Identity | null, session: CookieSession | null) {
@@ -57,12 +59,12 @@ export class Caller {
       abort: () => exchange.cut(),
     });
     this.login.assume(identity);
-    exchange.onGone = (reason) => this.#cancel(reason);
+    exchange.onGone = (reason) => this.cancel(reason);
   }
 
   /** Whether the client has gone, the deadline has passed, or the node is stopping. */
   get isEnding(): boolean {
-    return this.#refusal !== null;
+    return this.#refusal !== null || this.#stopping !== null;
   }
 
   /** The reply to a request. Rejects with its error. */
@@ -121,8 +123,8 @@ export class Caller {
 
   setDeadline(afterMs: number | undefined): void {
     if (afterMs === undefined) return;
-    if (afterMs <= 0) this.#cancel(LATE);
-    else this.#deadline = this.port.clock.after(afterMs, () => this.#cancel(LATE));
+    if (afterMs <= 0) this.cancel(LATE);
+    else this.#deadline = this.port.clock.after(afterMs, () => this.cancel(LATE));
   }
 
   // ── for the gate ──
@@ -135,13 +137,19 @@ export class Caller {
   }
 
   finish(reason: EnvelopeError): void {
+    this.#stopping = reason;
+    for (const call of this.#calls) call.finish?.(reason);
+  }
+
+  cancel(reason: EnvelopeError): void {
     this.#refusal ??= reason;
-    for (const call of this.#calls) call.finish(reason);
+    for (const call of this.#calls) call.cancel(reason);
+    this.#calls.clear();
   }
 
   end(): void {
     this.#deadline?.cancel();
-    this.#cancel(OVER);
+    this.cancel(OVER);
     this.login.end();
   }
 
@@ -150,13 +158,8 @@ export class Caller {
     if (refusal !== null) throw thrown({ code: refusal.code, message: refusal.message, retry: "safe" });
     const call = create();
     this.#calls.add(call);
+    if (this.#stopping !== null) call.finish?.(this.#stopping);
     return call;
-  }
-
-  #cancel(reason: EnvelopeError): void {
-    this.#refusal ??= reason;
-    for (const call of this.#calls) call.cancel(reason);
-    this.#calls.clear();
   }
 }
 

@@ -7,7 +7,7 @@ import { EnvelopeError } from "../../../core/errors.ts";
 import type { Connection } from "../../../env/network.ts";
 import type { Identity } from "../../access/access.ts";
 import type { ClientPort } from "../../client-port.ts";
-import { thrown } from "../http-reply.ts";
+import { codeOfDoubt, thrown } from "../http-reply.ts";
 
 const REPLY_BYTES_MAX = 256 * 1024;
 const LONG_REPLY = `the command has run, but its reply is longer than ${REPLY_BYTES_MAX / 1024} KiB; ask for less, or use envelopedb cli`;
@@ -43,11 +43,8 @@ export class CommandCall implements Connection {
 
   // ── for the caller ──
 
-  /** A node that stops answers the commands that it has taken. */
-  finish(): void {}
-
   cancel({ code, message }: EnvelopeError): void {
-    this.#outcome.reject(thrown({ code, message, retry: "unknown" }));
+    this.#outcome.reject(thrown({ code: codeOfDoubt(code), message, retry: "unknown" }));
     this.#client.onClose();
   }
 

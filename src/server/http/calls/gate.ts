@@ -39,6 +39,7 @@ export class Gate {
   readonly #logins: HeaderLogins;
   readonly #callers = new Map<Exchange, Caller>();
   #isClosed = false;
+  #hasGivenUp = false;
 
   constructor(node: HttpNode) {
     this.#node = node;
@@ -68,10 +69,11 @@ export class Gate {
     this.checkSite(exchange, purpose);
     const session = this.#sessionOf(exchange, purpose);
     const identity = session?.identity ?? (await this.#identityOf(exchange, purpose));
-    if (this.#isClosed) throw STOPPING;
+    if (this.#hasGivenUp) throw STOPPING;
     if (exchange.isGone) throw new EnvelopeError("CANCELLED", "the client has gone");
     const caller = new Caller(this.#node.port, exchange, identity, session);
     this.#callers.set(exchange, caller);
+    if (this.#isClosed) caller.finish(STOPPING);
     this.checkAccess(exchange, caller, purpose);
     const isTimed = purpose.isApi && !caller.login.isStranger;
     if (isTimed) exchange.timer.admitted(purpose.name, exchange.connection.remoteAddress, caller.login);
@@ -99,9 +101,16 @@ export class Gate {
     }
   }
 
+  /** Ends the requests that would wait without end. The others continue. */
   close(): void {
     this.#isClosed = true;
     for (const caller of this.#callers.values()) caller.finish(STOPPING);
+  }
+
+  /** Ends all requests at once. */
+  giveUp(): void {
+    this.#hasGivenUp = true;
+    for (const caller of this.#callers.values()) caller.cancel(STOPPING);
   }
 
   /** A browser sends the cookie by itself. So a change also needs the token that only our own pages can read. */

@@ -23,7 +23,7 @@ import { errorReply } from "../../command/texts.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { Pace, TurnTaker } from "../../port/turn-shares.ts";
 import type { Exchange } from "../exchange.ts";
-import { thrown } from "../http-reply.ts";
+import { codeOfDoubt, thrown } from "../http-reply.ts";
 import type { LongValues } from "./long-values.ts";
 
 const REQUEST_ID = 1;
@@ -106,12 +106,12 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   }
 
   finish(reason: EnvelopeError): void {
-    if (this.#isStream || this.#state === "waiting" || this.#request.type === "ledgerWait") this.cancel(reason);
+    if (this.#request.type === "watch" || this.#request.type === "ledgerWait") this.cancel(reason);
   }
 
   cancel({ code, message }: EnvelopeError): void {
     if (this.#state === "waiting" || !mayWrite(this.#request)) this.#fail(failure(code, message, "safe"));
-    else this.#fail(failure(code, `${message}; it may have been executed`, "unknown"));
+    else this.#fail(failure(codeOfDoubt(code), `${message}; it may have been executed`, "unknown"));
   }
 
   // ── for the port ──
