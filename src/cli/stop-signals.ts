@@ -6,8 +6,8 @@
  * second request.
  */
 
-/** The time in which a node must stop: two seconds for its clients, and five for its shards. */
-export const STOP_MS_MAX = 7_000;
+/** The time in which a node must stop: four seconds for its clients, and five for its shards. Docker allows ten. */
+export const STOP_MS_MAX = 9_000;
 const EXIT_BASE = 128;
 const NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 export type StopSignal = keyof typeof NUMBERS;

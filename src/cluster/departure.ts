@@ -1,7 +1,7 @@
 /**
- * Stops a node gracefully. The node hands over the leadership of its shards, and answers the operations that it has
- * accepted once the next leader has committed them. It refuses further operations of peers as not executed, so the
- * peers send them to the next leader.
+ * Stops a node gracefully, after its ports have answered their clients (server/port/drain.ts). The node hands over the
+ * leadership of its shards, and answers the operations that it has accepted once the next leader has committed them.
+ * It refuses further operations of peers as not executed, so the peers send them to the next leader.
  *
  * The node may stop when nothing has arrived for a heartbeat interval, because by then every peer has heard from the
  * next leader. It also stops when the time is up.

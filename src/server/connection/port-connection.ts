@@ -213,7 +213,7 @@ export abstract class PortConnection
     this.touch();
   }
 
-  /** Executes only the requests that have arrived. Later input is read and dropped, so that no client waits to write. */
+  /** Executes only the requests that have arrived. Later input is read and dropped, so no client waits to write. */
   endInput(): void {
     this.#gate.open();
     this.onEnd();

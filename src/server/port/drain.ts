@@ -11,7 +11,7 @@ import type { Clock } from "../../env/clock.ts";
 
 /** For so long a stopping node begins commands that it had received, so that it rarely cuts a pipeline in two. */
 const BEGIN_MS_MAX = 1_000;
-export const DRAIN_MS_MAX = 2_000;
+export const DRAIN_MS_MAX = 4_000;
 /**
  * The time that clients have after the drain to close their side. A socket that gets input after its process has ended
  * is reset, and a reset can discard replies that the client has not read.
