@@ -14,10 +14,11 @@ import { medians, takeTurns } from "../support/turns.ts";
 const AT_ONCE = 50;
 const WARM_UP_TURNS = 2;
 
-export async function runJobs({ ports, pids }: Pick<Server, "ports" | "pids">, jobCount: number) {
+export async function runJobs({ ports, pids }: Pick<Server, "ports" | "pids">, jobCount: number, atOnce = AT_ONCE) {
   const connection = { host: "127.0.0.1", port: ports[0] };
-  const queue = new Queue("bench", { connection, defaultJobOptions: { removeOnComplete: true } });
-  const worker = new Worker("bench", async () => "done", { connection, concurrency: AT_ONCE });
+  const name = `bench-${ports[0]}`;
+  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } });
+  const worker = new Worker(name, async () => "done", { connection, concurrency: atOnce });
   await worker.waitUntilReady();
   const [beganMs, micros] = [performance.now(), processorMicros(pids)];
   const completed = Promise.withResolvers<void>();
@@ -26,7 +27,7 @@ export async function runJobs({ ports, pids }: Pick<Server, "ports" | "pids">, j
   const add = async (): Promise<void> => {
     while (addedCount++ < jobCount) await queue.add("mail", { to: "ada@example.com", number: addedCount });
   };
-  await Promise.all([completed.promise, ...Array.from({ length: AT_ONCE }, add)]);
+  await Promise.all([completed.promise, ...Array.from({ length: atOnce }, add)]);
   const figures = {
     rate: (1000 * jobCount) / (performance.now() - beganMs),
     micros: (processorMicros(pids) - micros) / jobCount,
