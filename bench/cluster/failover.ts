@@ -1,103 +1,83 @@
 /**
- * How long a three-node cluster with default timeouts accepts no writes after a fault of its leader, while clients write and read
- * through all nodes: the longest gap between two acknowledged writes of any of them, after the start and after the end of the
- * fault. At the end all answers are checked, so a lost acknowledged write or a stale read makes the run fail.
+ * Faults of leaders on real clusters with the default timeouts, while pipelining clients use all nodes. The run fails if a
+ * client gets an error reply, or if a command is lost, runs twice or runs out of order. A client may miss a reply only
+ * if its own node ends, and after an orderly stop such a command must not have run.
  *
- *   bun bench/cluster/failover.ts [--faults kill,stop,partition] [--rounds 10] [--clients 50]
+ *   bun bench/cluster/failover.ts [--count 100] [--seed 1] [--shapes 3x1,3x4,5x1,5x4] [--faults kill,restart,…]
+ *                                 [--node-flags "--workers 0"]
  *
- * test/process/faults/misfortune.ts describes the faults. A fault lasts three seconds.
+ * A shape is nodes x shards. The faults take turns, and test/process/failover/fault-round.ts describes them.
+ * The pause of a fault is the longest time for which a client of an unaffected node waited without any reply.
  */
 import { parseArgs } from "node:util";
-import { isMisfortune, MISFORTUNES, type Misfortune } from "../../test/process/faults/misfortune.ts";
-import { RecordedClients } from "../../test/process/recorded-clients.ts";
-import { Gap } from "../support/gap.ts";
+import { Random } from "../../src/core/random.ts";
+import {
+  createBuckets,
+  FAULTS,
+  type FaultName,
+  playRound,
+  type RoundResult,
+} from "../../test/process/failover/fault-round.ts";
+import { PROBLEM_KINDS } from "../../test/process/failover/history.ts";
 import { startNodes } from "../support/servers.ts";
-import { type Cell, printTable } from "../support/table.ts";
+import { printTable } from "../support/table.ts";
 import { median } from "../support/turns.ts";
 
-const FAULT_MS = 3_000;
-const AFTER_MS = 2_000;
-/** Of a stopped node's clients. */
-const REPLY_TIMEOUT_MS = 2_000;
-const WARM_UP_WRITES = 2_000;
-const STEADY_WRITES = 200;
-
-interface Round {
-  readonly gapMs: number;
-  readonly gapAfterMs: number;
-  readonly writes: number;
-  readonly undecidedCount: number;
-  readonly wrong: readonly string[];
-}
+const PROBLEMS_SHOWN_MAX = 8;
 
 const { values } = parseArgs({
   options: {
-    faults: { type: "string", default: "kill,stop,partition" },
-    rounds: { type: "string", default: "10" },
-    clients: { type: "string", default: "50" },
+    count: { type: "string", default: "100" },
+    seed: { type: "string", default: "1" },
+    shapes: { type: "string", default: "3x1,3x4,5x1,5x4" },
+    faults: { type: "string", default: "kill,restart,pause,partition,hold,kill,restart,mute,deaf,bridge,reset" },
+    "node-flags": { type: "string", default: "" },
   },
 });
-const names = values.faults.split(",").map((name) => {
-  if (!isMisfortune(name)) throw new Error(`${name} is none of ${Object.keys(MISFORTUNES).join(", ")}`);
-  return name;
+const faults = values.faults.split(",").map((name) => {
+  if (!Object.hasOwn(FAULTS, name)) throw new Error(`${name} is none of ${Object.keys(FAULTS).join(", ")}`);
+  return name as FaultName;
 });
-const roundCount = Number(values.rounds);
-const clientCount = Number(values.clients);
+const shapes = values.shapes.split(",").map((text) => {
+  const [, nodes, shards] = /^(\d+)x(\d+)$/.exec(text) ?? [];
+  if (!(Number(nodes) >= 3)) throw new Error(`${text} is not a shape of at least three nodes, such as 3x4`);
+  return { nodes: Number(nodes), shards: Number(shards) };
+});
+const count = Number(values.count);
+if (!Number.isInteger(count) || count < 1) throw new Error("--count must be a positive whole number");
+const flags = values["node-flags"].split(" ").filter((word) => word !== "");
+const random = new Random(Number(values.seed));
 
-using nodes = await startNodes({ nodes: 3, workers: 1, linked: true });
-const { cluster } = nodes;
-const lines: Cell[][] = [];
-let wrongCount = 0;
-for (const name of names) {
-  const rounds: Round[] = [];
-  for (let i = 1; i <= roundCount; i++) {
-    const round = await play(MISFORTUNES[name], `${name}:${i}:`, i);
-    rounds.push(round);
-    for (const wrong of round.wrong) console.log(wrong);
-    console.log(`${name} ${i}: ${round.gapMs.toFixed(0)} ms, and ${round.gapAfterMs.toFixed(0)} ms when it was over`);
+const rounds: (RoundResult & { readonly fault: FaultName })[] = [];
+for (const [place, shape] of shapes.entries()) {
+  const onEnded = (node: number, { code, errors, wasAsked }): void => {
+    if (!wasAsked) console.log(`n${node + 1} ended by itself with ${code}: ${errors}`);
+  };
+  using nodes = await startNodes({ ...shape, linked: true, flags, onEnded });
+  await createBuckets(nodes.cluster);
+  while (rounds.length < (count * (place + 1)) / shapes.length) {
+    const fault = faults[rounds.length % faults.length]!;
+    const round = await playRound(nodes.cluster, fault, random);
+    rounds.push({ ...round, fault });
+    const title = `${rounds.length}. ${shape.nodes}x${shape.shards}, ${fault} of n${round.victim + 1}`;
+    console.log(`${title}: pause ${round.pauseMs.toFixed(0)} ms, ${round.answeredCount} replies`);
+    const alike = Map.groupBy(round.problems, ({ kind, text }) => `${kind}: ${text}`);
+    // The rarer kinds come first, so that many error replies do not hide them.
+    const rank = ([, [problem]]): number => -PROBLEM_KINDS.indexOf(problem.kind);
+    const shown = [...alike].sort((a, b) => rank(a) - rank(b)).slice(0, PROBLEMS_SHOWN_MAX);
+    for (const [text, { length }] of shown) console.log(`     ${length} × ${text}`);
   }
-  wrongCount += rounds.reduce((sum, { wrong }) => sum + wrong.length, 0);
-  lines.push(lineOf(name, rounds));
-}
-const gaps = ["gap ms, median", "worst", "when over, median", "worst"];
-const print = printTable("fault", "rounds", ...gaps, "writes", "keys wrong", "undecided");
-for (const line of lines) print(...line);
-process.exitCode = wrongCount > 0 ? 1 : 0;
-
-async function play(fault: Misfortune, keyPrefix: string, seed: number): Promise<Round> {
-  const gap = new Gap();
-  const clients = new RecordedClients(cluster, {
-    clients: clientCount,
-    keyPrefix,
-    registers: 20,
-    counters: 5,
-    seed,
-    thinkMsMax: 0,
-    replyTimeoutMs: REPLY_TIMEOUT_MS,
-    onWritten: () => gap.note(),
-  });
-  await clients.written(WARM_UP_WRITES);
-  const leader = await cluster.leader();
-  gap.restart();
-  await fault.begin(cluster, leader);
-  await Bun.sleep(FAULT_MS);
-  await clients.written(STEADY_WRITES);
-  const gapMs = gap.longestMs;
-  gap.restart();
-  await fault.end(cluster, leader);
-  await Bun.sleep(AFTER_MS);
-  await clients.written(STEADY_WRITES);
-  const gapAfterMs = gap.longestMs;
-  const { wrong, undecidedCount } = await clients.verdict();
-  await cluster.caughtUp(await cluster.leader());
-  return { gapMs, gapAfterMs, writes: clients.writtenCount, wrong, undecidedCount };
 }
 
-function lineOf(name: string, rounds: readonly Round[]): Cell[] {
-  const sum = (of: (round: Round) => number): number => rounds.reduce((total, round) => total + of(round), 0);
-  const gaps = rounds.map(({ gapMs }) => gapMs);
-  const gapsAfter = rounds.map(({ gapAfterMs }) => gapAfterMs);
-  const times = [median(gaps), Math.max(...gaps), median(gapsAfter), Math.max(...gapsAfter)];
-  const counts = [sum(({ writes }) => writes), sum(({ wrong }) => wrong.length), sum((one) => one.undecidedCount)];
-  return [name, rounds.length, ...times, ...counts];
+console.log(`\nseed ${values.seed}`);
+const pauseHeadings = ["pause ms, median", "longest", "longest after its end"];
+const print = printTable("fault", "count", "replies", ...PROBLEM_KINDS, ...pauseHeadings);
+for (const [name, some] of [...Map.groupBy(rounds, ({ fault }) => fault), ["all", rounds] as const]) {
+  const problems = some.flatMap((round) => round.problems);
+  const counts = PROBLEM_KINDS.map((wanted) => problems.filter(({ kind }) => kind === wanted).length);
+  const pauses = some.map(({ pauseMs }) => pauseMs);
+  const times = [median(pauses), Math.max(...pauses), Math.max(...some.map(({ pauseAfterMs }) => pauseAfterMs))];
+  const answeredCount = some.reduce((sum, round) => sum + round.answeredCount, 0);
+  print(name, some.length, answeredCount, ...counts, ...times.map(Math.round));
 }
+process.exitCode = rounds.some(({ problems }) => problems.length > 0) ? 1 : 0;

@@ -43,10 +43,6 @@ export const MISFORTUNES = {
 
 export type MisfortuneName = keyof typeof MISFORTUNES;
 
-export function isMisfortune(name: string): name is MisfortuneName {
-  return Object.hasOwn(MISFORTUNES, name);
-}
-
 type Choice = (cluster: TestCluster, victim: number) => readonly PeerLink[];
 
 function around({ links }: TestCluster, victim: number): readonly PeerLink[] {
