@@ -33,6 +33,7 @@ import { Members } from "./members/members.ts";
 import { Membership } from "./membership.ts";
 import { PeerCalls } from "./peers/peer-calls.ts";
 import { NodeCoordinator } from "./node-coordinator.ts";
+import { MasterName } from "./health/master-name.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { LeaderCall } from "./api/operation.ts";
@@ -80,6 +81,7 @@ export class ClusterNode implements NodeParts {
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;
   readonly health: NodeHealth;
+  readonly master: MasterName = new MasterName(this, () => this.coordinator.dispatcher);
   readonly transfers: Transfers;
   readonly accessCatalog = new AccessCatalog();
   readonly subsystems: Subsystems;
@@ -126,6 +128,7 @@ export class ClusterNode implements NodeParts {
     const system = this.coordinator.dispatcher;
     this.access = new AccessAdmin(this.accessCatalog, system, features);
     this.health.onLoginFrom = (version) => this.accessCatalog.expect(version);
+    this.health.onMaster = (record) => this.master.heard(record);
     this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
     this.subsystems = new Subsystems(listSubsystems(this, this.coordinator), this.times.tickMs);
@@ -255,6 +258,9 @@ export class ClusterNode implements NodeParts {
     const isConnected = (peer: NodeId): boolean => this.transport.connected(peer);
     const { clock } = this.environment;
     this.#departure = new Departure(clock, this.lanes, this.servers, isConnected, this.settings);
+    this.health.isStopping = true;
+    this.health.hasNews = true;
+    this.turns.wake();
     if (!willStartAgain) this.#departure.tidyUntilMs = 0;
     this.#departure.isBusy = () => this.quorum.operations.openCount > 0;
     this.#depart();
@@ -319,6 +325,7 @@ export class ClusterNode implements NodeParts {
         this.members.learn(changes, isWhole);
         this.settingsCatalog.learn(changes);
         this.keyCatalog.learn(changes);
+        this.master.learn(changes);
         this.accessCatalog.learn(changes, isWhole);
       },
       leadershipChanged: onLeadership,

@@ -23,6 +23,7 @@ import type { NoticeListener } from "./changes/notice-streams.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts";
 import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
 import type { NodeComparisons } from "./compare/node-comparisons.ts";
+import type { MasterName } from "./health/master-name.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
 import type { NodeIndexes } from "./indexes/node-indexes.ts";
 import type { Integrity } from "./integrity/integrity.ts";
@@ -43,6 +44,8 @@ export interface Coordinator {
   keysOf(bucket: BucketRef): Keys;
   readonly buckets: Buckets;
   readonly members: Members;
+  /** The member that Sentinels name. */
+  readonly master: Pick<MasterName, "find" | "onSwitch">;
   readonly status: Status;
   readonly clients: Clients;
   /** Locks keys or whole buckets, runs a function and commits its writes. Result: that of the function, or an error. */

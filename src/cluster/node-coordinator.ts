@@ -42,6 +42,7 @@ export class NodeCoordinator implements Coordinator {
   readonly commits: Commits;
   readonly buckets: Buckets;
   readonly members: Members;
+  readonly master: Coordinator["master"];
   readonly status: Status;
   readonly clients: Clients;
   readonly interactive: NodeTransactions;
@@ -71,6 +72,7 @@ export class NodeCoordinator implements Coordinator {
       withTerms(operation.ordering, operation.terms, () => this.quorum.keys.takeOver(operation, bucket));
     this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
     this.members = membersOf(node);
+    this.master = node.master;
     this.indexes = new NodeIndexes(node, dispatcher);
     this.clients = new NodeClients(node, dispatcher);
     this.schemas = new SchemaAdmin(node, dispatcher);

@@ -56,6 +56,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     },
     handOvers(node),
     peerCalls(node),
+    { tick: ({ nowMs }) => node.master.tick(nowMs) },
   ];
 }
 

@@ -137,6 +137,8 @@ export const SystemCommand = {
   changeKeyList: 62,
   /** Catalog (shard 0): stores the next layout of the ring (ring-format.ts). Result: ok, or CONFLICT. */
   changeLayout: 57,
+  /** Catalog (shard 0): stores the member that Sentinels name (master-format.ts). Result: ok, or CONFLICT. */
+  nameMaster: 58,
 } as const;
 
 /** The commands of the session bucket. */

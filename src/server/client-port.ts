@@ -17,6 +17,7 @@ import { binaryServices, type BinaryServices } from "./binary/binary-session.ts"
 import { WriterPool } from "./binary/frame-output.ts";
 import { Channels } from "./messages/channels.ts";
 import { KeyspaceNotifications } from "./messages/keyspace-notifications.ts";
+import { publishSwitches } from "./messages/sentinel-places.ts";
 import { Tracking } from "./messages/tracking.ts";
 import { Operations } from "./monitor/operations.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
@@ -128,6 +129,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     });
     this.memory = new ClientMemory(settings.clientMemoryBytes, () => this.#connections.values(), clock);
     this.channels = new Channels(coordinator.changes);
+    publishSwitches(coordinator, this.channels);
     this.tracking = new Tracking(coordinator, clock);
     this.#notifications = new KeyspaceNotifications(coordinator, this.channels);
     this.#configureMessages();

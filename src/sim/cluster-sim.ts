@@ -9,6 +9,7 @@
  *   - heads and proofs agree with the acknowledged writes (ledger-clients.ts, state-clients.ts, witness.ts)
  *   - queries agree with a model, and every replica's entries with its values (index-clients.ts, replica-entries.ts)
  *   - collections agree with a model, queues lose nothing, and garbage is collected (collections/)
+ *   - all nodes name one live master, whose name never left a member that was reachable (master-watch.ts)
  *   - quorum buckets converge, lose nothing, and forget what was deleted (quorum-end.ts)
  *
  * and during the whole run:
@@ -34,6 +35,7 @@ import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
 import { Hunt } from "./faults/hunt.ts";
 import { judgeLifetimes } from "./checks/lifetimes.ts";
+import { MasterWatch } from "./checks/master-watch.ts";
 import { Misfortunes, type Stage } from "./faults/misfortunes.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import type { QuorumClients } from "./clients/quorum-clients.ts";
@@ -104,6 +106,7 @@ class ClusterSim {
   readonly #clients: readonly SimClient[];
   readonly #nemesis: Nemesis;
   readonly #watch: NodeChecker;
+  readonly #masters: MasterWatch;
   readonly #watchClients: WatchClients;
   readonly #tasks: Tasks;
   readonly #players: Players;
@@ -141,6 +144,7 @@ class ClusterSim {
     };
     this.#nodes = this.#shape.memberNames.map((name) => new SimNode(name, world));
     this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
+    this.#masters = new MasterWatch(this.#nodes, this.#shape.electionMs);
     for (const node of this.#nodes) node.start();
     const usedCount = terms.usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
@@ -159,7 +163,7 @@ class ClusterSim {
     this.#watchClients = new WatchClients(areClocksSet(scenario), this.#scheduler, this.#nodes, watched);
     if (cast.hasWatches) this.#watchClients.start();
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
-    this.#observers.push(this.#divergence);
+    this.#observers.push(this.#divergence, this.#masters);
     this.#misfortunes = new Misfortunes(seed, shortening);
     this.#nemesis = this.#newNemesis(terms, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
@@ -263,6 +267,7 @@ class ClusterSim {
       }
       this.#watch.look(this.#scheduler.running);
       this.#divergence.look(this.#scheduler.nowMs);
+      this.#masters.look(this.#scheduler.nowMs);
       this.#gatherViolations();
       eventCount = this.#scheduler.nowMs === instantMs ? eventCount + 1 : 0;
       instantMs = this.#scheduler.nowMs;
@@ -299,6 +304,7 @@ class ClusterSim {
       return 0;
     }
     if (this.#scenario === "divergence") this.#awaitAgreement(patienceMs);
+    this.#awaitMaster(patienceMs);
     this.#awaitWatches(patienceMs);
     this.#readAllKeys(patienceMs);
     this.#advance(patienceMs, () => this.#isSeenAtRest());
@@ -330,6 +336,12 @@ class ClusterSim {
     for (let ms = 0; ms < patienceMs && !isOver(); ms += this.#shape.electionMs)
       this.#advance(this.#shape.electionMs, () => false);
     if (this.#violations.length === 0 && !isOver()) this.#violations.push("a replica still has a different value");
+  }
+
+  #awaitMaster(patienceMs: number): void {
+    this.#advance(patienceMs, () => this.#masters.disagreement(this.#staying) === null);
+    const disagreement = this.#masters.disagreement(this.#staying);
+    if (this.#violations.length === 0 && disagreement !== null) this.#violations.push(disagreement);
   }
 
   #awaitWatches(patienceMs: number): void {

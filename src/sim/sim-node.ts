@@ -138,6 +138,11 @@ export class SimNode {
     return this.#life?.node?.coordinator ?? null;
   }
 
+  /** Null while the node is down or asks to join. */
+  get running(): ClusterNode | null {
+    return this.#life?.node ?? null;
+  }
+
   /** Much cheaper than the status of the shards. */
   get lanes(): ClusterNode["lanes"] {
     return this.#life?.node?.lanes ?? [];

@@ -61,6 +61,8 @@ export class FakeCoordinator implements Coordinator {
   readonly features = ALL_FEATURES;
   /** Reports nothing: test/cluster/changes uses real nodes. */
   readonly changes = { listen() {}, publish() {}, askSubscribers: (_isSharded, _channels, done) => done([]) };
+  /** Names no member: test/cluster/health uses real nodes. */
+  readonly master = { find: () => awaited((done) => done(0)), onSwitch() {} };
   /** Nothing waits: test/cluster/waits uses real nodes. */
   readonly waits = { prepare: () => null, blockedCount: 0 };
   congested = false;

@@ -79,6 +79,8 @@ export const Feature = {
   datedHeads: 40,
   /** The command that creates a bucket can drop its predecessor in the same step. */
   bucketReplacement: 45,
+  /** The member that Sentinels name as the master is an entry of the catalog. */
+  masterName: 47,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -8,11 +8,13 @@ import type { Random } from "../../core/random.ts";
 import type { Logger } from "../../env/environment.ts";
 import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { majorityOf } from "../../raft/quorum.ts";
+import type { MasterRecord } from "../../record/system/master-format.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { MemberStatus, ShardStatus } from "./status.ts";
 import type { ClusterTime } from "../peers/cluster-time.ts";
 import { Gossip, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
+import type { NodeReport } from "./node-report-format.ts";
 import type { Lane } from "../routing/lane.ts";
 import { nextHandOver, type Standing } from "../members/leader-balance.ts";
 import type { Members } from "../members/members.ts";
@@ -52,6 +54,11 @@ export class NodeHealth {
   loginFrom = 0;
   /** Called with `loginFrom` of every report of another node. */
   onLoginFrom: (version: number) => void = () => undefined;
+  /** These two are fields of this node's report too (master-name.ts). */
+  master: MasterRecord | null = null;
+  isStopping = false;
+  /** Called with `master` of every report of another node that has one. */
+  onMaster: (record: MasterRecord) => void = () => undefined;
   comparisons: Comparisons | null = null;
   /** Whether the others need a report before the next round. */
   hasNews = false;
@@ -164,6 +171,11 @@ export class NodeHealth {
     return this.#gossip.leadOf(shard);
   }
 
+  /** The last report of another node, or null. */
+  reportOf(node: NodeId): NodeReport | null {
+    return this.#gossip.reportOf(node);
+  }
+
   /** The shards with their leaders and voters, as far as this node knows. */
   shardViews(): readonly ShardView[] {
     return this.#lanes.map(({ group: { shard }, leader }) => ({
@@ -251,6 +263,8 @@ export class NodeHealth {
       aheadMs: this.#time.aheadMs,
       stampMs: this.#newestStampMs,
       nodesAhead: [...this.#nodesAhead],
+      ...(this.master === null ? {} : { master: this.master }),
+      ...(this.isStopping ? { isStopping: true } : {}),
       ...(roots === undefined ? {} : { roots }),
       ...(differing.length === 0 ? {} : { differing }),
     };
@@ -263,6 +277,7 @@ export class NodeHealth {
     const report = this.#gossip.reportOf(from);
     if (report === null || report === known) return;
     this.onLoginFrom(report.loginFrom ?? 0);
+    if (report.master !== undefined) this.onMaster(report.master);
     if (report.roots !== undefined) this.comparisons?.heardRoots(from, report.roots);
     const { timeMs = 0, stampMs = 0, aheadMs = 0, nodesAhead = [] } = report;
     if (this.#time.isAhead(timeMs - aheadMs)) this.#nodesAhead.add(from);
@@ -324,10 +339,10 @@ export class NodeHealth {
     );
   }
 
-  /** Whether another node is connected, has room, and has no known damage. */
+  /** Whether another node is connected, has room, has no known damage, and does not stop. */
   isWell(node: NodeId): boolean {
     const report = this.#gossip.reportOf(node);
-    return this.#isThere(node) && report?.isWritable === true && report.quarantined === 0;
+    return this.#isThere(node) && report?.isWritable === true && report.quarantined === 0 && !report.isStopping;
   }
 
   nameOf(id: number): string | null {

@@ -54,6 +54,10 @@ const REPORT = mapOf(
     clientPort: count,
     /** The first version of the users at which this node requires a login; 0 if it knows of none. */
     loginFrom: count,
+    /** The newest record of the master that it knows, once that is no older than a peer's (master-name.ts). */
+    master: mapOf({ epoch: whole(1), node: whole(1, NODE_ID_MAX) }),
+    /** It has answered its last clients, and hands over its shards. */
+    isStopping: anyBoolean,
     /** The versions of the users and of the cluster's settings that it knows (catalog-relay.ts). */
     usersVersion: count,
     settingsRevision: count,

@@ -91,6 +91,7 @@ export class PeerTransport {
   readonly #beatMs: number;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
   readonly #accepted = new Set<Connection>();
+  readonly #heardMs = new Map<NodeId, number>();
   readonly #voices = new Map<NodeId, Voice>();
   #listener: Listener | null = null;
   #beatTimer: Timer | null = null;
@@ -149,6 +150,11 @@ export class PeerTransport {
   /** Whether both directions to the peer are connected, as far as known. */
   connected(peer: NodeId): boolean {
     return this.#voices.has(peer) && this.#outboxes.get(peer)?.connected === true;
+  }
+
+  /** When bytes last came from a peer, on the monotonic clock; −1 if none have. */
+  heardMs(peer: NodeId): number {
+    return this.#heardMs.get(peer) ?? -1;
   }
 
   /** Adds a frame for a peer to this turn's bytes; false if it cannot be sent now. */
@@ -227,6 +233,11 @@ export class PeerTransport {
     }
   }
 
+  #noteSignOfLife(voice: Voice): void {
+    voice.silentBeats = 0;
+    this.#heardMs.set(voice.peer, this.#environment.clock.monotonicMs());
+  }
+
   #accept(connection: Connection): ConnectionHandler {
     this.#accepted.add(connection);
     const reader = new FrameReader();
@@ -262,7 +273,7 @@ export class PeerTransport {
     };
     return {
       onData: (bytes) => {
-        if (voice !== null) voice.silentBeats = 0;
+        if (voice !== null) this.#noteSignOfLife(voice);
         try {
           reader.push(bytes, onFrame);
         } catch (error) {

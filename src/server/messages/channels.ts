@@ -72,13 +72,22 @@ export class Channels {
   deliver({ bucket, channel, payload, isSharded }: Publication, key: Uint8Array): number {
     let count = 0;
     for (const topic of this.#matching(channel, isSharded)) {
-      const head = topic.kind === "pattern" ? ["pmessage", topic.name] : [isSharded ? "smessage" : "message"];
-      const push = new Push(...head, channel, payload);
+      const push = new Push(...headOf(topic), channel, payload);
       const readers = readersOf(topic, bucket, key);
       for (const reader of readers) reader.push(push);
       count += readers.length;
     }
     return count;
+  }
+
+  /** Sends a message of the node itself to its subscribers, whatever their rights. A null payload is not sent. */
+  announce(channel: Uint8Array, payloadFor: (receiver: Receiver) => string | null): void {
+    for (const topic of this.#matching(channel, false)) {
+      for (const receiver of [...topic.receivers]) {
+        const payload = payloadFor(receiver);
+        if (payload !== null) receiver.push(new Push(...headOf(topic), channel, payload));
+      }
+    }
   }
 
   join(receiver: Receiver, kind: TopicKind, name: Uint8Array): Topic {
@@ -109,6 +118,10 @@ export class Channels {
     });
     return topics;
   }
+}
+
+function headOf({ kind, name }: Topic): readonly (string | Uint8Array)[] {
+  return kind === "pattern" ? ["pmessage", name] : [kind === "sharded" ? "smessage" : "message"];
 }
 
 function readersOf({ receivers }: Topic, bucket: string, key: Uint8Array): Receiver[] {

@@ -7,6 +7,8 @@ import type { Session } from "../port/session.ts";
 export interface Receiver {
   readonly id: number;
   readonly isGone: boolean;
+  /** The host at which the client has reached this node. */
+  readonly localHost: string | undefined;
   readonly session: Session;
   readonly login: { readonly principal: Principal };
   /** `open`: the interactive transaction since BEGIN. */

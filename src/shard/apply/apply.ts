@@ -32,6 +32,7 @@ import {
 } from "../../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../../record/logged-configuration.ts";
 import { errorResult, type Result } from "../../record/result.ts";
+import { applyNameMaster } from "./apply-master.ts";
 import { applyChangeKeyList } from "./apply-key-list.ts";
 import { applyChangeLayout } from "./apply-ring.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
@@ -306,6 +307,7 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   changeSettings: applyChangeSettings,
   changeKeyList: applyChangeKeyList,
   changeLayout: applyChangeLayout,
+  nameMaster: applyNameMaster,
   setReplication: applySetReplication,
   changeAccess: applyChangeAccess,
   removeAccess: applyRemoveAccess,

@@ -1,7 +1,8 @@
-/** Redis clients that look for their server through Sentinels find a node that lives, whichever dies. */
+/** All Sentinels name one master. Redis clients that ask them find a node that lives, whichever dies. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
+import { until } from "../../server/http/served.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const TEST_MS_MAX = 90_000;
@@ -27,6 +28,10 @@ async function writesOn(set, get, chosenPort) {
   await cluster.leader();
 }
 
+function fieldsOf(list) {
+  return Object.fromEntries(list.flatMap((name, at) => (at % 2 === 0 ? [[name, list[at + 1]]] : [])));
+}
+
 async function untilOk(write) {
   const deadline = performance.now() + TEST_MS_MAX / 2;
   for (;;) {
@@ -38,8 +43,22 @@ async function untilOk(write) {
 }
 
 test(
-  "ioredis",
+  "ioredis follows a switch, which every node publishes once, and the returning master accepts it",
   async () => {
+    const direct = cluster.clientPorts.map((port) => new Redis(port, "127.0.0.1").on("error", () => undefined));
+    const ask = (node, question) => direct[node].call("SENTINEL", question, "mymaster");
+    const addresses = () => Promise.all(cluster.nodes.map((node) => ask(node, "GET-MASTER-ADDR-BY-NAME")));
+    await until(async () => new Set((await addresses()).map(String)).size === 1);
+    const [[host, port]] = await addresses();
+    const others = cluster.nodes.filter((node) => cluster.clientPorts[node] !== Number(port));
+    const replicas = (await ask(others[0], "REPLICAS")).map(fieldsOf);
+    expect(replicas.map((one) => [Number(one.port), one.flags, one["master-host"], one["master-port"]])).toEqual(
+      others.map((node) => [cluster.clientPorts[node], "slave", host, port]),
+    );
+    const messages = [];
+    const subscribers = others.map((node) => direct[node].duplicate().on("message", (_, text) => messages.push(text)));
+    await Promise.all(subscribers.map((one) => one.subscribe("+switch-master")));
+
     // It learns the other nodes from the configured one.
     const sentinels = [{ host: "127.0.0.1", port: cluster.clientPorts[0] }];
     const client = new Redis({ sentinels, name: "mymaster", maxRetriesPerRequest: null });
@@ -50,7 +69,10 @@ test(
       (key) => client.get(key),
       chosenPort,
     );
-    client.disconnect();
+    const present = ["127.0.0.1", String(await chosenPort())];
+    expect(await addresses()).toEqual([present, present, present]);
+    expect(messages).toEqual(others.map(() => `mymaster ${host} ${port} ${present.join(" ")}`));
+    for (const one of [client, ...direct, ...subscribers]) one.disconnect();
   },
   TEST_MS_MAX,
 );
@@ -81,12 +103,13 @@ test.each([1, 2])(
     try {
       await Promise.all(wide.nodes.map((node) => wide.restart(node)));
       await wide.leader();
-      const [own, ...others] = wide.clientPorts.map((port) => ["127.0.0.1", String(port)]);
+      const places = wide.clientPorts.map((port) => ["127.0.0.1", String(port)]);
       const client = new Redis(wide.clientPorts[0], "127.0.0.1");
       const master = await client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster");
       const sentinels = await client.call("SENTINEL", "SENTINELS", "mymaster");
       client.disconnect();
-      expect([master, sentinels.map((fields) => [fields[3], fields[5]])]).toEqual([own, others]);
+      expect(places).toContainEqual(master);
+      expect(sentinels.map((fields) => [fields[3], fields[5]])).toEqual(places.slice(1));
     } finally {
       await wide.stop();
     }

@@ -34,6 +34,20 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_INDEX_BUGS,
   ...PLANTED_SCRIPT_BUGS,
   ...PLANTED_COLLECTION_BUGS,
+  "a returning node takes the master's name back": {
+    changes: [
+      {
+        file: "src/cluster/health/master-name.ts",
+        text: "    this.#isInformed = true;\n    this.#adopt(record);",
+        replacement: `const wasHolder = !this.#isInformed && this.#holder === this.#self;
+          this.#isInformed = true;
+          this.#adopt(record);
+          if (wasHolder && this.#holder !== this.#self) this.#claim();`,
+      },
+    ],
+    seedCount: 50,
+    weather: "mixed",
+  },
   "a tool repeats a write without a session": {
     changes: [{ file: "src/sim/clients/loader.ts", text: "{ session, sequence: 1 }", replacement: "undefined" }],
     seedCount: 20,
