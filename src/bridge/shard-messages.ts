@@ -20,10 +20,7 @@ import {
   words,
 } from "../core/bytes/message-fields.ts";
 import { INTEREST } from "../record/notice-format.ts";
-import type { Result } from "../record/result.ts";
-import { decodeResult, encodeResult } from "../record/result-format.ts";
-
-export const RESULT: Field<Result> = { write: encodeResult, read: decodeResult };
+import { RESULT } from "../record/result-format.ts";
 
 const ERROR_CODE: Field<ErrorCode> = {
   write: words.write,

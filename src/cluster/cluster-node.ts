@@ -329,8 +329,8 @@ export class ClusterNode implements NodeParts {
         this.accessCatalog.learn(changes, isWhole);
       },
       leadershipChanged: onLeadership,
-      called: (at: number, { type, body }: LeaderCall, answer: Done) =>
-        this.calls.run(type, { group: this.lanes[at]!.group, body, answer }),
+      called: (at: number, { type, body, sender }: LeaderCall, answer: Done) =>
+        this.calls.run(type, { group: this.lanes[at]!.group, body, sender, answer }),
       failed: this.#failed,
     };
     return new ShardGroup({ options, events, clock: this.time, log }, this.random.u32(), this.#openShard);
@@ -352,6 +352,7 @@ export class ClusterNode implements NodeParts {
       clock: this.environment.clock,
       settings: this.settings,
       hint: () => this.health.leadOf(shard),
+      adopted: (operation) => this.coordinator.dispatcher.lookUps.begun(operation),
       answered: (operation, result) => this.coordinator.dispatcher.answered(operation, result),
       wake: () => {
         this.turns.backlog.noteWaiting(shard);

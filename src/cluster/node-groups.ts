@@ -104,7 +104,7 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
         if (number % times.heartbeatTicks === 0) group.beat();
       }
       if (group.accepting) recoverCommits(group, dispatcher, features, nowMs);
-      if (lane.isWaiting) lane.expire(nowMs, settings.electionMs);
+      if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);
     }
     endAnswers();
   };

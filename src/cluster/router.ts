@@ -13,12 +13,13 @@ import { isCommandAgreed, isOperationAgreed, NOT_UPGRADED_FOR_COMMAND } from "..
 import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
 import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import { onlyCall } from "../record/collections/call-format.ts";
-import { NO_ENTRIES, type Result } from "../record/result.ts";
+import { errorResult, NO_ENTRIES, type Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
 import {
   encodePuts,
   encodeTransaction,
   type Transaction,
+  TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
   type Words,
 } from "../record/transaction-format.ts";
@@ -39,6 +40,7 @@ import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./ro
 import { Feature } from "./api/features.ts";
 import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
+import type { FastOrigin } from "./routing/own-requests.ts";
 import type { Lane } from "./routing/lane.ts";
 import type { Keys } from "./coordinator.ts";
 import { ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering, termsOf, withTerms } from "./api/operation.ts";
@@ -58,6 +60,7 @@ import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
 import { LONG_BYTES_MIN } from "./writes/copy-weight.ts";
 import { shownToWriter, valueOrigin } from "./writes/schema-gate.ts";
 
+const NOT_ONE_COMMAND = errorResult("UNAVAILABLE", "the commit of the scripts needs locks; nothing was done");
 const WORD = { ...NO_BYTES };
 
 /** Valid until the next call. */
@@ -77,6 +80,9 @@ export class Router implements Keys {
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false, query: undefined };
   readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round", source: 0 };
   readonly #puts = new Write();
+  #origin: FastOrigin | null = null;
+  /** The `jointId` of the next request alone, because a read may answer others whose clients then read too. */
+  #jointId = 0;
 
   constructor(node: RoutingParts, keyUse: KeyUse) {
     this.keyUse = keyUse;
@@ -115,7 +121,7 @@ export class Router implements Keys {
     const mustWait = this.#needsDispatcher(bucket) || this.dispatcher.buckets.settings.mayLackUnique(bucket);
     const admission = mustWait ? null : lane.admissionFor(ordering);
     if (admission !== null && !(locks.any && locks.blocks(write, ordering.id)) && !admission.isTooHeavy(write)) {
-      const outcome = admission.write(write, waiter, tag);
+      const outcome = lane.writeAtOnce(admission, write, this.#originOf(ordering, bucket, waiter, tag));
       if (typeof outcome === "number") return ordering.wrote(shard, outcome, admission.term);
       if (outcome !== FENCED) return waiter.resolve(tag, outcome);
     }
@@ -138,7 +144,7 @@ export class Router implements Keys {
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     const lane = this.#laneOf(bucket, key);
     const direct = this.#needsDispatcher(bucket) ? null : this.#keyRead(bucket, key, metadataOnly, false, query);
-    if (direct !== null && this.#readDirectly(ordering, lane, direct, waiter, tag)) return;
+    if (direct !== null && this.#readDirectly(lane, direct, this.#originOf(ordering, bucket, waiter, tag))) return;
     const sent = query !== undefined && this.#node.features.isAgreed(Feature.queries) ? query : undefined;
     const read = { type: "get", bucket: bucket.id, key: copyOf(key), metadataOnly, query: sent } as const;
     this.dispatcher.submit({ kind: "read", read }, lane.group.shard, { bucket, ordering, waiter, tag });
@@ -154,8 +160,23 @@ export class Router implements Keys {
     return read;
   }
 
+  /** Valid until the next call. */
+  #originOf(ordering: ConnectionOrdering, bucket: BucketRef, waiter: Waiter, tag: number): FastOrigin {
+    this.#origin ??= { ordering, bucket, waiter, tag, sequence: 0, jointId: 0 };
+    const origin = this.#origin;
+    origin.ordering = ordering;
+    origin.bucket = bucket;
+    origin.waiter = waiter;
+    origin.tag = tag;
+    origin.sequence = ++this.dispatcher.lastSequence;
+    origin.jointId = this.#jointId;
+    this.#jointId = 0;
+    return origin;
+  }
+
   /** Returns false if the read must take the slow path. */
-  #readDirectly(ordering: ConnectionOrdering, lane: Lane, read: KeyRead, waiter: Waiter, tag: number): boolean {
+  #readDirectly(lane: Lane, read: KeyRead, origin: FastOrigin): boolean {
+    const { ordering, waiter, tag } = origin;
     const { shard, self, locks } = lane.group;
     if (locks.any && locks.blocksRead(read.bucket, read.key, ordering.id)) return false;
     const admission = lane.admissionFor(ordering);
@@ -168,7 +189,7 @@ export class Router implements Keys {
     terms.asker = self;
     terms.proof = ordering.proof;
     terms.source = ordering.id;
-    return admission.get(read, terms, waiter, tag) === null;
+    return lane.readAtOnce(admission, read, terms, origin);
   }
 
   transact(
@@ -191,6 +212,7 @@ export class Router implements Keys {
       keyOrder !== null && !isUnlogged(transaction, options) && areTogether(this.#node.tokens, bucket, keys);
     const isFree = keyOrder === null || !(followsAll || keys.some((key) => keyOrder.holds(rangeOf(key))));
     if (isFree && this.#transactAtOnce(origin, transaction, keys, options)) return;
+    if (options?.notes !== undefined) return waiter.resolve(tag, NOT_ONE_COMMAND);
     const owned = ownedTransaction(transaction);
     const ownedKeys = transactionKeys(owned);
     const terms = termsOf(ordering);
@@ -267,8 +289,9 @@ export class Router implements Keys {
     const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, (results) =>
       waiter.resolve(tag, { kind: "results", results }),
     );
-    for (const [place, operation] of operations.entries())
-      this.read(ordering, bucket, keyAt(place), operation.kind === "read" && operation.metadataOnly, reads, place);
+    const isMetadata = (place: number): boolean =>
+      (operations[place] as { metadataOnly?: boolean }).metadataOnly === true;
+    this.#readJointly({ ordering, bucket, waiter: reads }, operations.length, keyAt, isMetadata);
     for (const { group } of lanes) group.executeReads();
     return true;
   }
@@ -278,12 +301,30 @@ export class Router implements Keys {
     const keyAt = (place: number): ByteRange => wordAt(keys, place + 1);
     const lanes = ordering.keyOrder === null ? this.#calmLanes(ordering, bucket, count, keyAt) : null;
     if (lanes === null) return false;
-    for (let place = 0; place < count; place++) this.read(ordering, bucket, keyAt(place), metadataOnly, waiter, place);
+    this.#readJointly({ ordering, bucket, waiter }, count, keyAt, () => metadataOnly);
     for (const { group } of lanes) group.executeReads();
     return true;
   }
 
-  /** Plain reads are atomic if this node leads their shards and no transaction on their keys is under way. */
+  /** The tag of each read is its place. */
+  #readJointly(
+    { ordering, bucket, waiter }: Omit<KeyOrigin, "tag">,
+    count: number,
+    keyAt: (place: number) => ByteRange,
+    isMetadata: (place: number) => boolean,
+  ): void {
+    const jointId = this.dispatcher.lastSequence + 1;
+    for (let place = 0; place < count; place++) {
+      this.#jointId = jointId;
+      this.read(ordering, bucket, keyAt(place), isMetadata(place), waiter, place);
+    }
+    this.#jointId = 0;
+  }
+
+  /**
+   * Plain reads are atomic if this node leads their shards and no transaction on their keys is under way. If it can be
+   * deposed, they must also fit into one transaction of one shard, as which they would be repeated.
+   */
   #calmLanes(ordering: ConnectionOrdering, bucket: BucketRef, count: number, keyAt: (place: number) => ByteRange) {
     if (this.#needsDispatcher(bucket)) return null;
     const lanes: Lane[] = [];
@@ -296,7 +337,8 @@ export class Router implements Keys {
       if (lane.admissionFor(ordering)?.isTransactionPending !== false || lane.group.isFenced(bucket.id)) return null;
       lanes.push(lane);
     }
-    return lanes;
+    const isRepeatable = lanes.length === 1 && count <= TRANSACTION_OPERATIONS_MAX;
+    return isRepeatable || lanes.every(({ group }) => group.isAlone) ? lanes : null;
   }
 
   putAtOnce(ordering: ConnectionOrdering, bucket: BucketRef, pairs: Words, waiter: Waiter): boolean {
@@ -329,7 +371,8 @@ export class Router implements Keys {
     if (ordering.keyOrder?.holds(range) !== true && !this.#needsDispatcher(bucket)) {
       const read = this.#keyRead(bucket, range, metadataOnly, true);
       const lane = this.#laneOf(bucket, range);
-      if (this.#readDirectly(ordering, lane, read, waiterBy(waiter, -this.#node.time.aheadMs), tag)) return;
+      const origin = this.#originOf(ordering, bucket, waiterBy(waiter, -this.#node.time.aheadMs), tag);
+      if (this.#readDirectly(lane, read, origin)) return;
     }
     const key = copyOf(range);
     const read = { type: "stamped", bucket: bucket.id, key, metadataOnly, isWatched: false } as const;

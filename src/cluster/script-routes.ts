@@ -6,12 +6,11 @@ import { supports } from "../core/bucket-kinds.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { slabBytes } from "../core/bytes/slab-bytes.ts";
 import { copyBytes } from "../core/bytes/bytes.ts";
-import { blob, decodeWhole, encodeWhole, record, u64 } from "../core/bytes/message-fields.ts";
 import type { NodeId } from "../core/ids.ts";
 import type { MissingPage, Surroundings } from "../keys/loaded-keys.ts";
 import { rangeOf } from "../record/command-format.ts";
 import { type Done, NIL, OK, type Result, type StampedResult } from "../record/result.ts";
-import { type Mark, markCondition, type TraceName } from "../record/system/mark-format.ts";
+import type { Receipt } from "../record/receipt-format.ts";
 import type { Transaction } from "../record/transaction-format.ts";
 import { isCollection, VersionKind } from "../record/version.ts";
 import { Feature } from "./api/features.ts";
@@ -20,7 +19,6 @@ import type { BucketRef } from "./api/request.ts";
 import { pagesWork, surroundingsOf } from "./commit/page-steps.ts";
 import { peekPage } from "./reads/head-reads.ts";
 import type { Admission } from "./group/admission.ts";
-import type { CommitTrace } from "./group/commit-traces.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
 import type { ShardLocks } from "./interactive/shard-locks.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
@@ -31,15 +29,14 @@ import { hasLateChecks, isEncodable } from "./routing/transaction-command.ts";
 
 /** Longer values take the ordinary read, which measures them first. */
 const PEEKED_BYTES_MAX = 4096;
-const TRACED_CALL = record({ term: u64, id: u64, body: blob });
 
 /** Scripts that a follower has sent (server/scripts/script-call-format.ts). */
 export interface ScriptCall {
   readonly body: Uint8Array;
-  /** If set, every commit of the scripts must have its mark. */
-  readonly trace?: TraceName;
-  /** Whether this node still leads in the term in which the call arrived. */
-  isCurrent(): boolean;
+  /** If set, every commit of the scripts must have a note with their replies. */
+  readonly receipt?: Receipt | null;
+  /** Whether this node still leads in the term in which the call arrived, and its sender still waits. */
+  readonly isCurrent: () => boolean;
   /** Nil: no script was executed. */
   readonly answer: Done;
 }
@@ -60,23 +57,18 @@ export class ScriptRoutes {
   readonly #node: NodeParts;
   readonly #router: Routing;
   readonly #interactive: KeyLocks;
-  /** It begins at random, so that the commits of an earlier process do not match. */
-  #lastTrace: number | null = null;
 
   constructor(node: NodeParts, router: Routing, interactive: KeyLocks) {
     this.#node = node;
     this.#router = router;
     this.#interactive = interactive;
-    node.calls.serve(CallType.runScripts, ({ group, body, answer }) => {
+    node.calls.serve(CallType.runScripts, ({ group, body, sender, answer }) => {
       const { term } = group;
-      this.onCall({ body, answer, isCurrent: () => group.term === term && group.accepting });
+      const isCurrent = (): boolean => group.term === term && group.accepting && sender?.isWaiting() !== false;
+      this.onCall({ body, receipt: sender?.receipt ?? null, answer, isCurrent });
     });
-    node.calls.serve(CallType.runTracedScripts, ({ group, body, answer }) => {
-      const sent = decodeWhole(TRACED_CALL, body);
-      if (sent === null || sent.term !== group.term) return answer(NIL);
-      const trace = { shard: group.shard, term: sent.term, id: sent.id };
-      this.onCall({ body: sent.body, trace, answer, isCurrent: () => group.term === trace.term && group.accepting });
-    });
+    // An older member then runs the scripts itself, and finds their commit in its own log (mark-format.ts).
+    node.calls.serve(CallType.runTracedScripts, ({ answer }) => answer(NIL));
   }
 
   /** How far the cluster's time is ahead of the clock that this node's scripts see. */
@@ -96,36 +88,20 @@ export class ScriptRoutes {
     return this.#node.features.isAgreed(Feature.leaderScripts) ? lane.leader : null;
   }
 
-  /** Sends scripts to the leader of the bucket's only shard. After a lost answer only the trace knows more. */
-  send(bucket: BucketRef, body: Uint8Array, trace: CommitTrace | null, done: Done): void {
-    const { dispatcher } = this.#router;
-    if (trace === null) return dispatcher.call(bucket.shard ?? 0, CallType.runScripts, body, done);
-    const { shard, term, id } = trace;
-    dispatcher.call(shard, CallType.runTracedScripts, encodeWhole(TRACED_CALL, { term, id, body }), done);
+  /** Sends scripts to the leader of the bucket's only shard. */
+  send(bucket: BucketRef, body: Uint8Array, done: Done): void {
+    this.#router.dispatcher.call(bucket.shard ?? 0, CallType.runScripts, body, done);
   }
 
-  /** Null unless this node follows the leader of the bucket's only shard. The caller closes the trace. */
-  openTrace(bucket: BucketRef): CommitTrace | null {
-    const group = this.#onlyLane(bucket)?.group;
-    if (group?.isFollowing !== true || !this.#node.features.isAgreed(Feature.collections)) return null;
-    this.#lastTrace = ((this.#lastTrace ?? this.#node.random.u32()) + 1) >>> 0;
-    return group.traces.open({ shard: group.shard, term: group.term, id: group.self * 2 ** 32 + this.#lastTrace });
+  /** The term of the bucket's only shard, as far as this node knows. */
+  termOf(bucket: BucketRef): number {
+    return this.#onlyLane(bucket)?.group.term ?? 0;
   }
 
-  closeTrace(trace: CommitTrace): void {
-    this.#node.lanes[trace.shard]!.group.traces.close(trace);
-  }
-
-  /** Whether a later term has begun, as far as this node knows. */
-  isOutdated({ shard, term }: TraceName): boolean {
-    return this.#node.lanes[shard]!.group.term > term;
-  }
-
-  /** The transaction with the mark. Null if it would not be one command in the log of the mark's shard. */
-  marked(bucket: BucketRef, transaction: Transaction, mark: Mark): Transaction | null {
-    const marked = { ...transaction, conditions: [markCondition(mark), ...transaction.conditions] };
-    const isInShard = this.#onlyLane(bucket)?.group.shard === mark.shard;
-    return isInShard && isEncodable(bucket.name, marked) && !hasLateChecks(bucket, marked) ? marked : null;
+  /** Whether the transaction would be one command in the log of the bucket's only shard. */
+  isOneCommand(bucket: BucketRef, transaction: Transaction): boolean {
+    const isInOneShard = this.#onlyLane(bucket) !== undefined;
+    return isInOneShard && isEncodable(bucket.name, transaction) && !hasLateChecks(bucket, transaction);
   }
 
   /** Whether a lock in the bucket's only shard may delay a write of one of the keys for longer than `ms`. */

@@ -61,13 +61,21 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
 }
 
 function forwarding({ lanes, servers, settings, time, turns }: NodeParts): Subsystem {
+  const receive: FrameHandler = (from, frame, session) => {
+    const lane = openLane(lanes, frame.shard);
+    if (lane !== undefined) servers.received(from, session, lane, frame);
+  };
   return {
     tick: ({ nowMs }) => servers.expire(nowMs, nowMs - settings.requestTimeoutMs),
+    figures() {
+      const sums: Record<string, number> = {};
+      for (const { forwarder } of lanes)
+        for (const [name, count] of Object.entries(forwarder.figures)) sums[name] = (sums[name] ?? 0) + count;
+      return sums;
+    },
     frames: {
-      [FrameType.forward](from, { shard, body }, session) {
-        const lane = openLane(lanes, shard);
-        if (lane !== undefined) servers.received(from, session, lane, body);
-      },
+      [FrameType.forward]: receive,
+      [FrameType.forwardRound]: receive,
       [FrameType.forwardReply](from, { shard, body }) {
         beginAnswers("leader", time.monotonicMs());
         openLane(lanes, shard)?.forwarder.onReply(from, body);

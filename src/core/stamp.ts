@@ -73,6 +73,11 @@ export function laterStamp(a: Stamp, b: Stamp): Stamp {
   return isAbove(a, b) ? a : b;
 }
 
+/** The largest stamp below one that is not zero. */
+export function stampBefore({ high, low }: Stamp): Stamp {
+  return low === 0 ? { high: high - 1, low: MAX_STAMP.low } : { high, low: low - 1 };
+}
+
 /** The first stamp of a millisecond since 1970; the zero stamp for earlier times. */
 export function firstStampAt(timeMs: number): Stamp {
   const ms = Math.max(0, Math.floor(timeMs));

@@ -13,7 +13,12 @@
  *       28     (8) expiry: milliseconds since 1970, u64            FLAG_EXPIRY
  *              (8) transaction id, u64                             FLAG_TRANSACTION
  *             (12) session id u64, sequence u32                    FLAG_SESSION: executed once (session-format.ts)
+ *             (16) round u64, request u32, confirmed u32           FLAG_RUN: a receipt (receipt-format.ts)
  *                  key, value
+ *
+ * Three more flags concern receipts, and have no field. FLAG_IN_RUN: the receipt is that of the last command with one
+ * in this entry, with the next request. FLAG_AFTER_READ: replicas keep the state before the command. FLAG_VERSIONED:
+ * its answer includes its stamp.
  *
  * The leader stamps a command when it proposes it; only then is the checksum final. The meaning of `value` depends
  * on the type, and is described below or at the type's row in keys/. Numbers here are persisted: never reuse one.
@@ -22,6 +27,7 @@ import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { copyBytes, EMPTY_BYTES, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
 import { corruption, type EnvelopeError } from "../core/errors.ts";
+import type { Receipt } from "./receipt-format.ts";
 
 export const COMMAND_HEADER_BYTES = 28;
 export const KEY_BYTES_LIMIT = 0xff_ffff;
@@ -115,6 +121,8 @@ export const SystemCommand = {
   dropPages: 49,
   /** Catalog (shard 0): changes the schema of the bucket in the key (schema-format.ts). Result: integer, a version. */
   changeSchema: 53,
+  /** In the system bucket of any shard: the value is the answer to the request of its receipt (receipt-format.ts). */
+  noteAnswer: 55,
   /**
    * Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or
    * TOO_LARGE.
@@ -194,7 +202,13 @@ for (const type of Object.values(CommandType)) KNOWN_TYPES[type] = 1;
 export const FLAG_EXPIRY = 1;
 export const FLAG_TRANSACTION = 2;
 export const FLAG_SESSION = 4;
-const FLAGS_KNOWN = 7;
+export const FLAG_RUN = 8;
+export const FLAG_IN_RUN = 16;
+export const FLAG_AFTER_READ = 32;
+export const FLAG_VERSIONED = 64;
+export const RECEIPT_FLAGS = FLAG_RUN | FLAG_IN_RUN;
+const FIELD_FLAGS = 15;
+const FLAGS_KNOWN = 127;
 
 export const MODIFIER_NX = 1;
 export const MODIFIER_XX = 2;
@@ -210,10 +224,11 @@ const KEY_WORD_OFFSET = 20;
 const VALUE_BYTES_OFFSET = 24;
 const EXPIRY_BYTES = 8;
 const SESSION_BYTES = 12;
-const OPTIONAL_BYTES = [0, 8, 8, 16, 12, 20, 20, 28] as const;
+export const RECEIPT_BYTES = 16;
+const OPTIONAL_BYTES = [0, 8, 8, 16, 12, 20, 20, 28, 16, 24, 24, 32, 28, 36, 36, 44] as const;
 
 export function commandBytes(flags: number, keyBytes: number, valueBytes: number): number {
-  return COMMAND_HEADER_BYTES + OPTIONAL_BYTES[flags & FLAGS_KNOWN]! + keyBytes + valueBytes;
+  return COMMAND_HEADER_BYTES + OPTIONAL_BYTES[flags & FIELD_FLAGS]! + keyBytes + valueBytes;
 }
 
 /** A range of bytes inside a larger array, which avoids a slice. */
@@ -264,13 +279,20 @@ export function encodedBytes({ key, value, expiryMs, once }: Command): number {
 
 /**
  * Writes a command without stamp and checksum at `offset` and returns the offset after it. The caller has checked the
- * limits and made room.
+ * limits and made room. `receipt` is needed if `receiptFlags` include FLAG_RUN.
  */
-export function encodeCommand(target: Uint8Array, view: DataView, offset: number, command: Command): number {
+export function encodeCommand(
+  target: Uint8Array,
+  view: DataView,
+  offset: number,
+  command: Command,
+  receiptFlags = 0,
+  receipt: Receipt | null = null,
+): number {
   const { type, modifiers, bucket, key, value, expiryMs, once } = command;
   const keyBytes = key.end - key.start;
   const valueBytes = value.end - value.start;
-  const flags = (expiryMs === 0 ? 0 : FLAG_EXPIRY) | (once === undefined ? 0 : FLAG_SESSION);
+  const flags = (expiryMs === 0 ? 0 : FLAG_EXPIRY) | (once === undefined ? 0 : FLAG_SESSION) | receiptFlags;
   view.setUint32(offset, 0, true);
   view.setUint32(offset + 4, type | (flags << 8), true);
   view.setUint32(offset + 8, 0, true);
@@ -287,6 +309,12 @@ export function encodeCommand(target: Uint8Array, view: DataView, offset: number
     setU64(view, cursor, once.session);
     view.setUint32(cursor + 8, once.sequence, true);
     cursor += SESSION_BYTES;
+  }
+  if ((flags & FLAG_RUN) !== 0) {
+    setU64(view, cursor, receipt!.round);
+    view.setUint32(cursor + 8, receipt!.number, true);
+    view.setUint32(cursor + 12, receipt!.confirmed, true);
+    cursor += RECEIPT_BYTES;
   }
   copyBytes(key.bytes, key.start, key.end, target, cursor);
   cursor += keyBytes;
@@ -348,6 +376,10 @@ export class CommandReader {
   transactionId = 0;
   sessionId = 0;
   sequence = 0;
+  /** These three are valid only with FLAG_RUN. */
+  round = 0;
+  requestNumber = 0;
+  confirmedNumber = 0;
 
   over(bytes: Uint8Array): this {
     if (bytes === this.bytes) return this;
@@ -376,7 +408,7 @@ export class CommandReader {
     const end = offset + commandBytes(flags, keyBytes, valueBytes);
     if (end > limit) return -1;
     this.expiryMs = 0;
-    if (flags !== 0 && !this.#readOptional(offset + COMMAND_HEADER_BYTES, flags)) return -1;
+    if ((flags & FIELD_FLAGS) !== 0 && !this.#readOptional(offset + COMMAND_HEADER_BYTES, flags)) return -1;
     this.valueEnd = end;
     this.valueStart = end - valueBytes;
     this.keyEnd = this.valueStart;
@@ -406,6 +438,13 @@ export class CommandReader {
       this.sessionId = getU64(this.view, cursor);
       if (this.sessionId > SAFE_MAX) return false;
       this.sequence = this.view.getUint32(cursor + 8, true);
+      cursor += SESSION_BYTES;
+    }
+    if ((flags & FLAG_RUN) !== 0) {
+      this.round = getU64(this.view, cursor);
+      if (this.round > SAFE_MAX) return false;
+      this.requestNumber = this.view.getUint32(cursor + 8, true);
+      this.confirmedNumber = this.view.getUint32(cursor + 12, true);
     }
     return true;
   }

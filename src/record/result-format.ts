@@ -27,6 +27,7 @@
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import type { Field } from "../core/bytes/message-fields.ts";
 import { isErrorCode } from "../core/errors.ts";
 import { decodeReply, encodeReply } from "./collections/reply-format.ts";
 import {
@@ -69,6 +70,8 @@ const KIND_TYPED_ENTRIES = 17;
 const DEPTH_MAX = 3;
 /** The least length of an entry, to refuse impossible counts. */
 const ENTRY_BYTES_MIN = 16;
+
+export const RESULT: Field<Result> = { write: encodeResult, read: decodeResult };
 
 export function encodeResult(result: Result, into: ByteWriter): void {
   switch (result.kind) {

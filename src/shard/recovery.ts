@@ -114,7 +114,10 @@ export function continueWith(
   const quarantine = new Quarantine(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
   const applier = new Applier(context);
   applier.onDamage = (cause) => cause instanceof LedgerGap || (quarantine.note(cause) && quarantine.isDurable);
-  context.onReadDamage = (cause) => quarantine.note(cause);
+  context.onReadDamage = (cause) => {
+    store.receipts.loseEntry();
+    return quarantine.note(cause);
+  };
   applier.onSessionLost = () => quarantine.noteSessions();
   // A single member cannot diverge from others, so it only refuses the transaction.
   const isAlone = (): boolean => !options.hasPeers && applier.configuration.index === 0;

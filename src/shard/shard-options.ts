@@ -36,6 +36,8 @@ export interface ShardOptions {
   readonly snapshotsMax: number;
   /** Age at which a snapshot ends, and reads through it are refused; 0: no limit. */
   readonly snapshotAgeMs: number;
+  /** Memory for unconfirmed receipts; absent: RECEIPT_BYTES_MAX. The simulator sets less. */
+  readonly receiptBytesMax?: number;
   /** Memory for the tries of all state buckets; absent: no limit. */
   readonly stateBytesMax?: number;
   /** The graphs of vector indexes; absent: they have no limit, and no thread. */

@@ -135,6 +135,8 @@ test("kinds of results and types of reads", () => {
     { type: "scan", bucket: 1, entriesMax: 1, bytesMax: 1, ...bounds },
     { type: "stamped", ...key, isWatched: false },
     { type: "stamped", ...key, isWatched: true },
+    { type: "receipts", bucket: 0, round: 1, numbers: [] },
+    { type: "before", ...key, stamp: { high: 1, low: 1 }, query: null },
     { type: "past", bucket: 1, query: { kind: "reach", stamp: { high: 1, low: 1 } } },
     { type: "feed", bucket: 1, after: null, prefix: NONE, isExact: false, withPrevious: false },
     { type: "backup", bucket: 1, stamp: { high: 1, low: 1 }, since: null, place: null, bytesMax: 1 },

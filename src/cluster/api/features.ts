@@ -79,6 +79,8 @@ export const Feature = {
   datedHeads: 40,
   /** The command that creates a bucket can drop its predecessor in the same step. */
   bucketReplacement: 45,
+  /** Logged commands name their requests, and a node can ask any later leader for the answers that it has lost. */
+  receipts: 46,
   /** The member that Sentinels name as the master is an entry of the catalog. */
   masterName: 47,
 } as const;

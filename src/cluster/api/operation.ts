@@ -7,6 +7,7 @@ import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
+import type { Receipt } from "../../record/receipt-format.ts";
 import { errorResult } from "../../record/result.ts";
 import type { KeyOrder } from "./key-order.ts";
 import type { BucketRef, Ordering, Proof, QuorumTerms, ReadMode, Waiter } from "./request.ts";
@@ -17,6 +18,15 @@ export interface LeaderCall {
   readonly kind: "call";
   readonly type: number;
   readonly body: Uint8Array;
+  /** Set by the leader if a peer has sent the call. */
+  readonly sender?: CallSender;
+}
+
+export interface CallSender {
+  /** Null if some member lacks Feature.receipts. */
+  readonly receipt: Receipt | null;
+  /** False once its round is closed. Then the call must have no further effect. */
+  readonly isWaiting: () => boolean;
 }
 
 export type Work =
@@ -81,6 +91,8 @@ export class ConnectionOrdering implements Ordering {
 
   /** Its unanswered operations in the lanes, without the steps of commits (bucket-look-ups.ts). */
   slowCount = 0;
+  /** The shards in which it has a read that a leader has not answered yet (round.ts). */
+  readingShardCount = 0;
   /** Set while the connection has two-phase commits, or operations that wait for them. */
   keyOrder: KeyOrder | null = null;
   /** A u32 that is unique among this node's connections; 0 stands for none. */
@@ -109,7 +121,7 @@ export class ConnectionOrdering implements Ordering {
     return this.#terms.length > 0 && this.#terms[shard] === term ? this.#indexes[shard]! : 0;
   }
 
-  /** Counts writes that are held or forwarded. */
+  /** Counts unanswered writes that may have to be sent to a leader. */
   underway(shard: number, change: 1 | -1): void {
     if (this.#underway.length === 0) this.#underway = new Int32Array(this.#shardCount);
     this.#underway[shard]! += change;
@@ -166,7 +178,7 @@ export function isAbandoned(operation: Operation): boolean {
 
 export function mayWrite(work: Work): boolean {
   if (work.kind !== "call") return work.kind === "write";
-  return work.type === CallType.runScripts || work.type === CallType.runTracedScripts;
+  return work.type === CallType.runScripts;
 }
 
 /** Estimates the memory that an operation holds, in bytes. */
@@ -217,7 +229,7 @@ export const CallType = {
   awaitLedger: 30,
   /** Feature.leaderScripts; see script-routes.ts. Unlike other calls, it may write. */
   runScripts: 31,
-  /** Feature.collections. The same, with a trace (group/commit-traces.ts) before the body. */
+  /** Feature.collections. Older members send scripts in this form, and always get them back unexecuted. */
   runTracedScripts: 32,
 } as const;
 export type CallType = (typeof CallType)[keyof typeof CallType];

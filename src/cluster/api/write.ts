@@ -5,6 +5,7 @@
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type ByteRange, type Command, CommandType, type Once, rangeOf } from "../../record/command-format.ts";
+import type { Note } from "../../record/receipt-format.ts";
 import { SYNC } from "../../core/durability.ts";
 
 export const NO_BYTES: ByteRange = rangeOf(EMPTY_BYTES);
@@ -18,6 +19,8 @@ export interface WriteOptions {
   readonly once: Once | undefined;
   /** The result is `written`, with the new version, unless it is an error or a member runs an older build. */
   readonly isVersioned: boolean;
+  /** Answers that are logged with the write. It fails unless it is one command that this node admits itself. */
+  readonly notes?: readonly Note[] | undefined;
 }
 
 export class Write implements Command, WriteOptions {
@@ -30,6 +33,7 @@ export class Write implements Command, WriteOptions {
   expiryMs = 0;
   once: Once | undefined = undefined;
   isVersioned = false;
+  notes: readonly Note[] | undefined = undefined;
   /** A transaction that only puts and deletes short values, and has no condition `untouched`. A copy forgets this. */
   isLight = false;
   /**
@@ -41,8 +45,9 @@ export class Write implements Command, WriteOptions {
   bucket: number = SYSTEM_BUCKET;
   durability = SYNC;
 
-  static of({ type, modifiers, bucket, key, value, expiryMs, once }: Command, isVersioned = false): Write {
-    const write = new Write().set(type, key, value, modifiers, expiryMs).with({ once, isVersioned });
+  static of(command: Command & Pick<WriteOptions, "notes">, isVersioned = false): Write {
+    const { type, modifiers, bucket, key, value, expiryMs, once, notes } = command;
+    const write = new Write().set(type, key, value, modifiers, expiryMs).with({ once, isVersioned, notes });
     write.bucket = bucket;
     return write;
   }
@@ -56,12 +61,14 @@ export class Write implements Command, WriteOptions {
     this.expiryMs = expiryMs;
     this.once = undefined;
     this.isVersioned = false;
+    this.notes = undefined;
     this.isLight = false;
     this.putCount = 0;
     return this;
   }
 
-  with({ once, isVersioned }: WriteOptions): this {
+  with({ once, isVersioned, notes }: WriteOptions): this {
+    this.notes = notes;
     this.once = once;
     this.isVersioned = isVersioned;
     return this;

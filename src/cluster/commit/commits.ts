@@ -106,7 +106,8 @@ export class Commits {
   }
 
   #enqueue(ordering: ConnectionOrdering, work: CommitJob | PackedPuts, answer: Done): void {
-    this.#queue.add(ordering, work, ordering.slowCount > 0 || this.#dispatcher.lookUps.any, answer);
+    const followsOthers = ordering.slowCount > 0 || ordering.readingShardCount > 0 || this.#dispatcher.lookUps.any;
+    this.#queue.add(ordering, work, followsOthers, answer);
   }
 
   runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: Done): void {

@@ -5,7 +5,7 @@
  *
  *   mustWait, isTooHeavy    the caller queues the operation and asks again in a later turn
  *   locks.blocks            the caller parks the operation (cluster/locks/lock-gate.ts)
- *   #refusal                fence, mark, disk room, size, backlog, ledger, schema, quota; the caller delivers the error
+ *   #refusal                fence, term, disk room, size, backlog, ledger, schema, quota; the caller delivers the error
  *
  * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
  */
@@ -13,9 +13,10 @@ import { outlivesFence, type ReadRequest } from "../../bridge/read-request-forma
 import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
+import { type ByteRange, CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
 import { endsCommit, isCommitStep, WaitPolicy } from "../../record/system/commit-format.ts";
 import { markIn } from "../../record/system/mark-format.ts";
+import type { Receipt } from "../../record/receipt-format.ts";
 import { RECOUNT } from "../../record/system/prove-format.ts";
 import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
 import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
@@ -39,6 +40,10 @@ const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 
 export const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; it is safe to retry");
 const OF_OTHER_TERM = errorResult("UNAVAILABLE", "the leader changed before the write arrived; it was not executed");
+const OF_CLOSED_ROUND = errorResult(
+  "UNAVAILABLE",
+  "the node that sent the scripts has given them up; nothing was done",
+);
 const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
 const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
 
@@ -106,7 +111,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   }
 
   /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or an error. */
-  write(write: Write, waiter: Waiter, tag: number): number | Result {
+  write(write: Write, waiter: Waiter, tag: number, receipt: Receipt | null = null): number | Result {
     const refusal = this.#refusal(write.bucket, write);
     if (refusal !== null) return refusal;
     const { proposer } = this.#core;
@@ -125,7 +130,9 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (fenced !== null) this.#watched.emptied(fenced);
     this.#group.indexes.admit(write);
     if (write.putCount > 0 && !this.#isWithinLimit(write)) write.putCount = 0;
-    const index = proposer.write(write, waiter, tag);
+    // These two change nothing, and only a leader computes their results. Without a receipt they are sent again.
+    const isRepeatable = write.type === CommandType.prove || write.type === CommandType.checkUnique;
+    const index = proposer.write(write, waiter, tag, isRepeatable ? null : receipt);
     if (write.type === CommandType.setLimits) this.#limitsIndex = index;
     if (write.type === CommandType.transaction) this.#transactionIndex = index;
     if (this.#isWeighed) this.#load.added(index);
@@ -134,6 +141,11 @@ export class Admission implements UsageGroup, CollectingLeader {
       this.#events.wake();
     }
     return index;
+  }
+
+  /** The bytes of the write that was admitted last. */
+  get lastWrite(): ByteRange {
+    return this.#core.proposer.lastWrite;
   }
 
   /**
@@ -178,6 +190,17 @@ export class Admission implements UsageGroup, CollectingLeader {
     } else reader.read(work.read, { ...terms, minIndex: this.#closedAt(minIndex) }, waiter, tag);
     this.#events.wake();
     return null;
+  }
+
+  /**
+   * Reads the receipts of a round that takes no more writes. The read waits for every entry that this node has begun,
+   * even if its writers have been given up.
+   */
+  readReceipts(round: number, numbers: readonly number[], waiter: Waiter, tag: number): void {
+    const { reader, proposer } = this.#core;
+    const terms = { minIndex: this.#closedAt(proposer.openIndex), asker: this.#group.self, proof: "round" } as const;
+    reader.read({ type: "receipts", bucket: SYSTEM_BUCKET, round, numbers }, terms, waiter, tag);
+    this.#events.wake();
   }
 
   readLatest(read: ReadRequest, waiter: Waiter): boolean {
@@ -286,6 +309,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (write === null) return null;
     const mark = write.type === CommandType.transaction ? markIn(write.value) : null;
     if (mark !== null && (mark.term !== this.term || mark.shard !== this.#group.shard)) return OF_OTHER_TERM;
+    if (write.notes?.some(({ isAwaited }) => isAwaited?.() === false) === true) return OF_CLOSED_ROUND;
     // The end of a transaction may use the disk's reserve, because its keys cannot be read while they are locked.
     if ((!port.state.writable || !hasQuorumRoom) && !endsCommit(write.type)) return DISK_FULL;
     // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is

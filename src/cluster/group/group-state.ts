@@ -20,7 +20,6 @@ import type { ShardPort } from "../link/shard-port.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { SchemaGate } from "../writes/schema-gate.ts";
-import { CommitTraces } from "./commit-traces.ts";
 import { PageCollector } from "./page-collector.ts";
 
 const NO_READS = { memoryCount: 0, shardCount: 0 };
@@ -36,7 +35,6 @@ export abstract class GroupState {
   readonly indexes = new IndexGate();
   readonly locks = new LockGate(this, this.indexes.unique);
   readonly collector: PageCollector;
-  readonly traces = new CommitTraces();
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
   /** False if so many voters have full disks that no majority can append. node-health.ts updates it. */
@@ -139,6 +137,16 @@ export abstract class GroupState {
   /** Whether this node leads and has applied its own first entry, so that it can answer reads. */
   get isLeading(): boolean {
     return !this.hasFailed && this.core?.raft.leads(this.appliedIndex) === true;
+  }
+
+  /** Whether this node has not been deposed from this term. It may be handing over. */
+  leadsIn(term: number): boolean {
+    return this.isLeading && this.term === term;
+  }
+
+  /** Whether this node is the only voter, so that no other can depose it. */
+  get isAlone(): boolean {
+    return this.core?.raft.isAlone === true;
   }
 
   get isHandingOver(): boolean {

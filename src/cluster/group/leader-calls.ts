@@ -1,19 +1,21 @@
 /**
  * Requests that the main thread of a shard's leader answers from its memory. `Dispatcher.call` sends one. It travels
  * like a read: it waits for a leader, and fails with UNAVAILABLE if its answer is lost or takes longer than
- * `requestTimeoutMs`. Only scripts may write, so they fail with UNKNOWN_OUTCOME instead. The node that serves a
- * call may have been deposed; `Admission.confirm` rules that out. Main thread only.
+ * `requestTimeoutMs`. Only scripts may write, so they are settled like writes (settlement.ts). The node that serves
+ * a call may have been deposed; `Admission.confirm` rules that out. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { type Done, errorResult } from "../../record/result.ts";
-import type { CallType } from "../api/operation.ts";
+import type { CallSender, CallType } from "../api/operation.ts";
 import type { ShardGroup } from "./shard-group.ts";
 
 export interface ArrivedCall {
   /** The group accepts operations while the handler runs. */
   readonly group: ShardGroup;
   readonly body: Uint8Array;
+  /** Undefined if this node has made the call. */
+  readonly sender?: CallSender | undefined;
   /** To be called once, now or later. */
   readonly answer: Done;
 }

@@ -189,7 +189,7 @@ export class ShardGroup extends GroupState {
       const wantResults = hasEntries && raft.role === "leader";
       // A node without others has no leadership to lose by a slow disk.
       if (hasEntries && !isAlone) this.latency.begun(nowMs);
-      disk.send(ready, this.traces.appended(ready.entries) || wantResults, wantResults && isAlone);
+      disk.send(ready, wantResults, wantResults && isAlone);
       for (const message of ready.messages) this.#events.send(this.shard, message);
       this.catchUp?.carryOut(ready);
       // Evict them early, because long-lived entries are freed only by a full garbage collection.
@@ -365,7 +365,6 @@ export class ShardGroup extends GroupState {
   #continueAt({ disk }: GroupCore, boot: ShardBoot): void {
     disk.restart(boot.commitIndex);
     this.appliedIndex = boot.appliedIndex;
-    this.traces.blind();
     this.#events.wake();
   }
 
@@ -375,7 +374,6 @@ export class ShardGroup extends GroupState {
     // A single voter applies the end of its log after the start, before it leads.
     const isOld = !this.isLeading && core.raft.isAlone;
     this.appliedIndex = reply.appliedIndex;
-    this.traces.applied(reply.results, core.raft.termAt(reply.appliedIndex) ?? 0, this.isWhole);
     this.onApplied?.();
     // Operations that were held until now continue in the next turn.
     if (this.isLeading !== this.#wasLeading) this.#events.wake();

@@ -250,7 +250,12 @@ export class NodeHealth {
       membersVersion: this.#members.version,
       leads: groups
         .filter((group) => group.accepting)
-        .map(({ shard, term, committedConfiguration }) => ({ shard, term, ...committedConfiguration })),
+        .map(({ shard, term, commitIndex, committedConfiguration: members }) => ({
+          shard,
+          term,
+          commitIndex,
+          ...members,
+        })),
       pending: this.#pendingCount + this.#forwardedCount,
       debtBytes: this.#debtBytes,
       quarantined: this.#sum(({ group }) => group.quarantinedCount),

@@ -26,8 +26,8 @@ const ROOTS_BYTES_MAX = 16 * 1024;
 const count = whole();
 const nodeIds = arrayOf(whole(1, NODE_ID_MAX));
 
-/** A shard that a node leads, and the members of its group. */
-const LED_SHARD = mapOf({ shard: count, term: count, voters: nodeIds, learners: nodeIds });
+/** A shard that a node leads, and the members of its group. Older builds do not report the commit index. */
+const LED_SHARD = mapOf({ shard: count, term: count, voters: nodeIds, learners: nodeIds }, { commitIndex: count });
 
 const REPORT = mapOf(
   {

@@ -147,6 +147,10 @@ export class PeerTransport {
     return this.#features.isAgreed(Feature.twoPhaseCommit);
   }
 
+  get hasReceipts(): boolean {
+    return this.#features.isAgreed(Feature.receipts);
+  }
+
   /** Whether both directions to the peer are connected, as far as known. */
   connected(peer: NodeId): boolean {
     return this.#voices.has(peer) && this.#outboxes.get(peer)?.connected === true;

@@ -7,8 +7,7 @@
  * be refused and sent again, after a later one has been executed with the new id. So operations that may be submitted
  * again are counted while they are *under way*. As soon as an id is refused or a newer one is known, all further
  * operations on the bucket wait until the count is zero, together with the refused ones. Meanwhile none gets under way,
- * so this ends. Writes that this node proposes itself need no count: they are in the shard's log and never submitted
- * again.
+ * so this ends. Requests on the fast path are counted only after this node has been deposed (forwarder.ts).
  *
  * Writes also wait here until the shard has the unique indexes of a new id (catalog/settings-spread.ts).
  *

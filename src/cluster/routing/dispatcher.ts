@@ -62,8 +62,9 @@ export class Dispatcher implements SystemAccess {
   readonly lookUps: BucketLookUps;
   /** Gets the operations whose bucket turns out to be a quorum bucket. */
   onQuorumBucket: (operation: Operation, bucket: BucketRef) => void = () => undefined;
+  /** Numbers the requests of this node in the order of their arrival, on both paths. */
+  lastSequence = 0;
   readonly #node: RoutingParts;
-  #sequence = 0;
 
   constructor(node: RoutingParts) {
     this.#node = node;
@@ -83,7 +84,7 @@ export class Dispatcher implements SystemAccess {
 
   submit(work: Work, shard: number, { bucket, ordering, waiter, tag }: Origin): void {
     this.#dispatch({
-      sequence: ++this.#sequence,
+      sequence: ++this.lastSequence,
       shard,
       isInOnlyShard: bucket?.shard === shard,
       work,

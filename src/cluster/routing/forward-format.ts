@@ -1,26 +1,33 @@
 /**
- * Operations on their way to the leader of a shard, and their results: the bodies of `forward` and `forwardReply`
- * frames.
+ * Operations on their way to the leader of a shard, and their results: the bodies of `forward`, `forwardRound` and
+ * `forwardReply` frames.
  *
  *   forward       u32 session of the asking process, u32 round, u64 term, then operations. The term is the one in which
  *                 the asking node follows the receiver. If it is 0, the request does not confirm the leader.
- *   operation     u32 request id, u8 kind, u8 after own write, then by kind:
+ *   forwardRound  Feature.receipts. As `forward`, with two more fields before the operations: u64 term of the round, in
+ *                 which alone they may be admitted, and u32 the lowest request id that has no answer yet.
+ *   operation     u32 request id, u8 kind, u8 flag, then by kind:
  *                   1  write: u32 length and the command, unstamped
  *                   2  read: the read request (bridge/read-request-format.ts)
  *                   3  read on a lease: as 2
  *                   4  read index: nothing; the result is an integer
  *                   5  write with the result `written` (Feature.versionsOfWrites): as 1
  *                   6  leader call (Feature.twoPhaseCommit): u8 type, blob body
- *                 With Feature.twoPhaseCommit, 128 may be added to any kind. Then the u32 id of the client's connection
- *                 follows the flag.
- *   forwardReply  u32 session it answers, then for each operation:
- *                 u32 request id, u8 outcome (1 result, 2 not the leader: not executed), 1: the result
+ *                   7  close the round (`forwardRound`): u32 count, u32 request ids; the result has their receipts
+ *                 The flag says that the connection has an unanswered write before this read, or in `forwardRound` an
+ *                 unanswered read before this write. With Feature.twoPhaseCommit, 128 may be added to any kind. Then
+ *                 the u32 id of the client's connection follows the flag.
+ *   forwardReply  u32 session it answers, then for each operation: u32 request id, u8 outcome:
+ *                   1  the result follows
+ *                   2  returned: it was not executed
+ *                   3  lost (`forwardRound`): the receiver was deposed, and does not know whether it was executed
  *
- * A receiver that refuses an operation refuses all later ones of the same round (forwarder.ts).
+ * A receiver that returns an operation returns all later ones of the same round (round.ts).
  */
 import { decodeRead, encodeRead } from "../../bridge/read-request-format.ts";
 import type { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { list, u32 } from "../../core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isInPlace } from "../../keys/command-table.ts";
 import { type CommandReader, writeCommandBlob } from "../../record/command-format.ts";
@@ -38,19 +45,70 @@ const KIND_LEASE_READ = 3;
 const KIND_INDEX = 4;
 const KIND_VERSIONED_WRITE = 5;
 const KIND_CALL = 6;
+const KIND_CLOSING = 7;
 const WITH_CONNECTION = 128;
 const OUTCOME_RESULT = 1;
-const OUTCOME_NOT_LEADER = 2;
+const OUTCOME_RETURNED = 2;
+const OUTCOME_LOST = 3;
+const REQUEST_IDS = list(u32, 4);
+/** The most requests whose receipts one closing asks for. */
+export const CLOSING_REQUESTS_MAX = 8192;
+
+/** Why a leader has no result for a request; see `RequestState`. */
+export type Unanswered = "returned" | "lost";
+
+/** What an error of a deposed leader says about its request. Null if the error is the request's own result. */
+export function unansweredBy(result: Result): Unanswered | null {
+  if (result.kind !== "error") return null;
+  return result.code === "UNAVAILABLE" ? "returned" : result.code === "UNKNOWN_OUTCOME" ? "lost" : null;
+}
+
+export interface FrameHead {
+  readonly session: number;
+  readonly round: number;
+  /** The term in which the asking node follows the receiver. */
+  readonly followedTerm: number;
+  /** Null in a `forward` frame, whose writes get no receipts. */
+  readonly term: number | null;
+  readonly confirmed: number;
+}
+
+export function encodeFrameHead({ session, round, followedTerm, term, confirmed }: FrameHead, into: ByteWriter): void {
+  into.u32(session);
+  into.u32(round);
+  into.u64(followedTerm);
+  if (term === null) return;
+  into.u64(term);
+  into.u32(confirmed);
+}
+
+export function decodeFrameHead(from: ByteReader, hasReceipts: boolean): FrameHead {
+  return {
+    session: from.u32(),
+    round: from.u32(),
+    followedTerm: from.u64(),
+    term: hasReceipts ? from.u64() : null,
+    confirmed: hasReceipts ? from.u32() : 0,
+  };
+}
+
+export function encodeClosing(requestId: number, asked: readonly number[], into: ByteWriter): void {
+  into.u32(requestId);
+  into.u8(KIND_CLOSING);
+  into.u8(0);
+  REQUEST_IDS.write(asked, into);
+}
 
 export function encodeForwarded(
   requestId: number,
   { work, afterOwnWrite, readMode }: Pick<Operation, "work" | "afterOwnWrite" | "readMode">,
   into: ByteWriter,
   connection = 0,
+  isAfterRead = false,
 ): void {
   into.u32(requestId);
   into.u8(kindOf(work, readMode) | (connection === 0 ? 0 : WITH_CONNECTION));
-  into.u8(afterOwnWrite ? 1 : 0);
+  into.u8((work.kind === "write" ? isAfterRead : afterOwnWrite) ? 1 : 0);
   if (connection !== 0) into.u32(connection);
   if (work.kind === "write") writeCommandBlob(work, into);
   else if (work.kind === "read") encodeRead(work.read, into);
@@ -70,25 +128,44 @@ function kindOf(work: Work, readMode: ReadMode): number {
 export interface Forwarded {
   readonly requestId: number;
   readonly work: Work;
-  readonly afterOwnWrite: boolean;
+  /** For a read: it follows an unanswered write of its connection. For a write: it follows an unanswered read. */
+  readonly isDependent: boolean;
   readonly proof: Proof;
   /** The id of the client's connection; 0 if the peer has not sent one. */
   readonly connection: number;
 }
 
+export interface Closing {
+  readonly requestId: number;
+  /** The requests whose receipts are wanted. */
+  readonly asked: readonly number[];
+}
+
 /** Decodes one operation. A read owns its bytes; a write points into the frame. Throws PROTOCOL if it is invalid. */
-export function decodeForwarded(reader: ByteReader, command: CommandReader): Forwarded {
+export function decodeForwarded(reader: ByteReader, command: CommandReader): Forwarded | Closing {
   const requestId = reader.u32();
   const code = reader.u8();
   const kind = code & ~WITH_CONNECTION;
-  const afterOwnWrite = reader.flag();
+  const isDependent = reader.flag();
   const connection = code === kind ? 0 : reader.u32();
+  if (kind === KIND_CLOSING) return decodeClosing(requestId, reader);
   const proof = kind === KIND_LEASE_READ ? "lease" : "round";
-  return { requestId, work: decodeWork(kind, reader, command), afterOwnWrite, proof, connection };
+  return { requestId, work: decodeWork(kind, reader, command), isDependent, proof, connection };
+}
+
+function decodeClosing(requestId: number, reader: ByteReader): Closing {
+  const asked = REQUEST_IDS.read(reader);
+  if (asked.length > CLOSING_REQUESTS_MAX) throw reader.invalid("a closing that asks for too many receipts");
+  return { requestId, asked };
 }
 
 function decodeWork(kind: number, reader: ByteReader, command: CommandReader): Work {
-  if (kind === KIND_READ || kind === KIND_LEASE_READ) return { kind: "read", read: decodeRead(reader) };
+  if (kind === KIND_READ || kind === KIND_LEASE_READ) {
+    const read = decodeRead(reader);
+    // Absence proves something only after the round is closed, and a peer can close only its own.
+    if (read.type === "receipts") throw reader.invalid("a forwarded read of receipts");
+    return { kind: "read", read };
+  }
   if (kind === KIND_INDEX) return { kind: "index" };
   if (kind === KIND_CALL) return decodeCall(reader);
   const isVersioned = kind === KIND_VERSIONED_WRITE;
@@ -107,17 +184,18 @@ function decodeCall(reader: ByteReader): Work {
   return call;
 }
 
-/** A null `result` means that this node does not lead the shard and has done nothing. */
-export function encodeForwardOutcome(requestId: number, result: Result | null, into: ByteWriter): void {
+export function encodeForwardOutcome(requestId: number, result: Result | Unanswered, into: ByteWriter): void {
   into.u32(requestId);
-  into.u8(result === null ? OUTCOME_NOT_LEADER : OUTCOME_RESULT);
-  if (result !== null) encodeResult(result, into);
+  if (typeof result === "string") return into.u8(result === "returned" ? OUTCOME_RETURNED : OUTCOME_LOST);
+  into.u8(OUTCOME_RESULT);
+  encodeResult(result, into);
 }
 
-export function decodeForwardOutcome(reader: ByteReader): { requestId: number; result: Result | null } {
+export function decodeForwardOutcome(reader: ByteReader): { requestId: number; result: Result | Unanswered } {
   const requestId = reader.u32();
   const outcome = reader.u8();
-  if (outcome === OUTCOME_NOT_LEADER) return { requestId, result: null };
-  if (outcome !== OUTCOME_RESULT) throw reader.invalid("a forwarded outcome of unknown kind");
-  return { requestId, result: decodeResult(reader) };
+  if (outcome === OUTCOME_RESULT) return { requestId, result: decodeResult(reader) };
+  if (outcome === OUTCOME_RETURNED) return { requestId, result: "returned" };
+  if (outcome === OUTCOME_LOST) return { requestId, result: "lost" };
+  throw reader.invalid("a forwarded outcome of unknown kind");
 }

@@ -1,8 +1,11 @@
 /**
  * The leader's side of forwarding: passes the operations of one peer to the admission, and gathers the results of a
  * turn into frames of bounded size. Operations wait here while the admission delays them, or while this node is elected
- * but not ready, and never longer than the peer waits. If this node does not lead, it refuses an operation and the rest
- * of its round (forwarder.ts). Main thread only.
+ * but not ready, and never longer than the peer waits.
+ *
+ * A round of the peer (round.ts) is *closed* when this node returns one of its operations, when the link breaks, or
+ * when the peer asks for its receipts. Nothing of a closed round or of another term is admitted any more, wherever it
+ * waits. Main thread only.
  */
 
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -13,10 +16,22 @@ import type { Result } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { type Admission, OVERLOADED } from "../group/admission.ts";
 import type { Waiter } from "../api/request.ts";
-import { decodeForwarded, encodeForwardOutcome, type Forwarded } from "./forward-format.ts";
+import {
+  type Closing,
+  decodeForwarded,
+  decodeFrameHead,
+  encodeForwardOutcome,
+  type Forwarded,
+  type FrameHead,
+  type Unanswered,
+  unansweredBy,
+} from "./forward-format.ts";
+import { type Receipt, roundId } from "../../record/receipt-format.ts";
+import { Refusals } from "./refusals.ts";
+import type { Write } from "../api/write.ts";
 import type { ForwardTransport } from "./forwarder.ts";
 import { hasLongValue, LongResults, LONG_VALUE_BYTES } from "../reads/long-results.ts";
-import { workBytes } from "../api/operation.ts";
+import { type LeaderCall, workBytes } from "../api/operation.ts";
 import { replyBytes } from "../../record/collections/reply-format.ts";
 import type { ReadTerms } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
@@ -25,8 +40,8 @@ const KEEP_BYTES_MAX = 1024 * 1024;
 /** The most bytes of results in one frame. The last result of a frame may exceed this. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
 /**
- * The most bytes of results that may wait for the connection. Beyond this they are dropped, and the peer reports an
- * unknown outcome.
+ * The most bytes of results that may wait for the connection. Beyond this they are dropped, and the round is
+ * closed.
  */
 const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
 /** While more bytes wait to be sent to the peer, long values are held back and other results overtake them. */
@@ -37,12 +52,10 @@ const HELD_BYTES_MAX = 96 * 1024 * 1024;
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The part of a group that a server uses. */
-type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "locks" | "role" | "isStopped">;
+type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "locks" | "role" | "isStopped" | "leadsIn">;
 
 interface WaitingOperation {
-  readonly round: number;
-  /** The term in which the asking node followed this one. */
-  readonly followedTerm: number;
+  readonly head: FrameHead;
   readonly operation: Forwarded;
   /** The first tick at which it was waiting; null if there was none. */
   sinceMs: number | null;
@@ -60,16 +73,22 @@ export class ForwardServer {
   readonly #group: ServedGroup;
   readonly peer: NodeId;
   readonly session: number;
-  /** The peer does not wait for answers any more. */
-  isLost = false;
   readonly #transport: ForwardTransport;
   readonly #wake: () => void;
   readonly #reader = new ByteReader("PROTOCOL", "a forwarded operation");
   readonly #command = new CommandReader();
   readonly #outcomes = new ByteWriter(4096);
-  readonly #waiter: Waiter;
+  readonly #waiter: Waiter = { resolve: (requestId, result) => this.#resolve(requestId, result, false) };
   /** The reply of a read may be held back or refused, unlike that of a pop. */
-  readonly #readWaiter: Waiter = { resolve: (requestId, result) => this.#answer(requestId, result, true) };
+  readonly #readWaiter: Waiter = { resolve: (requestId, result) => this.#resolve(requestId, result, true) };
+  /** The head of the newest frame with operations. */
+  #head: FrameHead | null = null;
+  readonly #receipt = { round: 0, number: 0, confirmed: 0, isAfterRead: false };
+  readonly #refusals = new Refusals();
+  /** The write that is in the admission just now. A result during that call is a refusal. */
+  #admitted: WaitingOperation | null = null;
+  /** A closing that waits until this node, which has been elected, is ready. */
+  #closing: { readonly head: FrameHead; readonly closing: Closing } | null = null;
   /** The index of the peer's newest write. Its reads with `afterOwnWrite` wait for this index. */
   #lastWriteIndex = 0;
   /** The term of that write. In a later term it is committed or lost before any read. */
@@ -79,8 +98,8 @@ export class ForwardServer {
    * come from the same connection, which would then see an older state after a newer one.
    */
   #readFloorIndex = 0;
-  /** The newest round in which an operation was refused. */
-  #refusedRound = -1;
+  /** All rounds up to this one are closed. */
+  #closedRound = -1;
   /** In order of arrival. */
   #waiting: WaitingOperation[] = [];
   #waitingBytes = 0;
@@ -95,22 +114,41 @@ export class ForwardServer {
     this.session = session;
     this.#transport = transport;
     this.#wake = wake;
-    this.#waiter = { resolve: (requestId, result) => this.#answer(requestId, result) };
   }
 
   /** Executes a frame of operations. Throws PROTOCOL if it does not parse. */
-  onForward(body: Uint8Array): void {
+  onForward(body: Uint8Array, hasReceipts = false): void {
     const reader = this.#reader.over(body);
-    if (reader.u32() !== this.session) return;
-    const round = reader.u32();
-    const followedTerm = reader.u64();
+    const head = decodeFrameHead(reader, hasReceipts);
+    if (head.session !== this.session) return;
     while (reader.remaining > 0) {
-      this.#take({ round, followedTerm, operation: decodeForwarded(reader, this.#command), sinceMs: null });
+      const operation = decodeForwarded(reader, this.#command);
+      if ("work" in operation) {
+        this.#head = head;
+        this.#take({ head, operation, sinceMs: null });
+      } else if (hasReceipts) {
+        this.#close(head.round);
+        this.#closing = { head, closing: operation };
+        this.#wake();
+        this.pump();
+      } else throw reader.invalid("a closing of a round without receipts");
     }
+  }
+
+  /** The link has broken, or the peer's process has ended. So the peer does not wait for answers any more. */
+  lose(): void {
+    this.#close(this.#head?.round ?? -1);
+    this.#closing = null;
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#held = [];
+    this.#long.clear();
+    this.#outcomes.reset(KEEP_BYTES_MAX);
   }
 
   /** Executes waiting operations, as far as the shard keeps up. */
   pump(): void {
+    if (this.#closing !== null && !this.#isAboutToAccept) this.#answerClosing();
     if (this.#waiting.length === 0) return;
     let count = 0;
     for (; count < this.#waiting.length && this.#execute(this.#waiting[count]!); count++) {
@@ -126,7 +164,7 @@ export class ForwardServer {
 
   /** Whether operations wait for the shard, or long values wait to be sent. */
   get isWaiting(): boolean {
-    return this.#waiting.length > 0 || this.#held.length > 0;
+    return this.#waiting.length > 0 || this.#held.length > 0 || this.#closing !== null;
   }
 
   /**
@@ -139,9 +177,9 @@ export class ForwardServer {
     if (this.#held.length === 0) this.#long.clear();
     for (const waiting of this.#waiting) waiting.sinceMs ??= nowMs;
     const kept = this.#waiting.findIndex(({ sinceMs }) => sinceMs === null || sinceMs > longAgoMs);
-    for (const { operation } of this.#waiting.splice(0, kept < 0 ? this.#waiting.length : kept)) {
-      this.#waitingBytes -= workBytes(operation.work);
-      this.#answer(operation.requestId, OVERLOADED);
+    for (const late of this.#waiting.splice(0, kept < 0 ? this.#waiting.length : kept)) {
+      this.#waitingBytes -= workBytes(late.operation.work);
+      this.#refuse(late, OVERLOADED);
     }
   }
 
@@ -166,65 +204,158 @@ export class ForwardServer {
       writer.u32(this.session);
       writer.raw(outcomes.written());
     });
-    if (taken || outcomes.length > LATE_ANSWERS_BYTES_MAX) outcomes.reset(KEEP_BYTES_MAX);
+    if (!taken && outcomes.length <= LATE_ANSWERS_BYTES_MAX) return;
+    if (!taken) this.#close(this.#head?.round ?? -1);
+    outcomes.reset(KEEP_BYTES_MAX);
   }
 
   #take(taken: WaitingOperation): void {
     if (this.#waiting.length === 0 && this.#execute(taken)) return;
     const { operation } = taken;
-    if (this.#waitingBytes > WAITING_BYTES_MAX) return this.#answer(operation.requestId, OVERLOADED);
+    if (this.#waitingBytes > WAITING_BYTES_MAX) return this.#refuse(taken, OVERLOADED);
     const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
     this.#waiting.push({ ...taken, operation: { ...operation, work } });
     this.#waitingBytes += workBytes(work);
     this.#group.admission?.foresee(work);
   }
 
-  /** Executes or refuses an operation; false if it has to wait. */
+  /** Whether this node leads, but accepts nothing yet or for the time of a hand-over. */
+  get #isAboutToAccept(): boolean {
+    const group = this.#group;
+    return group.admission === null && group.role === "leader" && !group.isStopped;
+  }
+
+  #isOpen({ round, term }: FrameHead): boolean {
+    return round > this.#closedRound && (term === null || term === this.#group.term);
+  }
+
+  #close(round: number): void {
+    if (round <= this.#closedRound) return;
+    this.#closedRound = round;
+    this.#refusals.clear();
+    // The lock gate drops the parked operations of the round.
+    if (this.#group.locks.any) this.#group.locks.changed();
+  }
+
+  /** A leader of an earlier term cannot know what the round has logged. */
+  #answerClosing(): void {
+    const { head, closing } = this.#closing!;
+    const { admission, term } = this.#group;
+    this.#closing = null;
+    if (admission === null || term < head.term!) this.#answer(closing.requestId, "returned");
+    else admission.readReceipts(this.#idOf(head), closing.asked, this.#waiter, closing.requestId);
+  }
+
+  /** Executes or returns an operation; false if it has to wait. */
   #execute(taken: WaitingOperation): boolean {
-    const { round, followedTerm, operation } = taken;
-    const { requestId, work } = operation;
+    const { operation } = taken;
+    const { work } = operation;
     const group = this.#group;
     const { admission } = group;
-    if (admission === null && group.role === "leader" && !group.isStopped) return false;
-    if (admission === null || round <= this.#refusedRound) {
-      this.#refuse(round, requestId);
+    const isOpen = this.#isOpen(taken.head);
+    if (admission === null || !isOpen) {
+      if (isOpen && this.#isAboutToAccept) return false;
+      this.#return(taken);
       return true;
     }
     if (admission.mustWait(work) || admission.isTooHeavy(work)) return false;
     if (group.locks.any && group.locks.blocks(work, this.#sourceOf(operation))) this.#park(taken);
-    else this.#admit(admission, operation, followedTerm);
+    else this.#admit(admission, taken);
     return true;
   }
 
-  #refuse(round: number, requestId: number): void {
-    this.#refusedRound = Math.max(this.#refusedRound, round);
-    this.#answer(requestId, null);
+  #return({ head, operation }: WaitingOperation): void {
+    this.#close(head.round);
+    this.#answer(operation.requestId, "returned");
+  }
+
+  /** Answers an operation that is not executed. */
+  #refuse(taken: WaitingOperation, result: Result): void {
+    const { head, operation } = taken;
+    if (!this.#isOpen(head)) return this.#return(taken);
+    if (head.term !== null && operation.work.kind === "write" && operation.connection !== 0)
+      this.#refusals.add(operation.connection, { ...this.#receiptOf(taken), isAfterRead: false }, result);
+    this.#answer(operation.requestId, result);
   }
 
   #sourceOf({ connection }: Forwarded): number {
     return connection === 0 ? 0 : sourceAt(this.peer, connection);
   }
 
-  #park({ round, followedTerm, operation }: WaitingOperation): void {
+  #park(taken: WaitingOperation): void {
+    const { operation } = taken;
     const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
+    const parked = { ...taken, operation: { ...operation, work } };
     this.#group.locks.park({
       work,
       source: this.#sourceOf(operation),
-      isAbandoned: () => this.isLost,
-      resume: () => this.#admit(this.#group.admission!, { ...operation, work }, followedTerm),
-      redirect: () => this.#refuse(round, operation.requestId),
-      answer: (result) => this.#answer(operation.requestId, result),
+      isAbandoned: () => !this.#isOpen(parked.head),
+      resume: () => this.#admit(this.#group.admission!, parked),
+      redirect: () => this.#return(parked),
+      answer: (result) => this.#refuse(parked, result),
     });
   }
 
-  #admit(admission: Admission, operation: Forwarded, followedTerm: number): void {
+  #admit(admission: Admission, taken: WaitingOperation): void {
+    const { head, operation } = taken;
     const { requestId, work } = operation;
     const outcome =
       work.kind === "write"
-        ? admission.write(work, this.#waiter, requestId)
-        : admission.read(work, this.#termsOf(operation, followedTerm), this.#readWaiter, requestId);
+        ? this.#write(admission, taken, work)
+        : admission.read(
+            work.kind === "call" ? this.#withSender(taken, work) : work,
+            this.#termsOf(operation, head.followedTerm),
+            this.#readWaiter,
+            requestId,
+          );
     if (typeof outcome === "number") this.#wrote(outcome);
-    else if (outcome !== null) this.#answer(requestId, outcome);
+    else if (outcome !== null) this.#refuse(taken, outcome);
+  }
+
+  #write(admission: Admission, taken: WaitingOperation, write: Write): number | Result {
+    const { head, operation } = taken;
+    if (head.term === null) return admission.write(write, this.#waiter, operation.requestId);
+    write.notes = this.#refusals.notesFor(operation.connection, head.confirmed);
+    this.#admitted = taken;
+    const outcome = admission.write(write, this.#waiter, operation.requestId, this.#receiptOf(taken));
+    const isLogged = typeof outcome === "number" && this.#admitted !== null;
+    if (isLogged && write.notes !== undefined) this.#refusals.noted(operation.connection);
+    this.#admitted = null;
+    return outcome;
+  }
+
+  #withSender(taken: WaitingOperation, call: LeaderCall): LeaderCall {
+    const { head } = taken;
+    const receipt = head.term === null ? null : { ...this.#receiptOf(taken), isAfterRead: false };
+    return { ...call, sender: { receipt, isWaiting: () => this.#isOpen(head) } };
+  }
+
+  /** Valid until the next call. */
+  #receiptOf({ head, operation }: WaitingOperation): Receipt {
+    const receipt = this.#receipt;
+    receipt.round = this.#idOf(head);
+    receipt.number = operation.requestId;
+    receipt.confirmed = head.confirmed;
+    receipt.isAfterRead = operation.isDependent;
+    return receipt;
+  }
+
+  /** The name follows from the connection, so a peer cannot log or ask in the name of another process. */
+  #idOf({ round }: FrameHead): number {
+    return roundId(this.peer, this.session, round);
+  }
+
+  /** An error that only says that this node was deposed is no result, if the peer can ask the next leader. */
+  #resolve(requestId: number, result: Result, isRead: boolean): void {
+    if (result.kind !== "error") return this.#answer(requestId, result, isRead);
+    const admitted = this.#admitted;
+    if (admitted?.operation.requestId === requestId) {
+      this.#admitted = null;
+      return this.#refuse(admitted, result);
+    }
+    const term = this.#head?.term ?? null;
+    const isDeposed = term !== null && !this.#group.leadsIn(term);
+    this.#answer(requestId, (isDeposed ? unansweredBy(result) : null) ?? result);
   }
 
   #wrote(index: number): void {
@@ -234,12 +365,12 @@ export class ForwardServer {
     this.#lastWriteIndex = index;
   }
 
-  #termsOf({ afterOwnWrite, proof, connection }: Forwarded, followedTerm: number): ReadTerms {
+  #termsOf({ isDependent, proof, connection }: Forwarded, followedTerm: number): ReadTerms {
     // A peer that knows the leader only from gossip cannot confirm it.
     const asker = followedTerm === this.#group.term ? this.peer : NO_NODE;
     // Unnamed connections of a peer count as one.
     const source = sourceAt(this.peer, connection);
-    return { minIndex: this.#ownWriteIndex(afterOwnWrite), asker, proof, source };
+    return { minIndex: this.#ownWriteIndex(isDependent), asker, proof, source };
   }
 
   #ownWriteIndex(afterOwnWrite: boolean): number {
@@ -248,14 +379,14 @@ export class ForwardServer {
     return this.#readFloorIndex;
   }
 
-  #answer(requestId: number, result: Result | null, isRead = false): void {
-    const mustWait = result !== null && (this.#held.length > 0 || !this.#hasRoom);
+  #answer(requestId: number, result: Result | Unanswered, isRead = false): void {
+    const mustWait = typeof result !== "string" && (this.#held.length > 0 || !this.#hasRoom);
     const replied = mustWait && isRead && result.kind === "reply" ? replyBytes(result.reply) : 0;
     if (mustWait && hasLongValue(result)) {
       const kept = this.#long.keep(result);
       this.#hold({ requestId, result: kept, value: kept.value, byteCount: kept.value.length, sinceMs: null });
-    } else if (replied > LONG_VALUE_BYTES)
-      this.#hold({ requestId, result: result!, value: result!, byteCount: replied, sinceMs: null });
+    } else if (mustWait && replied > LONG_VALUE_BYTES)
+      this.#hold({ requestId, result, value: result, byteCount: replied, sinceMs: null });
     else this.#encode(requestId, result);
     this.#wake();
   }
@@ -267,7 +398,7 @@ export class ForwardServer {
     else this.#held.push(answer);
   }
 
-  #encode(requestId: number, result: Result | null): void {
+  #encode(requestId: number, result: Result | Unanswered): void {
     encodeForwardOutcome(requestId, result, this.#outcomes);
     if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.#send();
   }

@@ -3,6 +3,7 @@
  * thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
+import { type Frame, FrameType } from "../../wire/peer-frame-format.ts";
 import { ForwardServer } from "./forward-server.ts";
 import type { Lane } from "./lane.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
@@ -20,25 +21,21 @@ export class ForwardServers {
   }
 
   /** Takes a frame of operations from a peer's process. Throws PROTOCOL. */
-  received(from: NodeId, session: number, lane: Lane, body: Uint8Array): void {
+  received(from: NodeId, session: number, lane: Lane, { type, body }: Frame): void {
     this.frameCount += 1;
     const key = `${from}/${lane.group.shard}`;
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {
-      if (server !== undefined) server.isLost = true;
+      server?.lose();
       server = new ForwardServer(lane.group, from, session, this.#transport, this.#wake);
       this.#servers.set(key, server);
     }
-    server.onForward(body);
+    server.onForward(body, type === FrameType.forwardRound);
   }
 
   /** The peer is lost, so it no longer waits for answers or for operations that have not begun. */
   lost(peer: NodeId): void {
-    for (const [key, server] of this.#servers) {
-      if (server.peer !== peer) continue;
-      server.isLost = true;
-      this.#servers.delete(key);
-    }
+    for (const server of this.#servers.values()) if (server.peer === peer) server.lose();
   }
 
   pump(): void {

@@ -1,227 +1,514 @@
 /**
- * Operations of this node's clients on a shard that another node leads. They wait here while there is no leader, and
- * are then sent to it, those of a turn in one frame.
+ * Brings the operations of this node's clients to the leader of a shard, and their answers back, whatever happens to
+ * that leader. Operations wait here while there is none. Then they join a round (round.ts): those for a peer travel in
+ * one frame a turn, and those for this node are admitted directly.
  *
- *   - A write that may have reached a leader is never sent again: if its answer is lost, its outcome is unknown.
- *   - An operation that was refused ("not the leader") was not executed and goes back to the head of the queue.
- *   - Operations leave in the order of arrival. Nothing is sent to a new leader until everything sent to the old one is
- *     answered.
- *   - A node that becomes leader between two frames must not reorder them either. So every frame belongs to a *round*.
- *     A node that refuses an operation refuses the rest of its round, and the next round begins when all of this one is
- *     answered.
+ *   held ──► round ──► answered
+ *     ▲        │ ends
+ *     └── settlement.ts ──► answered by its receipt, or failed
+ *
+ *   - There is one round at a time. The next begins when all of the last one is answered or held again.
+ *   - Operations leave in the order of their arrival, so repeated ones go first.
+ *   - A write is sent again only if it has certainly had no effect, and never will have.
  *   - Waiting operations of a connection that has ended are dropped.
  *
  * Main thread only.
  */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
-import { errorResult, type Result } from "../../record/result.ts";
+import { FOUND_RECEIPTS, type Receipt, roundId } from "../../record/receipt-format.ts";
+import { type Done, errorResult, type Result } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
-import { decodeForwardOutcome, encodeForwarded } from "./forward-format.ts";
-import { ABANDONED, isAbandoned, mayWrite, type Operation, workBytes } from "../api/operation.ts";
-import type { PeerTransport } from "../peers/peer-transport.ts";
+import { ABANDONED, bucketOf, isAbandoned, mayWrite, type Operation, workBytes } from "../api/operation.ts";
 import { Write } from "../api/write.ts";
+import { FENCED } from "../catalog/fence-set.ts";
+import type { PeerTransport } from "../peers/peer-transport.ts";
+import { hasLongValue } from "../reads/long-results.ts";
+import {
+  decodeForwardOutcome,
+  encodeClosing,
+  encodeForwarded,
+  encodeFrameHead,
+  type Unanswered,
+  unansweredBy,
+} from "./forward-format.ts";
+import { FastRequest, type OwnResults } from "./own-requests.ts";
+import { Request, Round } from "./round.ts";
+import { jointOf, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
 
 /** The part of the transport that a forwarder uses. */
 export type ForwardTransport = Pick<
   PeerTransport,
-  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections"
+  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections" | "hasReceipts"
 >;
 
 /** Bytes of operations that may wait for a leader, per shard; more are refused. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 const FRAME_OPERATION_BYTES_MAX = 256 * 1024;
+/** A round takes no requests from this number on, and the next one counts from 1 again. */
+const REQUEST_NUMBER_MAX = 2 ** 30;
+/** An answer is overdue after this share of `requestTimeoutMs`. A leader gives up waiting for a lock earlier. */
+const OVERDUE_SHARE = 0.9;
 
 const OVERLOADED = errorResult("OVERLOADED", "too many operations wait for a leader; it is safe to retry");
 const NO_LEADER = errorResult("UNAVAILABLE", "no leader could be reached; the operation was not executed");
-const LOST = errorResult(
-  "UNKNOWN_OUTCOME",
-  "the leader was lost before it answered; the write may or may not take effect",
-);
-const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answered; it is safe to retry");
 
-export interface ForwarderEvents {
-  /** The result of a forwarded operation. */
-  answered(operation: Operation, result: Result): void;
-  /** Executes an operation here, because this node leads the shard now. */
-  local(operation: Operation): void;
-  /** The term in which this node's own Raft follows a leader, 0 while it follows none. */
-  followedTerm(): number;
-  /** Whether this operation, and therefore all behind it, must wait longer. */
-  mustWait(operation: Operation): boolean;
+/** The shard's leader as far as this node knows. */
+export interface KnownLeader {
+  /** NO_NODE if there is none. */
+  readonly node: NodeId;
+  readonly term: number;
+  /** This node leads, and accepts operations. */
+  readonly isSelf: boolean;
 }
 
-export class Forwarder {
-  readonly #shard: number;
-  readonly #session: number;
-  readonly #transport: ForwardTransport;
-  readonly #events: ForwarderEvents;
+/** The lane of a forwarder. */
+export interface ForwarderHost {
+  readonly self: NodeId;
+  readonly shard: number;
+  /** Identifies this process to leaders. */
+  readonly session: number;
+  readonly transport: ForwardTransport;
+  readonly settings: { readonly requestTimeoutMs: number; readonly electionMs: number };
+  nowMs(): number;
+  leader(): KnownLeader;
+  /** The term in which this node's own Raft follows a leader, 0 while it follows none. */
+  followedTerm(): number;
+  /** Whether this node still leads in this term, even if it is handing over. */
+  leadsIn(term: number): boolean;
+  /** An index that is known to be committed. */
+  committedIndex(): number;
+  /** Whether this operation, and therefore all behind it, must wait longer. */
+  mustWait(operation: Operation): boolean;
+  /** Executes an operation here, because this node leads the shard now. */
+  local(operation: Operation): void;
+  /** Reads receipts here, for the same reason. */
+  readReceipts(round: number, numbers: readonly number[], done: Done): void;
+  /** Counts an operation that was made here instead of being submitted. */
+  adopt(operation: Operation): void;
+  answered(operation: Operation, result: Result): void;
+  /** Asks for a turn in which `pump` is called. */
+  wake(): void;
+}
+
+/** A question about the receipts of the round, which has no answer yet. */
+interface Question {
+  readonly number: number;
+  readonly leader: KnownLeader;
+  readonly requests: readonly Request[];
+  readonly askedMs: number;
+}
+
+export class Forwarder implements OwnResults {
+  readonly figures = { outcomes_recovered: 0, outcomes_unknown: 0, operations_resent: 0, receipt_gaps: 0 };
+  readonly #host: ForwarderHost;
   readonly #reader = new ByteReader("PROTOCOL", "a forwarded outcome");
+  readonly #receipt = { round: 0, number: 0, confirmed: 0, isAfterRead: false };
   /** In order of arrival. */
   #held: Operation[] = [];
   #heldBytes = 0;
-  /** Sent and not answered, by request id, all to `#target`. */
-  readonly #sent = new Map<number, Operation>();
-  #target: NodeId = NO_NODE;
-  #lastRequest = 0;
-  #round = 0;
-  /** An operation of the last round was refused. The next round waits until all of that one is answered. */
-  #roundEnded = false;
-  /** `#target` has refused an operation, and is not asked again until the next tick. */
-  #resting = false;
+  #round: Round;
+  /** The unanswered requests of a round at a peer, by their numbers. */
+  readonly #sent = new Map<number, Request>();
+  #question: Question | null = null;
+  #lastNumber = 0;
+  /** This leader has refused a request, and is not asked again in the same term until the next tick. */
+  #resting: Pick<KnownLeader, "node" | "term"> | null = null;
 
-  constructor(shard: number, session: number, transport: ForwardTransport, events: ForwarderEvents) {
-    this.#shard = shard;
-    this.#session = session;
-    this.#transport = transport;
-    this.#events = events;
+  constructor(host: ForwarderHost) {
+    this.#host = host;
+    this.#round = new Round({ number: 0, id: 0, leader: NO_NODE, term: 0, isOwn: false });
   }
 
   /** Whether operations have to queue here even if this node leads by now. */
   get busy(): boolean {
-    return this.#held.length > 0 || this.#sent.size > 0;
+    return this.count > 0;
   }
 
+  /** The operations that wait here, or for another node. */
   get count(): number {
-    return this.#held.length + this.#sent.size;
+    const round = this.#round;
+    return this.#held.length + (round.isOwn && !round.hasEnded ? 0 : round.count);
+  }
+
+  /** Whether `expire` has nothing to do. */
+  get isIdle(): boolean {
+    return this.#held.length === 0 && this.#round.count === 0;
   }
 
   hold(operation: Operation): void {
-    if (this.#heldBytes > HELD_BYTES_MAX) return this.#events.answered(operation, OVERLOADED);
+    if (this.#heldBytes > HELD_BYTES_MAX) return this.#host.answered(operation, OVERLOADED);
     this.#held.push(operation);
     this.#heldBytes += workBytes(operation.work);
   }
 
-  /** Forwards or executes the held operations, if the leader is known. `self`: this node accepts operations. */
-  pump(leader: NodeId, self: boolean): void {
-    if (this.#held.length === 0) return;
-    if (this.#sent.size > 0 && (self || this.#roundEnded || leader !== this.#target)) return;
-    if (self) return this.#carryOutHeld();
-    if (leader === NO_NODE || !this.#transport.connected(leader)) return;
-    if (this.#resting && leader === this.#target) return;
-    this.#target = leader;
-    this.#resting = false;
-    this.#roundEnded = false;
+  /** Holds operations that were not executed again, in the order of their arrival. */
+  putBack(operations: readonly Operation[]): void {
+    this.#held = [...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence);
+    for (const operation of operations) this.#heldBytes += workBytes(operation.work);
+  }
+
+  /** Whether this node, which leads in this term, may admit an operation now without passing an earlier one. */
+  mayAdmit(term: number): boolean {
+    return this.#round.count === 0 || this.#takes(this.#host.self, term);
+  }
+
+  /** Adds a request that this node admits next. Returns the receipt of a write, which is valid until the next call. */
+  addOwn(request: Request, ordering: Operation["ordering"], term: number, sinceIndex: number): Receipt | null {
+    const { self } = this.#host;
+    const round = this.#takes(self, term) ? this.#round : this.#beginRound(self, term);
+    this.#add(request, ordering, sinceIndex);
+    if (!request.isWrite || round.id === 0) return null;
+    const receipt = this.#receipt;
+    receipt.round = round.id;
+    receipt.number = request.number;
+    receipt.confirmed = round.oldest!.number;
+    receipt.isAfterRead = request.isAfterRead;
+    return receipt;
+  }
+
+  /** The admission has refused the request that was added last, and its caller deals with that. */
+  retract(request: Request): void {
+    this.#round.remove(request);
+  }
+
+  ownResult(request: Request, result: Result): void {
+    if (request.state === "answered") return;
+    const isDeposed = result.kind === "error" && !this.#host.leadsIn(this.#round.term);
+    const state = isDeposed ? unansweredBy(result) : null;
+    if (state === null) this.#deliver(request, result);
+    else this.#noteUnanswered(request, state);
+  }
+
+  /** Settles a round that has ended. Then forwards or executes the held operations, if the leader is known. */
+  pump(): void {
+    const leader = this.#host.leader();
+    if (this.#round.count > 0) this.#watchRound(leader);
+    if (this.#held.length === 0 || (this.#round.count > 0 && !this.#takes(leader.node, leader.term))) return;
+    if (leader.isSelf) return this.#carryOutHeld();
+    if (!this.#mayAsk(leader)) return;
+    if (!this.#takes(leader.node, leader.term)) this.#beginRound(leader.node, leader.term);
     const operations = this.#takeLive();
-    for (let next = 0; next < operations.length; ) next = this.#sendFrame(leader, operations, next);
+    for (let next = 0; next < operations.length; ) next = this.#sendFrame(operations, next);
   }
 
   /** Takes a frame of answers from a peer. Throws PROTOCOL if it does not parse. */
   onReply(from: NodeId, body: Uint8Array): void {
     const reader = this.#reader.over(body);
-    if (reader.u32() !== this.#session || from !== this.#target) return;
-    const refused: Operation[] = [];
-    try {
-      while (reader.remaining > 0) {
-        const { requestId, result } = decodeForwardOutcome(reader);
-        const operation = this.#sent.get(requestId);
-        if (operation === undefined) continue;
-        this.#sent.delete(requestId);
-        if (result === null) refused.push(operation);
-        else this.#events.answered(operation, result);
+    if (reader.u32() !== this.#host.session) return;
+    while (reader.remaining > 0) {
+      const { requestId, result } = decodeForwardOutcome(reader);
+      const question = this.#question;
+      const request = from === this.#round.leader ? this.#sent.get(requestId) : undefined;
+      if (question?.number === requestId && question.leader.node === from) this.#onReceipts(question, result);
+      else if (request === undefined) continue;
+      else if (typeof result !== "string") this.#deliverInOrder(request, result);
+      else {
+        this.#resting = { node: from, term: this.#round.term };
+        this.#noteUnanswered(request, result);
       }
-    } finally {
-      if (refused.length > 0) this.#onRefused(refused);
     }
   }
 
-  /** Fails the operations that were sent to this peer, because they or their answers may be lost. */
+  /** Frames to or from this peer may have been lost. */
   onLost(peer: NodeId): void {
-    if (peer !== this.#target) return;
-    this.#giveUpSent(() => true);
+    if (this.#question?.leader.node === peer) this.#question = null;
+    if (peer !== this.#round.leader) return;
+    this.#endRound();
+    for (const request of this.#sent.values()) if (request.state === "open") request.state = "lost";
+  }
+
+  /** Called at every tick unless it is idle. Fails the operations whose deadline has passed. */
+  expire(nowMs: number): void {
+    const { requestTimeoutMs, electionMs } = this.#host.settings;
+    const round = this.#round;
+    this.#resting = null;
+    if (this.#question !== null && nowMs - this.#question.askedMs >= 2 * electionMs) this.#question = null;
+    if (round.isOwn && !round.hasEnded) {
+      if (this.#host.leadsIn(round.term)) this.#setDeadlines(nowMs + requestTimeoutMs);
+      else this.#endRound();
+    } else if (round.count > 0) this.#expireRequests(nowMs);
+    if (this.#held.length === 0) return;
+    const late = this.#held.filter((operation) => operation.deadlineMs <= nowMs);
+    if (late.length > 0) this.#keepHeld((operation) => operation.deadlineMs > nowMs, NO_LEADER);
+  }
+
+  /** Whether the present round takes further requests for this leader. */
+  #takes(leader: NodeId, term: number): boolean {
+    const round = this.#round;
+    if (round.hasEnded || round.leader !== leader || round.term !== term) return false;
+    return this.#lastNumber < REQUEST_NUMBER_MAX && (round.id !== 0 || !this.#host.transport.hasReceipts);
+  }
+
+  #mayAsk({ node, term }: KnownLeader): boolean {
+    const isResting = this.#resting?.node === node && this.#resting.term === term;
+    return node !== NO_NODE && !isResting && this.#host.transport.connected(node);
+  }
+
+  #beginRound(leader: NodeId, term: number): Round {
+    const { self, session, transport } = this.#host;
+    const number = (this.#round.number + 1) >>> 0;
+    const id = transport.hasReceipts ? roundId(self, session, number) : 0;
+    if (this.#lastNumber >= REQUEST_NUMBER_MAX) this.#lastNumber = 0;
+    this.#round = new Round({ number, id, leader, term, isOwn: leader === self });
+    this.#question = null;
+    return this.#round;
+  }
+
+  #add(request: Request, ordering: Operation["ordering"], sinceIndex: number): void {
+    request.number = ++this.#lastNumber;
+    request.sinceIndex = sinceIndex;
+    this.#round.add(request, ordering);
+  }
+
+  /** The requests of the fast path get their deadlines at a tick, which spares them a look at the clock. */
+  #setDeadlines(deadlineMs: number): void {
+    for (let request = this.#round.newest; request !== null; request = request.older) {
+      if (!(request instanceof FastRequest)) continue;
+      if (request.deadlineMs !== 0) return;
+      request.deadlineMs = deadlineMs;
+    }
+  }
+
+  #endRound(): void {
+    const round = this.#round;
+    if (round.hasEnded) return;
+    round.hasEnded = true;
+    if (round.count > 0) this.#host.wake();
+    if (!round.isOwn) return;
+    this.#setDeadlines(this.#host.nowMs() + this.#host.settings.requestTimeoutMs);
+    for (const request of round.unanswered()) {
+      if (!(request instanceof FastRequest)) continue;
+      request.operation = request.toOperation(this.#host.shard);
+      if (request.isWrite) request.ordering.underway(this.#host.shard, -1);
+      this.#host.adopt(request.operation);
+    }
+  }
+
+  #noteUnanswered(request: Request, state: Unanswered): void {
+    if (request.state !== "returned") request.state = state;
+    this.#endRound();
+    this.#host.wake();
+  }
+
+  /** Ends the round if its leader has been replaced, and then takes the next step towards its settlement. */
+  #watchRound(leader: KnownLeader): void {
+    const round = this.#round;
+    const isReplaced = leader.node !== NO_NODE && leader.node !== round.leader;
+    const isOutdated = round.isOwn ? !this.#host.leadsIn(round.term) : round.id !== 0 && leader.term > round.term;
+    if (isOutdated || (isReplaced && !round.isOwn)) this.#endRound();
+    if (!round.hasEnded) return;
+    const asked = this.#question?.leader;
+    if (asked !== undefined && asked.node === leader.node && asked.term === leader.term) return;
+    const requests = round.id === 0 ? [] : requestsToAsk(round);
+    if (requests.length > 0) this.#ask(leader, requests);
+    else if (!round.unanswered().some((request) => this.#isAwaited(request, isReplaced))) this.#settle();
+  }
+
+  /** Whether the leader of the round may still give an answer that is better than what a settlement would do. */
+  #isAwaited({ state, isWrite, chain, operation }: Request, isReplaced: boolean): boolean {
+    if (state !== "open") return false;
+    // This node's own log decides its writes, and its shard answers or fails its reads.
+    if (this.#round.isOwn) return isWrite || chain !== null;
+    if (!isWrite && operation!.work.kind !== "call") return false;
+    const { requestTimeoutMs, electionMs } = this.#host.settings;
+    const hasGrace = this.#host.nowMs() < operation!.deadlineMs - requestTimeoutMs + electionMs;
+    return hasGrace || (this.#round.id === 0 && !isReplaced);
+  }
+
+  /** A leader of an earlier term cannot know what the round has logged. */
+  #ask(leader: KnownLeader, requests: readonly Request[]): void {
+    const { shard, session, transport } = this.#host;
+    const round = this.#round;
+    this.#question = null;
+    if (leader.term < round.term || !(leader.isSelf ? this.#resting === null : this.#mayAsk(leader))) return;
+    const question = { number: ++this.#lastNumber, leader, requests, askedMs: this.#host.nowMs() };
+    const numbers = requests.map(({ number }) => number);
+    this.#question = question;
+    if (leader.isSelf)
+      return this.#host.readReceipts(round.id, numbers, (result) => this.#onReceipts(question, result));
+    const isSent = transport.frame(leader.node, FrameType.forwardRound, shard, (writer) => {
+      encodeFrameHead({ session, round: round.number, followedTerm: 0, term: round.term, confirmed: 0 }, writer);
+      encodeClosing(question.number, numbers, writer);
+    });
+    if (!isSent) this.#question = null;
+  }
+
+  #onReceipts(question: Question, result: Result | Unanswered): void {
+    if (this.#question !== question) return;
+    this.#question = null;
+    this.#host.wake();
+    const found =
+      typeof result !== "string" && result.kind === "bytes" ? decodeWhole(FOUND_RECEIPTS, result.bytes) : null;
+    if (found === null) {
+      this.#resting = question.leader;
+      return;
+    }
+    for (const [request, outcome] of learn(question.requests, found)) {
+      this.figures.outcomes_recovered += 1;
+      this.#deliver(request, outcome);
+    }
+  }
+
+  #settle(): void {
+    const round = this.#round;
+    const { failed, repeated } = settle(round);
+    for (const [request] of [...failed, ...repeated]) {
+      if (request.isWrite && request.isAsked && request.state !== "returned") this.figures.receipt_gaps += 1;
+      round.remove(request);
+    }
+    this.#sent.clear();
+    this.figures.operations_resent += repeated.length;
+    const isJoint = ([request, operation]: [Request, Operation]): boolean =>
+      jointOf(request) !== 0 && operation === request.operation;
+    this.putBack(repeated.filter((one) => !isJoint(one)).map(([, operation]) => operation));
+    const joints = Map.groupBy(repeated.filter(isJoint), ([request]) => jointOf(request));
+    this.putBack(Array.from(joints.values(), (reads) => this.#joined(reads.map(([, operation]) => operation))));
+    if (round.isOwn) this.#lookUpRenewed();
+    for (const [request, result] of failed) this.#answer(request.operation!, result);
+  }
+
+  #joined(reads: readonly Operation[]): Operation {
+    const operation = jointRead(reads, (read, result) => this.#host.answered(read, result));
+    this.#host.adopt(operation);
+    return operation;
   }
 
   /**
-   * Fails operations whose deadline has passed. If another leader is known, the old one gets only `graceMs` to answer.
+   * A bucket may have got a new id while requests with the old one were on the fast path, where nothing counts them
+   * (bucket-look-ups.ts). Later operations with the new id must not pass them, so all take the look-up together.
    */
-  expire(nowMs: number, leader: NodeId, graceMs: number, timeoutMs: number): void {
-    this.#resting = false;
-    const movedOn = leader !== NO_NODE && leader !== this.#target;
-    const limitMs = movedOn ? timeoutMs - graceMs : 0;
-    this.#giveUpSent((operation) => operation.deadlineMs - limitMs <= nowMs);
-    if (this.#held.length === 0) return;
-    const kept = this.#held.filter((operation) => operation.deadlineMs > nowMs);
-    if (kept.length === this.#held.length) return;
-    const late = this.#held.filter((operation) => operation.deadlineMs <= nowMs);
-    this.#held = kept;
-    this.#heldBytes = kept.reduce((sum, operation) => sum + workBytes(operation.work), 0);
-    for (const operation of late) this.#events.answered(operation, NO_LEADER);
+  #lookUpRenewed(): void {
+    const isMovable = ({ bucket, work }: Operation): boolean =>
+      bucket !== null && !(work.kind === "read" && work.read.type === "before");
+    const outdated = this.#held.filter((one) => isMovable(one) && bucketOf(one.work) !== one.bucket!.id);
+    const renewed = new Set(outdated.map(({ bucket }) => bucket));
+    if (renewed.size > 0) this.#keepHeld((one) => !isMovable(one) || !renewed.has(one.bucket), FENCED);
   }
 
-  #giveUpSent(isLost: (operation: Operation) => boolean): void {
-    for (const [requestId, operation] of this.#sent) {
-      if (!isLost(operation)) continue;
-      this.#sent.delete(requestId);
-      this.#events.answered(operation, mayWrite(operation.work) ? LOST : READ_LOST);
+  #expireRequests(nowMs: number): void {
+    const overdueMs = nowMs + (1 - OVERDUE_SHARE) * this.#host.settings.requestTimeoutMs;
+    for (const request of this.#round.unanswered()) {
+      const { isWrite, state, operation } = request;
+      if (state === "answered" || state === "held") continue;
+      // A call may wait for an event for as long as its deadline allows.
+      const isPrompt = isWrite || operation!.work.kind !== "call";
+      if (this.#round.id !== 0 && isPrompt && operation!.deadlineMs <= overdueMs) this.#endRound();
+      if (operation!.deadlineMs > nowMs) continue;
+      this.#deliverInOrder(request, state === "returned" ? NO_LEADER : isWrite ? LOST : READ_LOST);
     }
+  }
+
+  /**
+   * If the answer of an earlier read is lost, that read is repeated and may see a newer state. So a later read of the
+   * connection keeps its answer until then. A long value does not wait, because its memory is not counted here.
+   */
+  #deliverInOrder(request: Request, result: Result): void {
+    const { chain } = request;
+    if (chain === null || request.isWrite) return this.#deliver(request, result);
+    if (chain.firstRead !== request && result.kind !== "error" && !hasLongValue(result)) {
+      request.state = "held";
+      request.heldResult = result;
+      return;
+    }
+    this.#deliver(request, result);
+    while (chain.firstRead?.state === "held") this.#deliver(chain.firstRead, chain.firstRead.heldResult!);
+  }
+
+  #deliver(request: Request, result: Result): void {
+    const round = this.#round;
+    request.mayHaveRun = result.kind !== "error" || result.code === "UNKNOWN_OUTCOME";
+    round.remove(request);
+    if (!round.isOwn) this.#sent.delete(request.number);
+    if (round.hasEnded) this.#host.wake();
+    if (request.operation !== null) return this.#answer(request.operation, result);
+    const { ordering, waiter, tag, isWrite } = request as FastRequest;
+    if (isWrite) ordering.underway(this.#host.shard, -1);
+    this.#count(result);
+    waiter.resolve(tag, result);
+  }
+
+  #answer(operation: Operation, result: Result): void {
+    this.#count(result);
+    this.#host.answered(operation, result);
+  }
+
+  #count(result: Result): void {
+    if (result.kind === "error" && result.code === "UNKNOWN_OUTCOME") this.figures.outcomes_unknown += 1;
+  }
+
+  /** Answers the held operations that `isKept` rejects. */
+  #keepHeld(isKept: (operation: Operation) => boolean, result: Result): void {
+    const others = this.#held.filter((operation) => !isKept(operation));
+    this.#held = this.#held.filter(isKept);
+    for (const { work } of others) this.#heldBytes -= workBytes(work);
+    for (const operation of others) this.#host.answered(operation, result);
   }
 
   /** Executes held operations up to the first that must wait. The rest stay, and new ones queue behind them. */
   #carryOutHeld(): void {
     const held = this.#held;
     let count = 0;
-    while (count < held.length && !this.#events.mustWait(held[count]!)) {
+    while (count < held.length && !this.#host.mustWait(held[count]!)) {
       const operation = held[count]!;
       count += 1;
       this.#heldBytes -= workBytes(operation.work);
-      if (isAbandoned(operation)) this.#events.answered(operation, ABANDONED);
-      else this.#events.local(operation);
+      if (isAbandoned(operation)) this.#host.answered(operation, ABANDONED);
+      else this.#host.local(operation);
     }
     held.splice(0, count);
   }
 
-  /** Removes all held operations, and returns those whose client is still connected. */
+  /** Removes all held operations, and returns those that may be sent. */
   #takeLive(): Operation[] {
     const operations = this.#held;
     this.#held = [];
     this.#heldBytes = 0;
-    const live = operations.filter((operation) => !isAbandoned(operation));
+    const live = operations.filter(maySend);
     if (live.length < operations.length) {
-      for (const operation of operations) if (isAbandoned(operation)) this.#events.answered(operation, ABANDONED);
+      for (const operation of operations.filter((one) => !maySend(one)))
+        this.#host.answered(operation, isAbandoned(operation) ? ABANDONED : NOT_EXECUTED);
     }
     return live;
   }
 
-  #onRefused(operations: Operation[]): void {
-    if (!this.#roundEnded) this.#round = (this.#round + 1) >>> 0;
-    this.#roundEnded = true;
-    this.#resting = true;
-    this.putBack(operations);
-  }
-
-  /** Holds operations that were not executed again, in the order of their arrival. */
-  putBack(operations: Operation[]): void {
-    this.#held = [...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence);
-    for (const operation of operations) this.#heldBytes += workBytes(operation.work);
-  }
-
   /** Sends operations from `first` on in one frame of bounded size; returns the first that is not in it. */
-  #sendFrame(leader: NodeId, operations: readonly Operation[], first: number): number {
+  #sendFrame(operations: readonly Operation[], first: number): number {
+    const { shard, session, transport } = this.#host;
+    const { tellsVersions, namesConnections } = transport;
+    const round = this.#round;
+    const sinceIndex = this.#host.committedIndex();
     let next = first;
-    const { tellsVersions, namesConnections } = this.#transport;
-    const taken = this.#transport.frame(leader, FrameType.forward, this.#shard, (writer) => {
+    const type = round.id === 0 ? FrameType.forward : FrameType.forwardRound;
+    const taken = transport.frame(round.leader, type, shard, (writer) => {
       const start = writer.length;
-      writer.u32(this.#session);
-      writer.u32(this.#round);
-      writer.u64(this.#events.followedTerm());
+      const confirmed = round.oldest?.number ?? this.#lastNumber + 1;
+      const term = round.id === 0 ? null : round.term;
+      encodeFrameHead(
+        { session, round: round.number, followedTerm: this.#host.followedTerm(), term, confirmed },
+        writer,
+      );
       while (next < operations.length && writer.length - start < FRAME_OPERATION_BYTES_MAX) {
-        const operation = operations[next]!;
-        const requestId = this.#nextRequest();
-        this.#sent.set(requestId, operation);
+        const operation = operations[next++]!;
+        const request = new Request(mayWrite(operation.work), operation);
+        this.#add(request, operation.ordering, sinceIndex);
+        this.#sent.set(request.number, request);
         const connection = namesConnections ? (operation.ordering?.id ?? 0) : 0;
-        encodeForwarded(requestId, tellsVersions ? operation : withoutVersion(operation), writer, connection);
-        next += 1;
+        const sent = tellsVersions ? operation : withoutVersion(operation);
+        encodeForwarded(request.number, sent, writer, connection, request.isAfterRead);
       }
     });
     if (taken) return next;
     this.putBack(operations.slice(first));
     return operations.length;
   }
+}
 
-  #nextRequest(): number {
-    this.#lastRequest = (this.#lastRequest + 1) >>> 0;
-    return this.#lastRequest;
-  }
+/** A write with notes belongs to the leader that has made them. */
+function maySend(operation: Operation): boolean {
+  const { work } = operation;
+  return !isAbandoned(operation) && (work.kind !== "write" || work.notes === undefined);
 }
 
 /** The form that older builds know: the leader executes the write, and its result has no version. */

@@ -9,7 +9,11 @@ import type { Clock } from "../../env/clock.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { Admission } from "../group/admission.ts";
 import { FollowerReads } from "./follower-reads.ts";
-import { Forwarder, type ForwardTransport } from "./forwarder.ts";
+import { Forwarder, type ForwardTransport, type KnownLeader } from "./forwarder.ts";
+import { FastRead, type FastOrigin, FastWrite, OwnRequest } from "./own-requests.ts";
+import { waiterOf } from "../api/request.ts";
+import type { Write } from "../api/write.ts";
+import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
 import { HeavyWrites } from "../writes/heavy-writes.ts";
 import { type ConnectionOrdering, isAbandoned, type Operation } from "../api/operation.ts";
 import { PROOF_OF } from "../reads/pending-reads.ts";
@@ -22,6 +26,7 @@ const WAITING_MAX = 100_000;
 export interface LeaderHint {
   readonly node: NodeId;
   readonly term: number;
+  readonly commitIndex?: number;
 }
 
 /** The parts of a node that a lane uses. */
@@ -30,8 +35,10 @@ export interface LaneHost {
   readonly session: number;
   readonly transport: ForwardTransport;
   readonly clock: Clock;
-  readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "followerReads">;
+  readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "electionMs" | "followerReads">;
   hint(): LeaderHint | null;
+  /** A request of the fast path has become an operation, which will be answered like a submitted one. */
+  adopted(operation: Operation): void;
   answered(operation: Operation, result: Result): void;
   /** Asks for a turn in which the lane is pumped. */
   readonly wake: () => void;
@@ -54,11 +61,26 @@ export class Lane {
     const { session, transport, clock, settings, wake } = host;
     this.group = group;
     this.#host = host;
-    this.forwarder = new Forwarder(group.shard, session, transport, {
-      answered: (operation, result) => this.#answer(operation, result),
-      local: (operation) => this.#carryOut(operation),
+    this.forwarder = new Forwarder({
+      self: group.self,
+      shard: group.shard,
+      session,
+      transport,
+      settings,
+      nowMs: () => clock.monotonicMs(),
+      leader: () => this.#knownLeader,
       followedTerm: () => group.followedTerm,
+      leadsIn: (term) => group.leadsIn(term),
+      committedIndex: () => Math.max(group.commitIndex, host.hint()?.commitIndex ?? 0),
       mustWait: (operation) => this.#mustWait(operation),
+      local: (operation) => this.#carryOut(operation),
+      readReceipts: (round, numbers, done) => group.admission!.readReceipts(round, numbers, waiterOf(done), 0),
+      adopt: (operation) => {
+        this.#count(operation);
+        host.adopted(operation);
+      },
+      answered: (operation, result) => this.#answer(operation, result),
+      wake,
     });
     this.followerReads = new FollowerReads(group, clock, settings.requestTimeoutMs, {
       forward: (operation) => this.forwarder.hold(operation),
@@ -92,11 +114,56 @@ export class Lane {
     return hint.term >= group.term || !group.isMember ? hint.node : NO_NODE;
   }
 
+  get #knownLeader(): KnownLeader {
+    const { accepting, self, term, leader } = this.group;
+    if (accepting) return { node: self, term, isSelf: true };
+    const node = this.leader;
+    const hint = this.#host.hint();
+    const isReported = hint?.node === node && (node !== leader || hint.term > term);
+    return { node, term: isReported ? hint.term : term, isSelf: false };
+  }
+
+  /** The admission, if this node leads the shard and has settled all that it gave to earlier leaders. */
+  get #admission(): Admission | null {
+    const { admission } = this.group;
+    return admission !== null && this.forwarder.mayAdmit(admission.term) ? admission : null;
+  }
+
   /** The admission, if this node leads the shard and nothing is queued before an operation of this connection. */
   admissionFor(ordering: ConnectionOrdering | null): Admission | null {
     const isQueued =
       this.#openCount > 0 && (this.forwarder.busy || this.followerReads.busy || this.heavyWrites.has(ordering));
-    return isQueued || this.group.isPaused ? null : this.group.admission;
+    return isQueued || this.group.isPaused ? null : this.#admission;
+  }
+
+  /**
+   * The fast path of a write, with the result of `admissionFor`. Returns what `Admission.write` returns. If this node
+   * is deposed before it can answer, the write becomes an operation.
+   */
+  writeAtOnce(admission: Admission, write: Write, origin: FastOrigin): number | Result {
+    const { group, forwarder } = this;
+    if (group.isAlone) return admission.write(write, origin.waiter, origin.tag);
+    const request = new FastWrite(forwarder, origin, write);
+    const receipt = forwarder.addOwn(request, request.ordering, admission.term, group.commitIndex);
+    request.ordering.underway(group.shard, 1);
+    const outcome = admission.write(write, request, 0, receipt);
+    if (typeof outcome === "number") request.logged(admission.lastWrite);
+    else {
+      request.ordering.underway(group.shard, -1);
+      forwarder.retract(request);
+    }
+    return outcome;
+  }
+
+  /** As `writeAtOnce`, for a read of one key. Returns false if the read is refused. */
+  readAtOnce(admission: Admission, read: KeyRead, terms: ReadTerms, origin: FastOrigin): boolean {
+    const { group, forwarder } = this;
+    if (group.isAlone) return admission.get(read, terms, origin.waiter, origin.tag) === null;
+    const request = new FastRead(forwarder, origin, read);
+    forwarder.addOwn(request, request.ordering, admission.term, 0);
+    if (admission.get(read, terms, request, 0) === null) return true;
+    forwarder.retract(request);
+    return false;
   }
 
   /** Whether clients have to be paused. */
@@ -118,17 +185,15 @@ export class Lane {
   }
 
   submit(operation: Operation): void {
-    this.#openCount += 1;
-    if (operation.work.kind === "write") operation.ordering?.underway(this.group.shard, 1);
+    this.#count(operation);
     this.#dispatch(operation);
     this.#host.wake();
   }
 
   /** Fails the operations that have waited too long. */
-  expire(nowMs: number, electionMs: number): void {
-    const leader = this.group.accepting ? this.group.self : this.leader;
-    this.forwarder.expire(nowMs, leader, electionMs, this.#host.settings.requestTimeoutMs);
-    this.followerReads.expire(electionMs);
+  expire(nowMs: number): void {
+    this.forwarder.expire(nowMs);
+    this.followerReads.expire(this.#host.settings.electionMs);
     this.group.locks.expire(nowMs, this.#host.settings.requestTimeoutMs);
   }
 
@@ -137,12 +202,17 @@ export class Lane {
     if (this.heavyWrites.count > 0) this.#pumpHeavyWrites();
     if (this.group.locks.waitingCount > 0) this.#pumpParked();
     if (this.followerReads.busy) this.followerReads.pump();
-    if (this.forwarder.busy) this.forwarder.pump(this.leader, this.group.accepting);
+    if (this.forwarder.busy) this.forwarder.pump();
+  }
+
+  #count({ work, ordering }: Operation): void {
+    this.#openCount += 1;
+    if (work.kind === "write") ordering?.underway(this.group.shard, 1);
   }
 
   #pumpParked(): void {
-    const { admission, locks } = this.group;
-    if (admission !== null) return locks.pump((work) => admission.mustWait(work));
+    const { accepting, locks } = this.group;
+    if (accepting) return locks.pump((work) => this.#mustWait({ work }));
     locks.redirectAll();
     this.forwarder.putBack(this.#redirected.splice(0));
   }
@@ -162,8 +232,8 @@ export class Lane {
     else this.forwarder.hold(operation);
   }
 
-  #mustWait({ work }: Operation): boolean {
-    return this.group.admission?.mustWait(work) ?? true;
+  #mustWait({ work }: Pick<Operation, "work">): boolean {
+    return this.#admission?.mustWait(work) ?? true;
   }
 
   #isTooHeavy({ work }: Operation): boolean {
@@ -192,17 +262,21 @@ export class Lane {
   }
 
   #admit(operation: Operation): void {
-    const { admission, shard, term, self: asker, openIndex } = this.group;
+    const { admission, shard, term, self: asker, openIndex, isAlone, commitIndex } = this.group;
     assert(admission !== null, "operations are given to a group that accepts them");
     const { work, ordering, readMode } = operation;
-    const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
+    // A call may wait for long, and its caller repeats it.
+    const request =
+      isAlone || work.kind === "call" ? null : new OwnRequest(this.forwarder, work.kind === "write", operation);
+    const receipt = request && this.forwarder.addOwn(request, ordering, term, commitIndex);
+    const waiter = request ?? waiterOf((result) => this.#answer(operation, result));
     const minIndex = work.kind === "read" ? (ordering?.ownWriteIndex(shard, term) ?? openIndex) : 0;
     const outcome =
       work.kind === "write"
-        ? admission.write(work, waiter, 0)
+        ? admission.write(work, waiter, 0, receipt)
         : admission.read(work, { minIndex, asker, proof: PROOF_OF[readMode], source: ordering?.id ?? 0 }, waiter, 0);
     if (typeof outcome === "number") ordering?.wrote(shard, outcome, term);
-    else if (outcome !== null) this.#answer(operation, outcome);
+    else if (outcome !== null) waiter.resolve(0, outcome);
   }
 
   #answer(operation: Operation, result: Result): void {

@@ -7,10 +7,10 @@
  * of the log, the entry may have been committed or not. Such writes, and those that exceed their deadline, are answered
  * "unknown". Main thread only.
  */
-import { RESULT } from "../../bridge/shard-messages.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { LogIndex, Term } from "../../core/ids.ts";
 import { errorResult, OK, type Result, writtenResult } from "../../record/result.ts";
+import { RESULT } from "../../record/result-format.ts";
 import type { Waiter } from "../api/request.ts";
 import { Histogram } from "../../core/reports/histogram.ts";
 import { ANSWERING, type EntryTimes, endAnswers, NOT_YET } from "../api/answer-times.ts";

@@ -8,13 +8,27 @@ import { viewOf } from "../../core/bytes/bytes.ts";
 import type { LogIndex, Term } from "../../core/ids.ts";
 import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
 import type { HybridClock } from "../../core/stamp.ts";
-import { type Command, encodeCommand, encodedBytes, sealCommand } from "../../record/command-format.ts";
+import {
+  type Command,
+  CommandType,
+  encodeCommand,
+  encodedBytes,
+  FLAG_AFTER_READ,
+  FLAG_IN_RUN,
+  FLAG_RUN,
+  FLAG_VERSIONED,
+  RECEIPT_BYTES,
+  sealCommand,
+} from "../../record/command-format.ts";
+import type { Receipt } from "../../record/receipt-format.ts";
 import { OS_DECIDES } from "../../core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../record/entry-format.ts";
 
 /** Slabs are small enough for the allocator to reuse their memory, so the kernel need not clear it again. */
 const SLAB_BYTES = 256 * 1024;
 const EXPECTED_BYTES_MAX = 384 * 1024;
+
+type LoggedCommand = Command & { readonly isVersioned?: boolean };
 
 export class ProposalBatch {
   readonly #clock: HybridClock;
@@ -23,6 +37,11 @@ export class ProposalBatch {
   #view: DataView = viewOf(this.#slab);
   #start = 0;
   #end = ENTRY_HEADER_BYTES;
+  /** The last command that is no note. Its bytes stay unchanged unless the entry is discarded. */
+  readonly lastWrite = { bytes: this.#slab, start: 0, end: 0 };
+  /** The receipt that would continue the entry's last run. */
+  #runRound = 0;
+  #runNumber = 0;
   commandCount = 0;
   /** Bytes of the entry so far, including the header. */
   byteCount = ENTRY_HEADER_BYTES;
@@ -35,11 +54,17 @@ export class ProposalBatch {
   }
 
   /** Adds a command; returns its ordinal in the entry. */
-  add(command: Command, durability: number, wallMs: number): number {
-    const byteCount = encodedBytes(command);
+  add(command: LoggedCommand, durability: number, wallMs: number, receipt: Receipt | null = null): number {
+    const flags = receipt === null ? 0 : this.#receiptFlags(command, receipt);
+    const byteCount = encodedBytes(command) + ((flags & FLAG_RUN) === 0 ? 0 : RECEIPT_BYTES);
     if (this.#end + byteCount > this.#slab.length) this.#move(byteCount);
     const offset = this.#end;
-    this.#end = encodeCommand(this.#slab, this.#view, offset, command);
+    this.#end = encodeCommand(this.#slab, this.#view, offset, command, flags, receipt);
+    if (command.type !== CommandType.noteAnswer) {
+      this.lastWrite.bytes = this.#slab;
+      this.lastWrite.start = offset;
+      this.lastWrite.end = this.#end;
+    }
     this.byteCount += byteCount;
     if (durability < this.durability) this.durability = durability;
     const clock = this.#clock;
@@ -81,7 +106,19 @@ export class ProposalBatch {
     this.#begin(this.#start);
   }
 
+  /** A note is a run by itself, because replicas may ignore it. */
+  #receiptFlags({ type, isVersioned }: LoggedCommand, { round, number, isAfterRead }: Receipt): number {
+    const isNote = type === CommandType.noteAnswer;
+    const continues = !isNote && round === this.#runRound && number === this.#runNumber;
+    this.#runRound = round;
+    this.#runNumber = isNote ? 0 : number + 1;
+    return (
+      (continues ? FLAG_IN_RUN : FLAG_RUN) | (isAfterRead ? FLAG_AFTER_READ : 0) | (isVersioned ? FLAG_VERSIONED : 0)
+    );
+  }
+
   #begin(start: number): void {
+    this.#runNumber = 0;
     // Eight-byte alignment avoids that fields of the next header cross cache lines, where possible.
     this.#start = (start + 7) & ~7;
     this.#end = this.#start + ENTRY_HEADER_BYTES;

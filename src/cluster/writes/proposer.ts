@@ -6,7 +6,8 @@ import type { LogIndex, NodeId } from "../../core/ids.ts";
 import type { Latencies } from "../../core/reports/node-figures.ts";
 import { HybridClock, stampMilliseconds } from "../../core/stamp.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { CommandType } from "../../record/command-format.ts";
+import { type ByteRange, CommandType, rangeOf } from "../../record/command-format.ts";
+import { MODIFIER_IF_WRITTEN, type Note, type Receipt } from "../../record/receipt-format.ts";
 import { SYNC } from "../../core/durability.ts";
 import { errorResult, okAt, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
@@ -22,7 +23,7 @@ import {
   VersionWaiter,
 } from "./pending-writes.ts";
 import { ProposalBatch } from "./proposal-batch.ts";
-import type { Write } from "../api/write.ts";
+import { NO_BYTES, Write } from "../api/write.ts";
 import type { WritePace } from "./write-pace.ts";
 
 /** An entry ends at this size, so that its frame never delays a heartbeat for long. */
@@ -120,18 +121,20 @@ export class Proposer {
   }
 
   /** Adds a write to the open entry; returns the index at which it will stand. */
-  write(write: Write, waiter: Waiter, tag: number): number {
+  write(write: Write, waiter: Waiter, tag: number, receipt: Receipt | null = null): number {
     // Several voters acknowledge to each other only what is on disk.
     const durability = write.durability !== SYNC && this.#raft.isAlone ? write.durability : SYNC;
     const turnMs = this.#turnWallMs();
-    const ordinal = this.#batch.add(write, durability, turnMs === this.#readTurnMs ? this.#readMs : turnMs);
+    const wallMs = turnMs === this.#readTurnMs ? this.#readMs : turnMs;
+    const ordinal = this.#batch.add(write, durability, wallMs, receipt);
     if (write.type !== CommandType.put && write.putCount === 0 && mayExtend(write.type)) {
       const value = this.#batch.tail(write.value.end - write.value.start);
       this.extensions.add(write, value, this.#raft.lastIndex + 1, stampMilliseconds(this.clock.high, this.clock.low));
     }
-    this.entryIsFull = this.#batch.byteCount >= ENTRY_BYTES_MAX;
     if (write.type === CommandType.put || !UNCHANGING.has(write.type)) this.changeCount += 1;
     const told = write.isVersioned ? new VersionWaiter(waiter, this.clock) : waiter;
+    if (write.notes !== undefined) for (const note of write.notes) this.#addNote(note, wallMs);
+    this.entryIsFull = this.#batch.byteCount >= ENTRY_BYTES_MAX;
     const entry = this.#entry;
     // Only the result of plain puts is known before they are applied.
     if ((write.type === CommandType.put || write.putCount > 0) && write.once === undefined) {
@@ -143,6 +146,21 @@ export class Proposer {
       entry.applyOrdinals.push(ordinal);
     }
     return this.#raft.lastIndex + 1;
+  }
+
+  /** See `ProposalBatch.lastWrite`. */
+  get lastWrite(): ByteRange {
+    return this.#batch.lastWrite;
+  }
+
+  #addNote({ receipt, answer, isAwaited }: Note, wallMs: number): void {
+    const modifiers = isAwaited === null ? 0 : MODIFIER_IF_WRITTEN;
+    this.#batch.add(
+      new Write().set(CommandType.noteAnswer, NO_BYTES, rangeOf(answer), modifiers),
+      SYNC,
+      wallMs,
+      receipt,
+    );
   }
 
   /**

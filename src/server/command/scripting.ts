@@ -4,7 +4,7 @@
  */
 import type { Prototype } from "../../lua/instructions.ts";
 import type { Result } from "../../record/result.ts";
-import type { Ticket, TraceName } from "../../record/system/mark-format.ts";
+import type { Note } from "../../record/receipt-format.ts";
 import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 import type { Principal } from "../access/principal.ts";
@@ -45,6 +45,9 @@ export interface Caller {
 
 export type Step = Invocation | TransactionOperation;
 
+/** Returns the note for the commit of a batch, from the results that its jobs will get. */
+export type NoteOf = (results: ReadonlyMap<Job, Result>) => Note;
+
 /** Steps that take effect together: one script, or the commands of a MULTI that has scripts. */
 export interface Job {
   readonly caller: Caller;
@@ -52,8 +55,8 @@ export interface Job {
   readonly steps: readonly Step[];
   /** The conditions of WATCH. */
   readonly conditions: readonly Condition[];
-  /** Set if the job's node looks for its commit in the log. */
-  readonly ticket?: (TraceName & Ticket) | undefined;
+  /** Set if the job's reply must be logged with its commit. It is the same for all jobs of a call from another node. */
+  readonly noteOf?: NoteOf | undefined;
   /** The size of the job's arguments. */
   readonly byteCount: number;
   /**

@@ -1,13 +1,17 @@
 /**
  * The leader's side of remote-lane.ts. The jobs that a follower has sent are *guests* in the lane of their bucket. When
  * a guest needs its own node, or would hold up the lane, all unfinished jobs of its user in that call are returned
- * without any effect. Main thread only.
+ * without any effect.
+ *
+ * Each commit of guests is logged with a note that has the answer to their call so far. If this node is lost, the notes
+ * are the answer, and the jobs that they lack have had no effect. Main thread only.
  */
 import type { ScriptCall } from "../../cluster/script-routes.ts";
-import { decodeWhole } from "../../core/bytes/message-fields.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
+import { RESULT } from "../../record/result-format.ts";
 import { ANYBODY, Principal } from "../access/principal.ts";
-import type { Caller, Invocation, Job, ScriptStore } from "../command/scripting.ts";
+import type { Caller, Invocation, Job, NoteOf, ScriptStore } from "../command/scripting.ts";
 import { ABANDONED, type LaneOwner } from "./lane.ts";
 import { termsOf } from "./remote-lane.ts";
 import type { ScriptHost } from "./scheduler.ts";
@@ -36,23 +40,39 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
     for (const guest of guests) guest.dismiss();
   });
   const { bucket } = sent;
-  const results = new Array<Result>(sent.jobs.length);
+  const results = new Array<Result>(sent.jobs.length).fill(NIL);
   let openCount = results.length;
-  return sent.jobs.map(({ script: number, user, isReadOnly, isResp3, keys, args }, place) => {
+  const { receipt = null, isCurrent } = call;
+  const noteOf: NoteOf | undefined =
+    receipt === null
+      ? undefined
+      : (batch) => {
+          const soFar = jobs.map((job, place) => replyIn(batch.get(job) ?? results[place]!));
+          return { receipt, answer: encodeWhole(RESULT, { kind: "results", results: soFar }), isAwaited: isCurrent };
+        };
+  const jobs = sent.jobs.map(({ script: number, user, isReadOnly, isResp3, keys, args }, place): Job => {
     const script = scripts[number]!;
     const version = isResp3 ? 3 : 2;
     const step: Invocation = { kind: "script", sha: script.sha, script, bucket, keys, args, isReadOnly, version };
     const finish = (result: Result): void => {
-      results[place] = result === ABANDONED ? NIL : result.kind === "results" ? result.results[0]! : result;
+      results[place] = replyIn(result);
       if (--openCount > 0) return;
       timer.cancel();
+      // The next leader may know more, from the notes.
+      const unknown = results.find((one) => one.kind === "error" && one.code === "UNKNOWN_OUTCOME");
+      if (unknown !== undefined && receipt !== null && !isCurrent()) return call.answer(unknown);
       const charges = guests.map(({ micros }) => integerResult(Math.round(micros)));
       call.answer({ kind: "results", results: results.concat(charges, lanes.isSharing(bucket) ? [OK] : []) });
     };
     const byteCount = call.body.length / results.length;
-    const ticket = call.trace && { ...call.trace, place };
-    return { caller: guests[user]!, bucket, steps: [step], conditions: [], ticket, byteCount, finish };
+    return { caller: guests[user]!, bucket, steps: [step], conditions: [], noteOf, byteCount, finish };
   });
+  return jobs;
+}
+
+/** A guest has one step. Nil: it was not executed. */
+function replyIn(result: Result): Result {
+  return result === ABANDONED ? NIL : result.kind === "results" ? result.results[0]! : result;
 }
 
 function refused(call: ScriptCall, answer: Result): readonly Job[] {

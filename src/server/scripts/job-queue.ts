@@ -20,10 +20,11 @@ import { type Wait, type Waiting, awaited } from "../../core/waiting.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { BucketKey } from "../../keys/overlay.ts";
 import { errorResult, type Result } from "../../record/result.ts";
+import type { Note } from "../../record/receipt-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
-import { BATCH_JOBS_MAX, DROPPED, ScriptLane } from "./lane.ts";
+import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
 import { Predecessor } from "./predecessor.ts";
 import type { Caller, Job } from "../command/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
@@ -35,7 +36,8 @@ const BATCH_GROWTH = 1.25;
 const MISREADS_MAX = 4;
 /** A turn lingers for a few polls of the sockets. */
 const TURN_WAITS_MAX = 6;
-const VERSIONED = { once: undefined, isVersioned: true };
+/** The most bytes of replies that are logged with one commit. Guests with more run on their own nodes. */
+const NOTE_BYTES_MAX = 1024 * 1024;
 const LOCKS_MAX = 4096;
 const CONFLICTS_MAX = 16;
 /**
@@ -59,6 +61,8 @@ const CONTENDED = errorResult(
   "UNAVAILABLE",
   `the keys of the script were changed during each of ${CONFLICTS_MAX} runs; nothing was done`,
 );
+
+type Notes = readonly Note[] | undefined;
 
 export class JobQueue extends ScriptLane {
   readonly #ordering: Ordering = this.scheduler.host.coordinator.clients.newOrdering();
@@ -119,15 +123,16 @@ export class JobQueue extends ScriptLane {
     if (failure !== null && (yield* this.#repeats(failure, jobs))) return;
     if (failure !== null) return this.#spoiled(failure, jobs, results.length);
     if (this.way === "together" && (view.hasListed || this.#meetsLock(bucket, view))) return this.scatter(bucket);
-    const transaction = this.#markedForGuests(view.transaction(conditions), jobs.slice(0, results.length));
+    const transaction = view.transaction(conditions);
+    const notes = this.#notesForGuests(transaction, jobs, results);
     if (!this.owner.isSharing(bucket) && view.workspace.hasChangedCollection) this.owner.noteSharing(bucket);
     if (this.#hold !== null && transaction !== null) yield this.#lock(true);
     if (jobs.some(({ caller }) => caller.guest?.isGone)) return;
     const isCalm = this.way === "together" && this.#hold === null && this.#conflictCount + this.#chanceCount === 0;
     const refusal =
       isCalm && transaction !== null && transaction.operations.length > 0
-        ? yield* this.#commitAndRunAhead(batch, jobs, transaction)
-        : yield* this.#commitAlone(batch, transaction);
+        ? yield* this.#commitAndRunAhead(batch, jobs, transaction, notes)
+        : yield* this.#commitAlone(batch, transaction, notes);
     this.#heavyCount = batch.isHeavy && !this.owner.isSharing(bucket) ? this.#heavyCount + 1 : 0;
     if (refusal === null) return this.#heavyCount > 1 && this.way === "together" ? this.scatter(bucket) : undefined;
     if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
@@ -147,26 +152,33 @@ export class JobQueue extends ScriptLane {
     return true;
   }
 
-  /** If the commit cannot have a mark, the guests that rely on one are dismissed. */
-  #markedForGuests(transaction: Transaction | null, jobs: readonly Job[]): Transaction | null {
-    const tickets = jobs.flatMap(({ ticket }) => ticket ?? []);
-    if (tickets.length === 0 || transaction === null || transaction.operations.length === 0) return transaction;
+  /** If the commit cannot have their notes, the guests that rely on them are dismissed. */
+  #notesForGuests(transaction: Transaction | null, jobs: readonly Job[], results: readonly Result[]): Notes {
+    const calls = new Set(jobs.slice(0, results.length).flatMap(({ noteOf }) => noteOf ?? []));
+    if (calls.size === 0 || transaction === null || transaction.operations.length === 0) return undefined;
     const { scripts, buckets } = this.scheduler.host.coordinator;
-    // Guests of an earlier term are gone, so their batch is not committed.
-    const marked = scripts.marked(buckets.ref(jobs[0]!.bucket), transaction, { ...tickets[0]!, tickets });
-    if (marked === null) dismissTraced(jobs);
-    return marked ?? transaction;
+    const resultOf = new Map(results.map((result, place) => [jobs[place]!, result]));
+    const notes = Array.from(calls, (noteOf) => noteOf(resultOf));
+    const byteCount = notes.reduce((sum, { answer }) => sum + answer.length, 0);
+    if (byteCount > NOTE_BYTES_MAX || !scripts.isOneCommand(buckets.ref(jobs[0]!.bucket), transaction))
+      dismissNoted(jobs);
+    return notes;
   }
 
   /** Returns the error, or null after it has finished the jobs. */
-  *#commitAlone(batch: Batch, transaction: Transaction | null): Waiting<Result | null> {
-    const refusal = transaction === null ? yield* batch.view.confirm() : yield* this.#commit(transaction);
+  *#commitAlone(batch: Batch, transaction: Transaction | null, notes: Notes): Waiting<Result | null> {
+    const refusal = transaction === null ? yield* batch.view.confirm() : yield* this.#commit(transaction, notes);
     if (refusal === null) this.#committed(batch);
     return refusal;
   }
 
   /** Like `#commitAlone`. While the shard works, this thread runs the jobs of other callers. */
-  *#commitAndRunAhead(batch: Batch, jobs: readonly Job[], transaction: Transaction): Waiting<Result | null> {
+  *#commitAndRunAhead(
+    batch: Batch,
+    jobs: readonly Job[],
+    transaction: Transaction,
+    notes: Notes,
+  ): Waiting<Result | null> {
     const { coordinator } = this.scheduler.host;
     const bucket = coordinator.buckets.ref(jobs[0]!.bucket);
     const commit = new Predecessor(batch.view.workspace);
@@ -177,7 +189,9 @@ export class JobQueue extends ScriptLane {
       if (result.kind !== "error") this.#committed(batch);
       resume();
     });
-    coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0, VERSIONED);
+    coordinator
+      .keysOf(bucket)
+      .transact(this.#ordering, bucket, transaction, waiter, 0, { once: undefined, isVersioned: true, notes });
     // The commit must have left for the shard first.
     for (let left = TURN_WAITS_MAX; left > 0 && commit.outcome === null && coordinator.clients.isTurnAhead; left--)
       yield this.scheduler.nextSlice(false);
@@ -231,7 +245,7 @@ export class JobQueue extends ScriptLane {
 
   /** `last`: the view of the run that had a conflict. */
   *#attemptLocked(jobs: readonly Job[], last: KeyView): Waiting {
-    if (dismissTraced(jobs)) return;
+    if (dismissNoted(jobs)) return;
     const newBatch = (): Batch => this.#newBatch("none", () => undefined);
     const work = last.hasListed
       ? bucketWork(last.usedBuckets(), jobs, newBatch, this.#patienceMs)
@@ -267,21 +281,13 @@ export class JobQueue extends ScriptLane {
     return jobs;
   }
 
-  /** A follower traces its commit, and so learns the outcome even if the leader is lost. */
-  *#commit(transaction: Transaction): Waiting<Result | null> {
+  #commit(transaction: Transaction, notes?: Notes): Waiting<Result | null> {
     const { coordinator } = this.scheduler.host;
-    const { scripts } = coordinator;
     const bucket = coordinator.buckets.ref(this.jobs[0]!.bucket);
-    const trace = transaction.operations.length > 0 ? scripts.openTrace(bucket) : null;
-    const marked = trace && scripts.marked(bucket, transaction, { ...trace, tickets: [{ id: trace.id, place: 0 }] });
-    const refusal = yield* refusalOf((waiter) =>
-      coordinator.keysOf(bucket).transact(this.#ordering, bucket, marked ?? transaction, waiter, 0),
+    const options = notes && { once: undefined, isVersioned: false, notes };
+    return refusalOf((waiter) =>
+      coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0, options),
     );
-    if (trace === null) return refusal;
-    const isLost = marked !== null && refusal !== null && hasCode(refusal, "UNKNOWN_OUTCOME");
-    if (isLost) yield* this.follow(trace, 1);
-    scripts.closeTrace(trace);
-    return isLost ? { committed: null, dropped: DROPPED, unknown: refusal }[trace.fateOf(0)] : refusal;
   }
 
   *#conflicted({ view, results }: Batch): Waiting {
@@ -357,11 +363,11 @@ export class JobQueue extends ScriptLane {
   }
 }
 
-/** Returns the guests whose nodes look for a mark in the log. False if there are none. */
-function dismissTraced(jobs: readonly Job[]): boolean {
-  const traced = jobs.filter(({ ticket }) => ticket !== undefined);
-  for (const { caller } of traced) caller.guest?.dismiss();
-  return traced.length > 0;
+/** Returns the guests whose commits need notes. False if there are none. */
+function dismissNoted(jobs: readonly Job[]): boolean {
+  const noted = jobs.filter(({ noteOf }) => noteOf !== undefined);
+  for (const { caller } of noted) caller.guest?.dismiss();
+  return noted.length > 0;
 }
 
 function hasCode(result: Result, ...codes: ErrorCode[]): boolean {

@@ -9,7 +9,6 @@
  * In the first two ways one job could hold up the whole bucket. So as soon as a job is slow, fails or waits for a lock,
  * the lane *scatters*: it gives its jobs back, and the bucket's jobs run apart for a while. Main thread only.
  */
-import type { CommitTrace } from "../../cluster/group/commit-traces.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { Caller, Job } from "../command/scripting.ts";
@@ -25,10 +24,6 @@ const POLL_MS = 20;
 const deadlineOf = new WeakMap<Job, number>();
 /** The result of a job that was not executed, because its caller is gone. */
 export const ABANDONED = errorResult("CANCELLED", "the client has gone");
-export const DROPPED = errorResult(
-  "UNAVAILABLE",
-  "the leader was lost before the script took effect; nothing was done",
-);
 
 export type Way = "together" | "away" | "apart";
 
@@ -105,15 +100,6 @@ export abstract class ScriptLane {
 
   protected *pause(): Waiting {
     yield (resume) => this.scheduler.host.clock.after(POLL_MS, resume);
-  }
-
-  /** After a lost answer: waits until the trace knows the fates of its first `count` scripts, or the time is over. */
-  protected *follow(trace: CommitTrace, count: number): Waiting {
-    const places = Array.from({ length: count }, (_, place) => place);
-    while (trace.state === "open" && places.some((place) => trace.fateOf(place) === "unknown")) {
-      if (this.scheduler.host.clock.monotonicMs() >= this.#attemptDeadlineMs) return;
-      yield* this.pause();
-    }
   }
 
   /** Gives back all jobs but those of the callers in a batch that is under way. */

@@ -2,16 +2,15 @@
  * The lane of a bucket whose only shard another node leads. It sends its jobs to that leader, one call at a time
  * (script-call-format.ts). The leader executes only jobs that are quick and need nothing of their client's node
  * (guests.ts). It returns the others, and they run here. So SCRIPT KILL, messages, cursors and the audit log work as
- * for any script. A job whose answer is lost runs again only if its trace proves that it has had no effect
- * (cluster/group/commit-traces.ts). Main thread only.
+ * for any script. If the leader is lost, the call is answered from the notes of its commits, or sent again
+ * (cluster/routing/settlement.ts). Main thread only.
  */
-import type { CommitTrace } from "../../cluster/group/commit-traces.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
-import { awaited, type Waiting } from "../../core/waiting.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import type { Invocation, Job, Script } from "../command/scripting.ts";
-import { BATCH_JOBS_MAX, DROPPED, ScriptLane } from "./lane.ts";
+import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
 
@@ -76,33 +75,13 @@ export class RemoteLane extends ScriptLane {
       jobs: sent,
     });
     const routes = host.coordinator.scripts;
-    const trace = routes.openTrace(bucket);
-    const lost = yield* awaited<Result | null>((done) =>
-      routes.send(bucket, body, trace, (answer) => {
-        if (trace !== null && answer.kind === "error" && answer.code === "UNKNOWN_OUTCOME") return done(answer);
-        // The bytes of an answer are only lent. A call that has waited for a new leader is sent to it again.
-        if (trace === null || answer.kind !== "nil" || !routes.isOutdated(trace)) this.#answered(jobs, sent, answer);
-        done(null);
-      }),
-    );
-    if (trace === null) return;
-    if (lost !== null) yield* this.#recover(jobs, trace, lost);
-    routes.closeTrace(trace);
-  }
-
-  /** The jobs that have had no effect stay in the lane, unless a later job of their caller may have had one. */
-  *#recover(jobs: readonly Job[], trace: CommitTrace, lost: Result): Waiting {
-    const isReadOnly = ({ steps }: Job): boolean => (steps[0] as Invocation).isReadOnly;
-    yield* this.follow(trace, jobs.length);
-    const passed = new Set<Job["caller"]>();
-    const outcomes = new Array<Result>(jobs.length);
-    for (let place = jobs.length - 1; place >= 0; place--) {
-      const job = jobs[place]!;
-      const isDropped = isReadOnly(job) || trace.fateOf(place) === "dropped";
-      if (!isDropped || !this.mayRepeat(job)) passed.add(job.caller);
-      outcomes[place] = !passed.has(job.caller) ? NIL : isDropped ? DROPPED : lost;
-    }
-    this.#finishSome(jobs, outcomes);
+    const term = routes.termOf(bucket);
+    // The bytes of an answer are only lent.
+    yield (resume) =>
+      routes.send(bucket, body, (answer) => {
+        this.#answered(jobs, sent, answer, routes.termOf(bucket) !== term);
+        resume();
+      });
   }
 
   /** The jobs with the outcome nil stay first in the lane, and are returned. */
@@ -115,7 +94,8 @@ export class RemoteLane extends ScriptLane {
     return returned;
   }
 
-  #answered(jobs: readonly Job[], sent: SentScripts["jobs"], answer: Result): void {
+  /** Jobs that a failover has returned say nothing about their fitness, so they are simply sent again. */
+  #answered(jobs: readonly Job[], sent: SentScripts["jobs"], answer: Result, hadFailover: boolean): void {
     const results = answer.kind === "results" ? answer.results : [];
     const resultAt = (place: number): Result => {
       const result = results[place] ?? (answer.kind === "error" ? answer : NIL);
@@ -134,6 +114,7 @@ export class RemoteLane extends ScriptLane {
     const { figures } = this.scheduler.host.coordinator.scripts;
     figures.scripts_run_by_leader += outcomes.filter(({ kind }) => kind === "results").length;
     const returned = this.#finishSome(jobs, outcomes);
+    if (hadFailover) return;
     for (const job of returned) returnsOf.set(job, (returnsOf.get(job) ?? 0) + 1);
     const returnsMax = this.owner.isSharing(bucket) ? SHARING_RETURNS_MAX : 1;
     if (returned.some((job) => returnsOf.get(job)! >= returnsMax)) this.scatter(bucket);

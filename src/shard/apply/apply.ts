@@ -10,14 +10,16 @@ import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type LogIndex, SESSION_BUCKET, SYSTEM_BUCKET, type Term } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
-import { compareStamps, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { compareStamps, type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
 import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
 import type { CommandResult } from "../../bridge/shard-protocol.ts";
 import { encodedKeys } from "../../keys/command-keys.ts";
 import {
   CommandReader,
   CommandType,
+  FLAG_AFTER_READ,
   FLAG_SESSION,
+  RECEIPT_FLAGS,
   ROW_NUMBERS,
   type SessionCommand,
   type SystemCommand,
@@ -31,7 +33,7 @@ import {
   entryTerm,
 } from "../../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../../record/logged-configuration.ts";
-import { errorResult, type Result } from "../../record/result.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
 import { applyNameMaster } from "./apply-master.ts";
 import { applyChangeKeyList } from "./apply-key-list.ts";
 import { applyChangeLayout } from "./apply-ring.ts";
@@ -79,6 +81,7 @@ import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
 
 const YES = (): boolean => true;
+const NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the result of the lock was lost");
 
 export class Applier {
   readonly #context: CommandContext;
@@ -105,6 +108,8 @@ export class Applier {
   #ordinal = 0;
   #commandCount = 0;
   #entryBytes = 0;
+  /** The result of the last command that was no note. */
+  #result: Result = OK;
   /** Called when a command meets damage. True if the file is durably quarantined. */
   onDamage: (cause: EnvelopeError) => boolean = () => false;
   /** Called when a command of a session is refused for damage. True if that is recorded durably. */
@@ -149,6 +154,7 @@ export class Applier {
     this.#ordinal = 0;
     this.#context.wantsResults = wantResults;
     this.#context.store.places?.beginEntry(this.index);
+    this.#context.store.receipts.beginEntry(this.index, stampMilliseconds(this.stampHigh, this.stampLow));
     const kind = entryKind(command.view);
     this.#commandCount = kind === EntryKind.commands ? entryCommandCount(command.view) : 0;
     if (kind === EntryKind.configuration) this.configuration = loggedConfiguration(entry) ?? this.configuration;
@@ -158,27 +164,44 @@ export class Applier {
   run(): boolean {
     const context = this.#context;
     const command = context.command;
-    const { store, fences } = context;
     while (this.#ordinal < this.#commandCount) {
       if (this.#ordinal % KEYS_AHEAD_MAX === 0) this.#lookAhead();
       const next = command.read(this.#offset, this.#entryBytes);
       assert(next > 0, "an entry in the log has been verified");
       if (!this.#isSplit || this.#isAheadOfTables()) {
-        // A plain put reads nothing and has no result.
-        const isPut =
-          command.type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (command.flags & FLAG_SESSION) === 0;
-        const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
-        let isDone: boolean;
-        if (this.#companions.followsCommand) isDone = this.#companions.apply(this.#applyStaged);
-        else isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
-        if (!isDone) return false;
-        if (isPut) store.places?.note(command, this.#offset, next - this.#offset);
+        if (command.type === CommandType.noteAnswer)
+          context.store.receipts.note(command, this.#result.kind !== "error");
+        else if (!this.#applyAndKeep(next - this.#offset)) return false;
         this.stampHigh = command.stampHigh;
         this.stampLow = command.stampLow;
-      }
+      } else context.store.receipts.loseEntry();
       this.#offset = next;
       this.#ordinal += 1;
     }
+    return true;
+  }
+
+  /** Applies the present command, and keeps its receipt. False if it found no room. */
+  #applyAndKeep(byteCount: number): boolean {
+    const context = this.#context;
+    const { command, store, fences } = context;
+    const { type, flags } = command;
+    if ((flags & FLAG_AFTER_READ) !== 0) {
+      store.writeOpen();
+      store.receipts.keepPast(command);
+    }
+    // A plain put reads nothing and has no result.
+    const isPut = type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (flags & FLAG_SESSION) === 0;
+    const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
+    let isDone: boolean;
+    if (this.#companions.followsCommand) isDone = this.#companions.apply(this.#applyStaged);
+    else isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
+    if (!isDone) return false;
+    if (isPut) store.places?.note(command, this.#offset, byteCount);
+    if ((flags & RECEIPT_FLAGS) === 0) return true;
+    // Only a leader reads the keys of a lock.
+    const isComputed = type !== CommandType.lockPart || context.wantsResults;
+    store.receipts.keep(command, isPut ? OK : isComputed ? this.#result : NOT_COMPUTED);
     return true;
   }
 
@@ -215,6 +238,7 @@ export class Applier {
     context.longResultBytes = 0;
     const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
     if (result === null) return false;
+    this.#result = result;
     if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
       this.results.push({ index: this.index, ordinal: this.#ordinal, result });
     }
@@ -266,7 +290,8 @@ export class Applier {
     } catch (cause) {
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
       if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget()) throw cause;
-      const { command } = this.#context;
+      const { command, store } = this.#context;
+      store.receipts.loseEntry();
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
       // The damage may lie in records or entries, so no damaged file covers the key that other replicas have written.
@@ -281,7 +306,7 @@ export class Applier {
 type Apply = (context: CommandContext) => Result | null;
 
 type Rowless =
-  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage" | "indexStep" | "checkUnique">
+  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage" | "indexStep" | "checkUnique" | "noteAnswer">
   | keyof typeof SessionCommand
   | "transaction";
 

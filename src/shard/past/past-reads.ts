@@ -24,7 +24,7 @@ import type { VersionStore } from "../store/version-store.ts";
 import { VersionWalk } from "./version-walk.ts";
 import { withKeyType } from "../../core/key-types.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
-import { describe, type Found, readCollection } from "../../keys/collections/reading.ts";
+import { describe, type Found, type PageReader, readCollection } from "../../keys/collections/reading.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
 
 /** Moves of the cursor after which a step takes no further key: about a millisecond. */
@@ -100,16 +100,20 @@ function get(store: VersionStore, bucket: number, key: Uint8Array, point: Point,
   return stampedResult(found, metadataOnly ? EMPTY_BYTES : found.valueBytes.slice(found.valueStart, found.valueEnd));
 }
 
-/** Pages have the stamp of the head that wrote them, and are kept as long as the bucket's keys. */
 function call({ store, valueBytesMax }: ReadState, bucket: number, query: Query<"call">): Result {
   const found = versionAt(store, bucket, query.key, query);
   if (found === null || !isCollection(found.kind)) return get(store, bucket, query.key, query, false);
+  const pages = pagesAt(store, bucket, query, valueBytesMax);
+  return readCollection(found, { metadataOnly: false, query: query.call }, pages);
+}
+
+/** Pages have the stamp of the head that wrote them, and are kept as long as the bucket's keys. */
+export function pagesAt(store: VersionStore, bucket: number, point: Point, valueBytesMax: number): PageReader {
   const page = (_key: string, id: string, number: number): Uint8Array | null => {
-    const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), query);
+    const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), point);
     return stored && copiedValue(stored);
   };
-  const pages = { clockMs: stampMs(query.stamp), valueBytesMax, page };
-  return readCollection(found, { metadataOnly: false, query: query.call }, pages);
+  return { clockMs: stampMs(point.stamp), valueBytesMax, page };
 }
 
 /** The visible version, valid until the next look-up. A look-up would not notice a cut history, so that is walked. */

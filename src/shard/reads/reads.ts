@@ -7,18 +7,21 @@ import { unreachable } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { Random } from "../../core/random.ts";
-import { stampOf } from "../../core/stamp.ts";
+import { stampBefore, stampMs, stampOf } from "../../core/stamp.ts";
 import type { ReadOf, ReadRequest } from "../../bridge/read-request-format.ts";
 import { readCollection } from "../../keys/collections/reading.ts";
 import { answerQuery } from "../../keys/query.ts";
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
+import { FOUND_RECEIPTS } from "../../record/receipt-format.ts";
 import { meanMs } from "../../record/key-count.ts";
-import { NIL, type PageResult, type Result, stampedResult } from "../../record/result.ts";
+import { errorResult, integerResult, NIL, type PageResult, type Result, stampedResult } from "../../record/result.ts";
 import { isCollection, isVisible, typeName, type VersionCursor } from "../../record/version.ts";
 import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
 import { pageReader } from "../collection-versions.ts";
 import { answerBackupRead } from "./backup-reads.ts";
-import { answerPast } from "../past/past-reads.ts";
+import type { CommandContext } from "../command-context.ts";
+import { answerPast, pagesAt } from "../past/past-reads.ts";
 import type { Recovered } from "../recovery.ts";
 import { findGarbage } from "./garbage-walk.ts";
 import { estimateKeys } from "./key-estimate.ts";
@@ -33,6 +36,9 @@ const SAMPLE_KEYS_MAX = 2_048;
 const SAMPLE_BYTES_MAX = 1024 * 1024;
 /** Bytes of a key that are chosen at random for a sample. */
 const SAMPLE_DEPTH_MAX = 48;
+
+const PAST_GONE = errorResult("UNAVAILABLE", "the leader was lost before it answered the read; it is safe to retry");
+const VOID_MARK = integerResult(0);
 
 type GetRequest = Omit<ReadOf<"get">, "type"> & { readonly isStamped: boolean };
 type PageRequest = ReadOf<"page">;
@@ -73,6 +79,10 @@ export function answerRead(
       return beginScan(store, read, nowMs);
     case "past":
       return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
+    case "receipts":
+      return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.round, read.numbers)) };
+    case "before":
+      return getBefore(context, read);
     case "integrity":
       return applier.integrity.answer(read);
     case "garbage":
@@ -88,10 +98,26 @@ export function answerRead(
 }
 
 function get(store: VersionStore, read: GetRequest, nowMs: number, valueBytesMax: number): Result {
-  const { bucket, key, metadataOnly, query, isStamped } = read;
+  const { bucket, key } = read;
   if (!store.findKey(bucket, key)) return NIL;
   if (!isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
   if (isCollection(store.kind)) return readCollection(store, read, pageReader(store, bucket, nowMs, valueBytesMax));
+  return foundString(store, read);
+}
+
+function getBefore({ store, fences, valueBytesMax }: CommandContext, read: ReadOf<"before">): Result {
+  const { bucket, key } = read;
+  if (fences.has(bucket) || !store.receipts.keepsPast(read.stamp)) return PAST_GONE;
+  const stamp = stampBefore(read.stamp);
+  if (!store.findAsOf(bucket, key, stamp) || !isVisible(store.kind, store.expiryMs, stampMs(read.stamp)))
+    return read.isWatched ? VOID_MARK : NIL;
+  const request = { ...read, query: read.query ?? undefined };
+  if (!isCollection(store.kind)) return foundString(store, request);
+  return readCollection(store, request, pagesAt(store, bucket, { stamp, isPinned: true }, valueBytesMax));
+}
+
+/** The result for the version that the store has just found. */
+function foundString(store: VersionStore, { metadataOnly, query, isStamped }: GetRequest): Result {
   const answer = query === undefined ? null : answerQuery(query, store);
   if (answer !== null) return answer;
   const value = metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(store.valueStart, store.valueEnd);

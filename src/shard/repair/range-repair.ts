@@ -225,6 +225,7 @@ export class RangeRepair {
     const { quarantine, store } = parts;
     this.#repair = null;
     store.readPoints.forgetPast();
+    store.receipts.forgetAll(store.lastStamp);
     store.pins.keepOnlyDurable();
     store.pages.noteTables(store.tree);
     if (coversRange(ranges, SESSION_RANGE)) quarantine.sessionsRepaired();

@@ -28,6 +28,7 @@ import { OpenVersions, type ShardVersion } from "./open-versions.ts";
 import { PageCounts } from "./page-counts.ts";
 import { Pins } from "./pins.ts";
 import { type HeldReadPoint, type ReadPointLimits, ReadPoints } from "./read-points.ts";
+import { RECEIPT_BYTES_MAX, Receipts } from "./receipts.ts";
 import { UndecidedKeys } from "./undecided-keys.ts";
 import type { ValuePlaces } from "./value-places.ts";
 import type { WriteObserver } from "./write-observer.ts";
@@ -55,6 +56,7 @@ export class VersionStore implements FoundValue {
   readonly memtables: MemtableSet;
   readonly readPoints: ReadPoints;
   readonly pins: Pins;
+  readonly receipts: Receipts;
   readonly pages: PageCounts;
   readonly settings = new AppliedSettings();
   /** Where the values of the memtables lie in the log; null when tables hold every value. */
@@ -95,7 +97,7 @@ export class VersionStore implements FoundValue {
     state: SharedState,
     places: ValuePlaces | null,
     clock: Clock,
-    limits: ReadPointLimits,
+    limits: ReadPointLimits & { readonly receiptBytesMax?: number },
     firstArena = 1,
   ) {
     this.tree = tree;
@@ -105,6 +107,8 @@ export class VersionStore implements FoundValue {
     this.pages = new PageCounts(state, tree);
     this.readPoints = new ReadPoints(clock, limits, () => this.#keep());
     this.pins = new Pins(clock, limits, () => this.#keep());
+    const { receiptBytesMax = RECEIPT_BYTES_MAX } = limits;
+    this.receipts = new Receipts(tree.flushed.index, stampOf(tree.flushed), receiptBytesMax, () => this.#keep());
     this.settings.onChange(() => this.#keep());
     this.arenas = new ArenaPool(state, memory.arenas, firstArena);
     this.memtables = new MemtableSet(state, memory.arenas, firstArena);
@@ -336,7 +340,8 @@ export class VersionStore implements FoundValue {
 
   /** Tells the memtable what overwritten versions to keep. */
   #keep(): void {
-    const newest = laterStamp(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    const held = laterStamp(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    const newest = laterStamp(held, this.receipts.newestPast);
     this.#active.keepThrough(this.pins.from === null ? newest : MAX_STAMP);
     this.#active.keepBuckets(this.settings.withHistory);
   }

@@ -9,7 +9,6 @@ import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { nodeId } from "../../../src/core/ids.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
-import { markCondition } from "../../../src/record/system/mark-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { keyRead, LeadingGroup, put, routerOver } from "../leading-group.ts";
 
@@ -72,7 +71,12 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
     const leading = new LeadingGroup();
     const { shard, term } = leading.group;
     const codes = (mark) => {
-      const value = encodeTransaction({ conditions: [markCondition({ ...mark, tickets: [] })], operations: [] });
+      // These are the bytes that builds without receipts send.
+      const key = new ByteWriter();
+      key.raw(Uint8Array.of(0xff, 0x00, 0x9c, 0xe1, 0x6d, 0x61, 0x72, 0x6b));
+      key.u16(mark.shard);
+      key.u64(mark.term);
+      const value = encodeTransaction({ conditions: [{ kind: "absent", key: key.copy() }], operations: [] });
       const write = put(KEY, KEY).set(CommandType.transaction, KEY, rangeOf(value));
       return WAYS[way](leading, write).map(({ code }) => code);
     };

@@ -31,6 +31,7 @@ class Line implements ForwardTransport {
   up = true;
   /** Whether every member can tell versions. */
   tellsVersions = true;
+  hasReceipts = false;
   readonly frames: Uint8Array[] = [];
 
   backlogBytes(): number {
@@ -157,7 +158,25 @@ function setUp(group = new FakeGroup()) {
     answered: (operation: Operation, result: Result) => operation.waiter.resolve(operation.tag, result),
     local: (operation: Operation) => local.push(operation.tag),
   };
-  const forwarder = new Forwarder(0, SESSION, there, events);
+  let known = { node: NO_NODE, term: 1, isSelf: false };
+  let nowMs = 0;
+  const forwarder = new Forwarder({
+    ...events,
+    ...{ self: ASKER, shard: 0, session: SESSION, transport: there },
+    settings: { requestTimeoutMs: 5000, electionMs: 300 },
+    nowMs: () => nowMs,
+    leader: () => known,
+    committedIndex: () => 0,
+    wake: () => undefined,
+  });
+  const pump = (node, isSelf): void => {
+    known = { node, term: 1, isSelf };
+    forwarder.pump();
+  };
+  const tick = (atMs: number): void => {
+    nowMs = atMs;
+    forwarder.expire(atMs);
+  };
   const server = new ForwardServer(group, ASKER, SESSION, back, () => undefined);
   const deliver = (): void => {
     for (const frame of there.frames.splice(0)) server.onForward(frame);
@@ -166,25 +185,25 @@ function setUp(group = new FakeGroup()) {
   const reply = (): void => {
     for (const frame of back.frames.splice(0)) forwarder.onReply(LEADER, frame);
   };
-  return { outcomes, local, waiter, there, back, group, events, forwarder, server, deliver, reply };
+  return { outcomes, local, waiter, there, back, group, events, forwarder, pump, tick, server, deliver, reply };
 }
 
 test("a node that becomes the leader between two frames does not reorder them", () => {
-  const { waiter, group, forwarder, deliver, reply, outcomes } = setUp();
+  const { waiter, group, forwarder, pump, tick, deliver, reply, outcomes } = setUp();
   const first = write(waiter);
   const second = write(waiter);
   group.accepting = false;
   forwarder.hold(first);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   group.accepting = true;
   forwarder.hold(second);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   expect(group.executed).toEqual([]);
   reply();
-  forwarder.expire(0, LEADER, 300, 5000);
-  forwarder.pump(LEADER, false);
+  tick(0);
+  pump(LEADER, false);
   deliver();
   group.answer(2);
   deliver();
@@ -194,13 +213,13 @@ test("a node that becomes the leader between two frames does not reorder them", 
 });
 
 test("a forwarded write comes with its version, unless a member runs an older build", () => {
-  const { there, group, forwarder, deliver, reply } = setUp();
+  const { there, group, forwarder, pump, deliver, reply } = setUp();
   const results: Result[] = [];
   const submit = (tellsVersions: boolean): void => {
     there.tellsVersions = tellsVersions;
     const operation = write({ resolve: (_, result) => results.push(result) });
     forwarder.hold({ ...operation, work: { ...operation.work, isVersioned: true } as Operation["work"] });
-    forwarder.pump(LEADER, false);
+    pump(LEADER, false);
     deliver();
   };
   for (const tellsVersions of [true, false, true]) submit(tellsVersions);
@@ -212,7 +231,7 @@ test("a forwarded write comes with its version, unless a member runs an older bu
 });
 
 longTest("long values wait for room on the way back, let short answers pass, and are refused beyond a bound", () => {
-  const { back, group, forwarder, deliver, reply } = setUp();
+  const { back, group, forwarder, pump, deliver, reply } = setUp();
   // The leader lends these bytes, as a memtable does.
   const value = new Uint8Array(8 * 1024 * 1024);
   const fills = [...Array<number>(20).fill(1), ...Array.from({ length: 13 }, (_, i) => i + 2)];
@@ -226,7 +245,7 @@ longTest("long values wait for room on the way back, let short answers pass, and
     answers.push(result.kind === "version" ? result.value.at(-1) : result.kind === "error" ? result.code : result.kind);
   for (const _ of fills) forwarder.hold(read({ resolve }));
   forwarder.hold(write({ resolve }));
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   group.answer(1);
   for (deliver(); back.frames.length > 0; deliver()) {
@@ -239,7 +258,7 @@ longTest("long values wait for room on the way back, let short answers pass, and
 test("in any order of events: one answer, one execution, the order of arrival", () => {
   for (let seed = 1; seed <= scaled(60); seed++) {
     const random = new Random(seed);
-    const { outcomes, waiter, there, back, group, forwarder, server, reply, deliver } = setUp();
+    const { outcomes, waiter, there, back, group, forwarder, pump, tick, server, reply, deliver } = setUp();
     const submitted: number[] = [];
     const step = (): void => {
       const choice = random.below(9);
@@ -247,7 +266,7 @@ test("in any order of events: one answer, one execution, the order of arrival", 
         const operation = write(waiter);
         submitted.push(operation.tag);
         forwarder.hold(operation);
-      } else if (choice === 2) forwarder.pump(LEADER, false);
+      } else if (choice === 2) pump(LEADER, false);
       else if (choice === 3) {
         const frame = there.frames.shift();
         if (frame !== undefined) server.onForward(frame);
@@ -262,14 +281,14 @@ test("in any order of events: one answer, one execution, the order of arrival", 
         server.pump();
         group.answer(random.below(3));
         server.flush();
-      } else forwarder.expire(0, LEADER, 300, 5000);
+      } else tick(0);
     };
     for (let i = 0; i < 400; i++) step();
     group.accepting = true;
     group.congested = false;
     for (let i = 0; i < 10; i++) {
-      forwarder.expire(0, LEADER, 300, 5000);
-      forwarder.pump(LEADER, false);
+      tick(0);
+      pump(LEADER, false);
       server.pump();
       deliver();
       group.answer(1000);
@@ -285,14 +304,14 @@ test("in any order of events: one answer, one execution, the order of arrival", 
 });
 
 test("an operation whose client has gone before there was a leader is dropped, and said to be so", () => {
-  const { outcomes, local, waiter, group, forwarder, deliver } = setUp();
+  const { outcomes, local, waiter, group, forwarder, pump, deliver } = setUp();
   const gone = new ConnectionOrdering(1, 1);
   const here = new ConnectionOrdering(1, 1);
   const operations = [write(waiter, gone), write(waiter, here), write(waiter, gone)];
   for (const operation of operations) forwarder.hold(operation);
-  forwarder.pump(NO_NODE, false);
+  pump(NO_NODE, false);
   gone.hasEnded = true;
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   expect(group.executed).toEqual([operations[1]!.tag]);
   expect(outcomes.get(operations[0]!.tag)).toBe("UNAVAILABLE");
@@ -301,22 +320,22 @@ test("an operation whose client has gone before there was a leader is dropped, a
   const own = setUp();
   const late = write(own.waiter, gone);
   own.forwarder.hold(late);
-  own.forwarder.pump(nodeId(1), true);
+  own.pump(nodeId(1), true);
   expect([own.local, own.outcomes.get(late.tag), local]).toEqual([[], "UNAVAILABLE", []]);
 });
 
 test("a damaged answer loses nobody: what it refused before the damage is sent again", () => {
-  const { outcomes, waiter, group, back, forwarder, deliver, reply } = setUp();
+  const { outcomes, waiter, group, back, forwarder, pump, tick, deliver, reply } = setUp();
   const operation = write(waiter);
   group.accepting = false;
   forwarder.hold(operation);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   const damaged = new Uint8Array([...back.frames.pop()!, 1, 2, 3]);
   expect(() => forwarder.onReply(LEADER, damaged)).toThrow();
   group.accepting = true;
-  forwarder.expire(0, LEADER, 300, 5000);
-  forwarder.pump(LEADER, false);
+  tick(0);
+  pump(LEADER, false);
   deliver();
   group.answer(1);
   deliver();
@@ -325,12 +344,12 @@ test("a damaged answer loses nobody: what it refused before the damage is sent a
 });
 
 test("a congested shard lets forwarded operations wait in order, and what is held here too", () => {
-  const { waiter, group, events, local, forwarder, server, deliver } = setUp();
+  const { waiter, group, events, local, forwarder, pump, server, deliver } = setUp();
   const [first, second] = [write(waiter), write(waiter)];
   group.congested = true;
   forwarder.hold(first);
   forwarder.hold(second);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   expect(group.executed).toEqual([]);
   group.congested = false;
@@ -342,27 +361,27 @@ test("a congested shard lets forwarded operations wait in order, and what is hel
   own.events.congested = true;
   const third = write(own.waiter);
   own.forwarder.hold(third);
-  own.forwarder.pump(nodeId(1), true);
+  own.pump(nodeId(1), true);
   expect([own.local, own.forwarder.busy]).toEqual([[], true]);
   own.events.congested = false;
-  own.forwarder.pump(nodeId(1), true);
+  own.pump(nodeId(1), true);
   expect([own.local, own.forwarder.busy, local, events.congested]).toEqual([[third.tag], false, [], false]);
 });
 
 test("what has waited at the leader for so long that its asker has given it up is never executed", () => {
-  const { outcomes, waiter, group, forwarder, server, deliver, reply } = setUp();
+  const { outcomes, waiter, group, forwarder, pump, tick, server, deliver, reply } = setUp();
   const [late, later, inTime] = [write(waiter, null, 5000), write(waiter, null, 5000), write(waiter)];
   group.congested = true;
   for (const operation of [late, later]) forwarder.hold(operation);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   server.expire(10, -4990);
   forwarder.hold(inTime);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   server.expire(5009, 9);
   expect(server.isWaiting).toBe(true);
-  forwarder.expire(5010, LEADER, 300, 5000);
+  tick(5010);
   expect([outcomes.get(late.tag), outcomes.get(later.tag)]).toEqual(["UNKNOWN_OUTCOME", "UNKNOWN_OUTCOME"]);
   server.expire(5010, 10);
   group.congested = false;
@@ -376,12 +395,12 @@ test("what has waited at the leader for so long that its asker has given it up i
 
 test("who has just been elected lets operations wait until it is ready, and refuses them if that never comes", () => {
   for (const outcome of ["ok", "refused"]) {
-    const { outcomes, waiter, group, forwarder, server, deliver, reply } = setUp();
+    const { outcomes, waiter, group, forwarder, pump, server, deliver, reply } = setUp();
     const operation = write(waiter);
     group.accepting = false;
     group.role = "leader";
     forwarder.hold(operation);
-    forwarder.pump(LEADER, false);
+    pump(LEADER, false);
     deliver();
     server.pump();
     expect(group.executed).toEqual([]);
@@ -396,11 +415,11 @@ test("who has just been elected lets operations wait until it is ready, and refu
 });
 
 test("that a bucket is fenced is said when the fence is applied; until then nobody knows, and a new leader may not", () => {
-  const { outcomes, waiter, group, forwarder, server, deliver, reply } = setUp();
+  const { outcomes, waiter, group, forwarder, pump, tick, server, deliver, reply } = setUp();
   const [first, second] = [write(waiter), write(waiter)];
   group.fence = "underway";
   forwarder.hold(first);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   reply();
   expect(outcomes.size).toBe(0);
@@ -408,21 +427,21 @@ test("that a bucket is fenced is said when the fence is applied; until then nobo
   group.accepting = false;
   group.fence = "none";
   forwarder.hold(second);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   server.pump();
   server.flush();
   reply();
   group.accepting = true;
-  forwarder.expire(0, LEADER, 300, 5000);
-  forwarder.pump(LEADER, false);
+  tick(0);
+  pump(LEADER, false);
   deliver();
   expect(group.executed).toEqual([first.tag, second.tag]);
 
   const third = write(waiter);
   group.fence = "underway";
   forwarder.hold(third);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   group.fence = "applied";
   server.pump();
@@ -432,81 +451,81 @@ test("that a bucket is fenced is said when the fence is applied; until then nobo
 });
 
 test("a read does not wait for a write of an earlier term, which may never stand where it stood", () => {
-  const { waiter, group, forwarder, deliver, reply } = setUp();
+  const { waiter, group, forwarder, pump, deliver, reply } = setUp();
   forwarder.hold(write(waiter));
   forwarder.hold(read(waiter));
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   group.answer(1);
   group.term = term(3);
   forwarder.hold(read(waiter));
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   reply();
   expect(group.readIndexes).toEqual([1, 0]);
 });
 
 test("a read waits for what an earlier read of the same node has waited for, though no write of its own is under way", () => {
-  const { waiter, group, forwarder, deliver, reply } = setUp();
+  const { waiter, group, forwarder, pump, deliver, reply } = setUp();
   const waitsForWrite = (afterOwnWrite: boolean): Operation => ({ ...read(waiter), afterOwnWrite });
   forwarder.hold(write(waiter));
   forwarder.hold(waitsForWrite(false));
   forwarder.hold(waitsForWrite(true));
   forwarder.hold(write(waiter));
   forwarder.hold(waitsForWrite(false));
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   expect(group.readIndexes).toEqual([0, 1, 1]);
   // What an older term's log had at an index is nothing to wait for.
   group.term = term(2);
   forwarder.hold(write(waiter));
   forwarder.hold(waitsForWrite(false));
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   reply();
   expect(group.readIndexes).toEqual([0, 1, 1, 0]);
 });
 
 test("a read is carried out in the mode its connection asked for", () => {
-  const { waiter, group, forwarder, deliver } = setUp();
+  const { waiter, group, forwarder, pump, deliver } = setUp();
   const ordering = new ConnectionOrdering(1, 1);
   for (const readMode of ["linearizable", "lease", "follower", "stale"] as const) {
     forwarder.hold({ ...read(waiter), ordering, readMode });
   }
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   // The leader is within any bound while its lease holds; a read that a follower could not answer is to be certain.
   expect(group.readModes).toEqual(["linearizable", "lease", "linearizable", "lease"]);
 });
 
 test("only who follows the leader in its term confirms it by asking", () => {
-  const { waiter, group, events, forwarder, deliver } = setUp();
+  const { waiter, group, events, forwarder, pump, deliver } = setUp();
   for (const followed of [1, 0, 2]) {
     events.term = followed;
     forwarder.hold(read(waiter));
     forwarder.hold({ ...read(waiter), work: { kind: "index" } });
-    forwarder.pump(LEADER, false);
+    pump(LEADER, false);
     deliver();
   }
   expect(group.askers).toEqual([ASKER, ASKER, NO_NODE, NO_NODE, NO_NODE, NO_NODE]);
 });
 
 test("reads of unnamed connections keep their order as one connection, which is none of the leader's", () => {
-  const { waiter, group, forwarder, deliver } = setUp();
+  const { waiter, group, forwarder, pump, deliver } = setUp();
   for (let i = 0; i < 2; i++) forwarder.hold(read(waiter));
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   expect(group.sources[0]).toBeGreaterThan(0xffff_ffff);
   expect(group.sources[1]).toBe(group.sources[0]);
 });
 
 test("an index asked for covers the writes that an earlier read has waited for", () => {
-  const { waiter, group, outcomes, forwarder, deliver, reply } = setUp();
+  const { waiter, group, outcomes, forwarder, pump, deliver, reply } = setUp();
   const question: Operation = { ...read(waiter), work: { kind: "index" }, afterOwnWrite: false };
   forwarder.hold(write(waiter));
   forwarder.hold(read(waiter));
   forwarder.hold(question);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   reply();
   expect(group.readIndexes).toEqual([1, 1]);
@@ -514,32 +533,32 @@ test("an index asked for covers the writes that an earlier read has waited for",
 });
 
 test("large results leave in frames of bounded size", () => {
-  const { waiter, back, group, forwarder, deliver } = setUp();
+  const { waiter, back, group, forwarder, pump, deliver } = setUp();
   const megabyte = { kind: "bytes", bytes: new Uint8Array(1024 * 1024) } as const;
   group.read = (_work, _terms, waiter, tag) => waiter.resolve(tag, megabyte) ?? null;
   for (let i = 0; i < 5; i++) forwarder.hold(read(waiter));
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   expect(back.frames.length).toBe(5);
 });
 
 test("operations refused at the head of the queue are not executed when time runs out", () => {
-  const { outcomes, waiter, group, forwarder, deliver, reply } = setUp();
+  const { outcomes, waiter, group, forwarder, pump, tick, deliver, reply } = setUp();
   const operation = write(waiter, null, 100);
   group.accepting = false;
   forwarder.hold(operation);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   reply();
-  forwarder.expire(101, LEADER, 300, 5000);
+  tick(101);
   expect(outcomes.get(operation.tag)).toBe("UNAVAILABLE");
 });
 
 test("answers that cannot leave at once leave later", () => {
-  const { outcomes, waiter, back, group, forwarder, deliver, reply, server } = setUp();
+  const { outcomes, waiter, back, group, forwarder, pump, deliver, reply, server } = setUp();
   const operation = write(waiter);
   forwarder.hold(operation);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   back.up = false;
   group.answer(1);
@@ -550,25 +569,28 @@ test("answers that cannot leave at once leave later", () => {
   expect(outcomes.get(operation.tag)).toBe("ok");
 });
 
-test("a write that was sent and not answered is of unknown outcome, and is never sent again; a read may be asked again", () => {
-  const lost: ((forwarder: Forwarder) => void)[] = [
-    (forwarder) => forwarder.onLost(LEADER),
+test("without receipts, a write whose answer is lost is unknown and is never sent again; a read is sent again", () => {
+  const lost = [
+    [({ forwarder }) => forwarder.onLost(LEADER), "nil"],
     // Another leader is known, and the grace of the one before is over.
-    (forwarder) => forwarder.expire(301, OTHER, 300, 5000),
-    (forwarder) => forwarder.expire(5000, LEADER, 300, 5000),
+    [({ tick, pump }) => tick(301) ?? pump(OTHER, false), "nil"],
+    [({ tick }) => tick(5000), "UNAVAILABLE"],
   ];
-  for (const lose of lost) {
-    const { outcomes, waiter, there, group, forwarder, deliver, reply } = setUp();
+  for (const [lose, readOutcome] of lost) {
+    const parts = setUp();
+    const { outcomes, waiter, there, group, forwarder, pump, deliver, reply } = parts;
+    there.connected = (node) => node === LEADER;
     const [sent, asked, held] = [write(waiter, null, 5000), { ...read(waiter), deadlineMs: 5000 }, write(waiter)];
     forwarder.hold(sent);
     forwarder.hold(asked);
-    forwarder.pump(LEADER, false);
+    pump(LEADER, false);
     forwarder.hold(held);
     const frames = there.frames.splice(0);
-    lose(forwarder);
-    expect([outcomes.get(sent.tag), outcomes.get(asked.tag)]).toEqual(["UNKNOWN_OUTCOME", "UNAVAILABLE"]);
-    forwarder.pump(LEADER, false);
+    lose(parts);
+    pump(LEADER, false);
     deliver();
+    reply();
+    expect([outcomes.get(sent.tag), outcomes.get(asked.tag)]).toEqual(["UNKNOWN_OUTCOME", readOutcome]);
     expect(group.executed).toEqual([held.tag]);
     // Its answer comes after all: it has been answered.
     there.frames.push(...frames);
@@ -585,27 +607,27 @@ test("nothing goes to another leader, or is carried out here, before everything 
     [OTHER, false],
     [ASKER, true],
   ] as const) {
-    const { waiter, there, group, local, forwarder, deliver, reply } = setUp();
+    const { waiter, there, group, local, forwarder, pump, deliver, reply } = setUp();
     const [first, second] = [write(waiter), write(waiter)];
     forwarder.hold(first);
-    forwarder.pump(LEADER, false);
+    pump(LEADER, false);
     deliver();
     forwarder.hold(second);
-    forwarder.pump(leader, self);
+    pump(leader, self);
     expect([there.frames.length, local]).toEqual([0, []]);
     group.answer(1);
     deliver();
     reply();
-    forwarder.pump(leader, self);
+    pump(leader, self);
     expect([there.frames.length, local]).toEqual(self ? [0, [second.tag]] : [1, []]);
   }
 });
 
 test("an answer from somebody else than who was asked, or to a former process, is nobody's", () => {
-  const { outcomes, waiter, back, group, forwarder, deliver, reply } = setUp();
+  const { outcomes, waiter, back, group, forwarder, pump, deliver, reply } = setUp();
   const operation = write(waiter);
   forwarder.hold(operation);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   group.answer(1);
   deliver();
@@ -621,12 +643,12 @@ test("an answer from somebody else than who was asked, or to a former process, i
 
 test("a full disk refuses forwarded writes before they are executed, and answers reads", () => {
   const leading = new LeadingGroup();
-  const { outcomes, waiter, group, forwarder, deliver, reply } = setUp(leading.group);
+  const { outcomes, waiter, group, forwarder, pump, deliver, reply } = setUp(leading.group);
   const [refused, asked] = [write(waiter), read(waiter)];
   leading.fill(true);
   forwarder.hold(refused);
   forwarder.hold(asked);
-  forwarder.pump(LEADER, false);
+  pump(LEADER, false);
   deliver();
   leading.turn();
   leading.acknowledge();

@@ -8,7 +8,10 @@ import { FAREWELL } from "../../../src/cluster/group/farewell-format.ts";
 import {
   decodeForwarded,
   decodeForwardOutcome,
+  decodeFrameHead,
+  encodeClosing,
   encodeForwarded,
+  encodeFrameHead,
   encodeForwardOutcome,
 } from "../../../src/cluster/routing/forward-format.ts";
 import {
@@ -60,6 +63,7 @@ export const PEER_BODIES: readonly PeerBody[] = [
   { type: FrameType.heartbeats, make: anyHeartbeats, take: takeHeartbeats },
   { type: FrameType.heartbeatReplies, make: anyHeartbeatReplies, take: takeHeartbeatReplies },
   { type: FrameType.forward, make: anyForward, take: takeForward },
+  { type: FrameType.forwardRound, make: (random) => anyForward(random, true), take: (body) => takeForward(body, true) },
   { type: FrameType.forwardReply, make: anyForwardReply, take: takeForwardReply },
   {
     type: FrameType.farewell,
@@ -180,11 +184,11 @@ function takeHeartbeatReplies(body: Uint8Array): void {
   decodeHeartbeatReplies(readerOf(body), FROM, TO, () => undefined);
 }
 
-function anyForward(random: Random): Uint8Array {
+function anyForward(random: Random, hasReceipts = false): Uint8Array {
   return written((writer) => {
-    writer.u32(random.u32());
-    writer.u32(random.below(9));
-    writer.u64(anySize(random));
+    const head = { session: random.u32(), round: random.below(9), followedTerm: anySize(random) };
+    encodeFrameHead({ ...head, term: hasReceipts ? anySize(random) : null, confirmed: random.u32() }, writer);
+    if (hasReceipts && random.chance(0.3)) encodeClosing(random.u32(), [random.u32(), random.u32()], writer);
     const key = chanceBytes(random.below(9), random);
     const read = { type: "get", bucket: random.below(9), key, metadataOnly: false } as const;
     const scan = {
@@ -204,6 +208,7 @@ function anyForward(random: Random): Uint8Array {
       write,
       { kind: "read", read } as const,
       { kind: "read", read: scan } as const,
+      { kind: "read", read: { ...read, type: "before", stamp: scan.asOf, query: key } } as const,
       { kind: "index" } as const,
     ];
     for (let left = random.between(1, 3); left > 0; left--) {
@@ -213,11 +218,9 @@ function anyForward(random: Random): Uint8Array {
   });
 }
 
-function takeForward(body: Uint8Array): void {
+function takeForward(body: Uint8Array, hasReceipts = false): void {
   const reader = readerOf(body);
-  reader.u32();
-  reader.u32();
-  reader.u64();
+  decodeFrameHead(reader, hasReceipts);
   while (reader.remaining > 0) decodeForwarded(reader, COMMAND);
 }
 
@@ -225,7 +228,7 @@ function anyForwardReply(random: Random): Uint8Array {
   return written((writer) => {
     writer.u32(random.u32());
     for (let left = random.between(1, 3); left > 0; left--)
-      encodeForwardOutcome(random.u32(), random.chance(0.2) ? null : anyResult(random), writer);
+      encodeForwardOutcome(random.u32(), ["returned", "lost"][random.below(10)] ?? anyResult(random), writer);
   });
 }
 

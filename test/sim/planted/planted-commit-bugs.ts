@@ -73,7 +73,7 @@ export const PLANTED_COMMIT_BUGS = {
   ),
   "a merged transaction overtakes a write of its connection": bug(
     "cluster/commit/commits",
-    "ordering.slowCount > 0 || this.#dispatcher.lookUps.any",
+    "ordering.slowCount > 0 || ordering.readingShardCount > 0 || this.#dispatcher.lookUps.any",
     "false",
   ),
   "merged puts do not hold back reads at their own node": bug(

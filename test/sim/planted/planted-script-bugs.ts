@@ -8,13 +8,13 @@ export const PLANTED_SCRIPT_BUGS = {
   "a script whose answer is lost counts as not executed": bug(
     50,
     "cluster/api/operation",
-    "work.type === CallType.runTracedScripts",
+    "work.type === CallType.runScripts",
     "false",
   ),
   "a script runs again although its commit is in the log": bug(
     50,
-    "cluster/group/commit-traces",
-    "command.type !== CommandType.transaction",
+    "server/scripts/job-queue",
+    "calls.size === 0",
     "true",
   ),
   "a deposed leader answers a script from its memtables": bug(

@@ -1,0 +1,171 @@
+/**
+ * A *round* holds the requests that this process has given to one leader of a shard, in one term, until they are
+ * answered. That leader may be this node. A round takes requests until it *ends*: the leader has refused one, a link
+ * has broken, or another leader is known. Then settlement.ts decides what becomes of the unanswered ones.
+ *
+ * The requests of one connection form a *chain*, in the order in which the leader executes them. A chain keeps answered
+ * requests while an earlier one is unanswered, because that one must not be repeated behind them. Main thread only.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import type { Result } from "../../record/result.ts";
+import type { ConnectionOrdering, Operation } from "../api/operation.ts";
+
+/**
+ *   open      the leader of the round may still answer
+ *   lost      it will not answer, and may have executed the request
+ *   returned  the request has had no effect, and never will
+ *   held      the answer of this read waits for that of an earlier read
+ */
+export type RequestState = "open" | "lost" | "returned" | "held" | "answered";
+
+export class Request {
+  state: RequestState = "open";
+  number = 0;
+  /** This entry was committed before the request was made, so the request can only be in a later one. */
+  sinceIndex = 0;
+  readonly isWrite: boolean;
+  /** Null while the request is on the fast path (own-requests.ts). */
+  operation: Operation | null;
+  chain: Chain | null = null;
+  /** The next request of its chain. */
+  next: Request | null = null;
+  /** Its neighbours among the unanswered requests of the round. */
+  older: Request | null = null;
+  newer: Request | null = null;
+  /** An earlier read of its connection was unanswered when this write was made. */
+  isAfterRead = false;
+  /** The answer says that it was executed, or may have been. */
+  mayHaveRun = false;
+  /** The receipts have been searched for it. */
+  isAsked = false;
+  /** Its stamp, if replicas keep the state before it. */
+  past: Stamp | null = null;
+  heldResult: Result | null = null;
+
+  constructor(isWrite: boolean, operation: Operation | null) {
+    this.isWrite = isWrite;
+    this.operation = operation;
+  }
+}
+
+class Chain {
+  readonly ordering: ConnectionOrdering;
+  /** The oldest unanswered request. */
+  first: Request | null = null;
+  last: Request | null = null;
+  /** The oldest unanswered request that is no write. */
+  firstRead: Request | null = null;
+
+  constructor(ordering: ConnectionOrdering) {
+    this.ordering = ordering;
+  }
+}
+
+export interface RoundTerms {
+  readonly number: number;
+  /** Its name in receipts; 0 if some member lacks Feature.receipts. */
+  readonly id: number;
+  readonly leader: NodeId;
+  readonly term: number;
+  readonly isOwn: boolean;
+}
+
+export class Round implements RoundTerms {
+  readonly number: number;
+  readonly id: number;
+  readonly leader: NodeId;
+  readonly term: number;
+  readonly isOwn: boolean;
+  hasEnded = false;
+  /** The number of unanswered requests, and the first and last of them. */
+  count = 0;
+  oldest: Request | null = null;
+  newest: Request | null = null;
+  readonly #chains = new Map<ConnectionOrdering, Chain>();
+  /** The requests of a pipeline come together, so most need no look-up. */
+  #lastChain: Chain | null = null;
+
+  constructor({ number, id, leader, term, isOwn }: RoundTerms) {
+    this.number = number;
+    this.id = id;
+    this.leader = leader;
+    this.term = term;
+    this.isOwn = isOwn;
+  }
+
+  get chains(): readonly Chain[] {
+    return [...this.#chains.values()];
+  }
+
+  /** The unanswered requests, the oldest first. */
+  unanswered(): Request[] {
+    const requests: Request[] = [];
+    for (let request = this.oldest; request !== null; request = request.newer) requests.push(request);
+    return requests;
+  }
+
+  add(request: Request, ordering: ConnectionOrdering | null): void {
+    this.count += 1;
+    request.older = this.newest;
+    if (this.newest === null) this.oldest = request;
+    else this.newest.newer = request;
+    this.newest = request;
+    if (ordering === null) return;
+    const chain = this.#chainOf(ordering);
+    request.chain = chain;
+    if (chain.last === null) chain.first = request;
+    else chain.last.next = request;
+    chain.last = request;
+    if (request.isWrite) request.isAfterRead = chain.firstRead !== null;
+    else if (chain.firstRead === null) {
+      chain.firstRead = request;
+      ordering.readingShardCount += 1;
+    }
+  }
+
+  /** Takes a request out of the unanswered ones. */
+  remove(request: Request): void {
+    const { older, newer, chain } = request;
+    request.state = "answered";
+    request.older = null;
+    request.newer = null;
+    this.count -= 1;
+    if (older === null) this.oldest = newer;
+    else older.newer = newer;
+    if (newer === null) this.newest = older;
+    else newer.older = older;
+    if (chain !== null) this.#advance(chain, request);
+  }
+
+  #chainOf(ordering: ConnectionOrdering): Chain {
+    if (this.#lastChain?.ordering === ordering) return this.#lastChain;
+    let chain = this.#chains.get(ordering);
+    if (chain === undefined) {
+      chain = new Chain(ordering);
+      this.#chains.set(ordering, chain);
+    }
+    this.#lastChain = chain;
+    return chain;
+  }
+
+  #advance(chain: Chain, answered: Request): void {
+    if (chain.firstRead === answered) {
+      let read = answered.next;
+      while (read !== null && (read.isWrite || read.state === "answered")) read = read.next;
+      chain.firstRead = read;
+      if (read === null) chain.ordering.readingShardCount -= 1;
+    }
+    while (chain.first?.state === "answered") chain.first = chain.first.next;
+    if (chain.first !== null) return;
+    this.#chains.delete(chain.ordering);
+    if (this.#lastChain === chain) this.#lastChain = null;
+  }
+}
+
+/** The requests of a chain in their order, from its oldest unanswered one on. */
+export function requestsOf({ first }: Chain): Request[] {
+  const requests: Request[] = [];
+  for (let request = first; request !== null; request = request.next) requests.push(request);
+  return requests;
+}

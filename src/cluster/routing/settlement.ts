@@ -1,0 +1,187 @@
+/**
+ * Decides what becomes of the unanswered requests of a round that has ended (round.ts). It does no I/O.
+ *
+ *   ask      The present leader closes the round, and looks up the receipts of its writes (record/receipt-format.ts).
+ *   learn    A write with a receipt gets its result. One without never ran, if the receipts are whole from the index
+ *            that was committed when it was made. Otherwise its outcome stays unknown, and it is never sent again.
+ *   settle   The rest is sent again, unless that would change the order of its connection. A read that a write of its
+ *            connection has passed is repeated in the state before that write.
+ *
+ * Main thread only.
+ */
+import { decodeWhole } from "../../core/bytes/message-fields.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
+import type { FoundReceipts } from "../../record/receipt-format.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import { RESULT } from "../../record/result-format.ts";
+import { encodeTransaction } from "../../record/transaction-format.ts";
+import { bucketOf, type Operation } from "../api/operation.ts";
+import { waiterOf } from "../api/request.ts";
+import { Write } from "../api/write.ts";
+import { CLOSING_REQUESTS_MAX } from "./forward-format.ts";
+import { FastRead } from "./own-requests.ts";
+import { type Request, requestsOf, type Round } from "./round.ts";
+
+export const LOST = errorResult(
+  "UNKNOWN_OUTCOME",
+  "the leader was lost before it answered; the write may or may not take effect",
+);
+export const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answered; it is safe to retry");
+export const NOT_EXECUTED = errorResult("UNAVAILABLE", "the leader was lost; the write was not executed");
+
+/** The writes whose outcome is missing, and those whose stamp an unanswered read needs. */
+export function requestsToAsk(round: Round): Request[] {
+  const unknown = round.unanswered().filter(({ isWrite, state }) => isWrite && state !== "returned");
+  const passing = round.chains
+    .filter(({ firstRead }) => firstRead !== null)
+    .flatMap(requestsOf)
+    .filter(({ state, isAfterRead }) => state === "answered" && isAfterRead);
+  return [...unknown, ...passing].filter(({ isAsked }) => !isAsked).slice(0, CLOSING_REQUESTS_MAX);
+}
+
+/** Takes the answer to a question. Returns the requests that have run, with their results. */
+export function learn(asked: readonly Request[], { wholeFromIndex, outcomes }: FoundReceipts): [Request, Result][] {
+  const found: [Request, Result][] = [];
+  for (const [place, request] of asked.slice(0, outcomes.length).entries()) {
+    const outcome = outcomes[place] ?? null;
+    request.isAsked = true;
+    request.past = outcome?.past ?? null;
+    if (request.state === "answered") continue;
+    const isWhole = request.sinceIndex + 1 >= wholeFromIndex;
+    // Scripts may commit several times, so one of their notes may be missing.
+    const isFinal = isWhole || request.operation!.work.kind === "write";
+    const result =
+      outcome !== null && outcome.answers.length > 0 && isFinal ? outcome.answers.map(decoded).reduce(merged) : null;
+    if (result !== null) found.push([request, result]);
+    else if (outcome === null && isWhole) request.state = "returned";
+  }
+  return found;
+}
+
+function decoded(answer: Uint8Array): Result {
+  return decodeWhole(RESULT, answer) ?? LOST;
+}
+
+/** The replies of scripts from two notes. */
+function merged(earlier: Result, later: Result): Result {
+  if (earlier.kind !== "results" || later.kind !== "results") return LOST;
+  const results = later.results.map((reply, place) =>
+    reply.kind === "nil" ? (earlier.results[place] ?? reply) : reply,
+  );
+  return { kind: "results", results };
+}
+
+export interface Settlement {
+  readonly failed: [Request, Result][];
+  /** Each request with the operation that takes its place. */
+  readonly repeated: [Request, Operation][];
+}
+
+/** Call it when nothing more can be learned. */
+export function settle(round: Round): Settlement {
+  const settlement: Settlement = { failed: [], repeated: [] };
+  const loose = round.unanswered().filter(({ chain }) => chain === null);
+  for (const requests of [...round.chains.map(requestsOf), ...loose.map((request) => [request])])
+    settleInOrder(requests, settlement);
+  return settlement;
+}
+
+/** What has taken effect behind a request of the same connection. */
+interface Successors {
+  /** Whether a write must not be executed any more. A lock does not count, because it may pass writes of other keys. */
+  readonly blockWrite: boolean;
+  /** The state in which a read is repeated: the present one, that before a stamp, or none. */
+  readonly readAt: "now" | Stamp | "gone";
+}
+
+function settleInOrder(requests: readonly Request[], { failed, repeated }: Settlement): void {
+  const successors = successorsOf(requests);
+  const wholeJoints = wholeJointsOf(requests);
+  let repeatsWrite = false;
+  for (const [place, request] of requests.entries()) {
+    if (request.state === "answered") continue;
+    const operation = request.operation!;
+    const { blockWrite, readAt } = successors[place]!;
+    let next: Operation | Result;
+    if (!request.isWrite) {
+      // A read behind a write that never ran has not run either, so only a lock on other keys can have passed it.
+      next = wholeJoints.has(jointOf(request)) ? repeatedRead(request, repeatsWrite ? "now" : readAt) : READ_LOST;
+    } else if (request.state !== "returned") next = LOST;
+    else next = blockWrite && !isLock(request) ? NOT_EXECUTED : operation;
+    repeatsWrite ||= request.isWrite && next === operation && !isLock(request);
+    if ("kind" in next) failed.push([request, next]);
+    else repeated.push([request, next]);
+  }
+}
+
+/** The joints of which no read has been answered, and 0. The others cannot see one state any more. */
+function wholeJointsOf(requests: readonly Request[]): ReadonlySet<number> {
+  const joints = new Set([0]);
+  for (const request of requests) {
+    if (!(request instanceof FastRead) || request.jointId === 0) continue;
+    if (request.state === "answered") joints.delete(request.jointId);
+    else if (request.jointId === request.sequence) joints.add(request.jointId);
+  }
+  return joints;
+}
+
+function successorsOf(requests: readonly Request[]): Successors[] {
+  const all = new Array<Successors>(requests.length);
+  let later: Successors = { blockWrite: false, readAt: "now" };
+  for (let place = requests.length - 1; place >= 0; place--) {
+    const request = requests[place]!;
+    all[place] = later;
+    const isUnknown = request.isWrite && (request.state === "open" || request.state === "lost");
+    if (isUnknown || request.mayHaveRun || request.past !== null)
+      later = { blockWrite: later.blockWrite || !isLock(request), readAt: request.past ?? "gone" };
+  }
+  return all;
+}
+
+function repeatedRead({ operation, state }: Request, at: Successors["readAt"]): Operation | Result {
+  const { work } = operation!;
+  // A call may have changed the memory of its leader, so only its caller can repeat it.
+  if (work.kind === "call") return state === "returned" ? operation! : READ_LOST;
+  if (at === "now" || work.kind !== "read") return operation!;
+  const { read } = work;
+  // The other kinds of read belong to no connection that writes, or name their moment themselves.
+  if (read.type !== "get" && read.type !== "stamped") return operation!;
+  if (at === "gone") return READ_LOST;
+  const { bucket, key, metadataOnly } = read;
+  const manner =
+    read.type === "get"
+      ? { isStamped: false, isWatched: false, query: read.query ?? null }
+      : { isStamped: true, isWatched: read.isWatched, query: null };
+  const before = { type: "before", bucket, stamp: at, key, metadataOnly, ...manner } as const;
+  return { ...operation!, work: { kind: "read", read: before } };
+}
+
+function isLock({ operation }: Request): boolean {
+  return operation?.work.kind === "write" && operation.work.type === CommandType.lockPart;
+}
+
+export function jointOf(request: Request): number {
+  return request instanceof FastRead ? request.jointId : 0;
+}
+
+/**
+ * One transaction in the place of plain reads that must see one state. `answer` gets the result of each read. The
+ * transaction names no bucket, so a fence reaches the reads, which look the name up again.
+ */
+export function jointRead(reads: readonly Operation[], answer: (read: Operation, result: Result) => void): Operation {
+  const first = reads[0]!;
+  const operations = reads.map(({ work }) => {
+    const { key, metadataOnly } = (work as { read: { key: Uint8Array; metadataOnly: boolean } }).read;
+    return { kind: "read", key, metadataOnly } as const;
+  });
+  const value = encodeTransaction({ conditions: [], operations });
+  const work = new Write().set(CommandType.transaction, rangeOf(operations[0]!.key), rangeOf(value));
+  work.bucket = bucketOf(first.work);
+  const waiter = waiterOf((result) => {
+    const failure = result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? READ_LOST : result;
+    for (const [place, read] of reads.entries())
+      answer(read, result.kind === "results" ? result.results[place]! : failure);
+  });
+  return { ...first, work, bucket: null, waiter };
+}

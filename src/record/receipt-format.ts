@@ -1,0 +1,56 @@
+/**
+ * A *receipt* names a logged command by the request that it came from (command-format.ts has the bytes). Every replica
+ * keeps the outcomes of such commands for a while (shard/store/receipts.ts), so a node that has lost its answers can
+ * ask any later leader for them (cluster/routing/settlement.ts). Any thread.
+ */
+import { blob, list, nullable, record, u64, type ValueOf } from "../core/bytes/message-fields.ts";
+import type { NodeId } from "../core/ids.ts";
+import { stampField } from "../core/stamp.ts";
+
+const ROUNDS_PER_PROCESS = 2 ** 21;
+const ODD_MULTIPLIER = 0x9e3779b1;
+
+export interface Receipt {
+  /** See `roundId`. */
+  readonly round: number;
+  /** The number of the request. */
+  readonly number: number;
+  /** The asking node has the answers to all requests of the round below this number. */
+  readonly confirmed: number;
+  /** An earlier read of the same connection has no answer yet, so replicas keep the state before this command. */
+  readonly isAfterRead: boolean;
+}
+
+/** An answer that applying cannot reproduce. It is logged as `noteAnswer`, directly behind a write. */
+export interface Note {
+  readonly receipt: Receipt;
+  /** The encoded result. A call with scripts may have several notes, each with nil for the replies that it lacks. */
+  readonly answer: Uint8Array;
+  /** Set if the answer holds only if the write succeeds. The write is refused once this returns false. */
+  readonly isAwaited: (() => boolean) | null;
+}
+
+/** The modifier of a `noteAnswer` that holds only if the write before it has succeeded. */
+export const MODIFIER_IF_WRITTEN = 1;
+
+/** A safe integer that differs between nodes, their processes and their rounds. `session` is random. */
+export function roundId(node: NodeId, session: number, round: number): number {
+  return ((session ^ Math.imul(node, ODD_MULTIPLIER)) >>> 0) * ROUNDS_PER_PROCESS + (round % ROUNDS_PER_PROCESS);
+}
+
+const OUTCOME = record({
+  /** The encoded result of a write, or the notes of a call. */
+  answers: list(blob, 4),
+  /** The stamp of the command, if the state before it is kept. */
+  past: nullable(stampField),
+});
+export type Outcome = ValueOf<typeof OUTCOME>;
+
+/** The answer to a read of receipts. */
+export const FOUND_RECEIPTS = record({
+  /** A request without an outcome is in no entry from this one on. */
+  wholeFromIndex: u64,
+  /** One for each of the first numbers of the question. */
+  outcomes: list(nullable(OUTCOME), 1),
+});
+export type FoundReceipts = ValueOf<typeof FOUND_RECEIPTS>;
