@@ -1,8 +1,9 @@
 /** Starts a cluster by the command line, on free ports, and waits for its output. */
 import { connect } from "node:net";
 
-const BASE_PORT_MIN = 20_000;
-const BASE_PORT_RANGE = 10_000;
+/** These ports lie above the blocks of test/process/free-ports.ts, and below those that the system chooses. */
+const BASE_PORT_MIN = 26_000;
+const BASE_PORT_RANGE = 6_500;
 
 export function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
