@@ -179,6 +179,8 @@ if (unknown !== undefined) {
   console.error(`There is no language "${unknown}". The languages are ${known.join(", ")}.`);
   process.exit(2);
 }
+// The nodes then skip their warm-up, as they do under `bun test`.
+process.env["NODE_ENV"] = "test";
 const directory = mkdtempSync(join(tmpdir(), "edb-sdk-"));
 try {
   await judgeAll(positionals.length > 0 ? [...new Set(positionals)] : known, directory);

@@ -24,7 +24,8 @@ export const language: Language = {
     "go mod tidy": { argv: ["go", "mod", "tidy", "-diff"], cwd: DRIVER },
     "go vet": { argv: ["go", "vet", "./..."], cwd: DRIVER },
     staticcheck: { argv: ["go", "run", STATICCHECK, "-checks", "all", "./..."], cwd: DRIVER },
-    "go test": { argv: ["go", "test", ...RACE, "-count=1", "./..."], cwd: DRIVER },
+    // The check above includes the part of vet that `go test` would repeat for the whole standard library.
+    "go test": { argv: ["go", "test", ...RACE, "-vet=off", "-count=1", "./..."], cwd: DRIVER },
   }),
   readme: {
     path: "sdk/go/README.md",
