@@ -1,4 +1,4 @@
-/** `bun test`, `test:long`, `test:memory`, `test:planted` and `test:package` divide the test files between them. */
+/** `bun test` and the scripts of the slower tests divide the test files between them. */
 import { expect, test } from "bun:test";
 import quick from "../bunfig.toml";
 import manifest from "../package.json" with { type: "json" };
@@ -14,7 +14,7 @@ test("every test file is run by exactly one command", () => {
   const files = [...new Bun.Glob("**/*.test.ts").scanSync(import.meta.dir)].map((name) => `test/${name}`);
   const commandCount = (file) =>
     Number(!quick.test.pathIgnorePatterns.some((pattern) => new Bun.Glob(pattern).match(file))) +
-    ["test:long", "test:memory", "test:planted", "test:package"].filter((script) =>
+    ["test:long", "test:process", "test:memory", "test:planted", "test:package"].filter((script) =>
       filtersOf(script).some((part) => file.includes(part)),
     ).length;
   expect(files).toContain("test/layout.test.ts");

@@ -2,8 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-
-const MAIN = join(import.meta.dir, "../../src/main.ts");
+import { PROGRAM } from "../program.ts";
 
 export interface Finished {
   readonly code: number;
@@ -12,7 +11,7 @@ export interface Finished {
 }
 
 export function spawnMain(args: readonly string[], env: Record<string, string> = {}) {
-  return Bun.spawn([process.execPath, MAIN, ...args], {
+  return Bun.spawn([...PROGRAM, ...args], {
     stdin: "pipe",
     stdout: "pipe",
     stderr: "pipe",

@@ -7,11 +7,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets, type TargetTls } from "../../src/client/target.ts";
+import { MAIN, PROGRAM } from "../program.ts";
 import { until } from "../until.ts";
 import { freePorts } from "./free-ports.ts";
 import { PeerLinks } from "./members/peer-links.ts";
 
-export const MAIN = join(import.meta.dir, "../../src/main.ts");
+export { MAIN };
+
 const SKEWED_CLOCK = join(import.meta.dir, "skewed-clock.ts");
 const CLOCK_VARIABLE = "EDB_TEST_CLOCK_FILE";
 /** Shared machines are slow now and then: elections in tests wait five times as long as by default. */
@@ -292,7 +294,8 @@ export class TestCluster {
     const { descriptors, clockSkewMs } = this.#shape;
     const preload = clockSkewMs?.has(node) === true ? ["--preload", SKEWED_CLOCK] : [];
     const program = this.#programs.get(node) ?? this.#shape.program ?? MAIN;
-    const command = [process.execPath, ...preload, program, "node", ...this.#flags(node), ...flags];
+    const start = program === MAIN && preload.length === 0 ? PROGRAM : [process.execPath, ...preload, program];
+    const command = [...start, "node", ...this.#flags(node), ...flags];
     const limited = ["sh", "-c", `ulimit -n ${descriptors} && exec "$@"`, "sh", ...command];
     return spawn(descriptors === undefined ? command : limited, this.#clockFileOf(node));
   }
