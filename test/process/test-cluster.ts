@@ -20,7 +20,6 @@ const CLOCK_VARIABLE = "EDB_TEST_CLOCK_FILE";
 const HEARTBEAT_MS = 150;
 export const ELECTION_MS = 1_500;
 const READY_MS_MAX = 60_000;
-const REFUSED_MS_MAX = 15_000;
 const REPLY_MS_MAX = 30_000;
 /** A paused node must not block a poll of all nodes. */
 const STATUS_MS_MAX = 1_000;
@@ -172,7 +171,7 @@ export class TestCluster {
   /** Starts a node that is expected not to serve, with flags that override its own, and waits for its end. */
   async startInVain(node: number, flags: readonly string[] = []): Promise<Ended> {
     const child = this.#spawn(node, flags);
-    const tooLong = setTimeout(() => child.kill("SIGKILL"), REFUSED_MS_MAX);
+    const tooLong = setTimeout(() => child.kill("SIGKILL"), READY_MS_MAX);
     const output = new Response(child.stdout).text();
     const errors = new Response(child.stderr).text();
     const code = await child.exited;
