@@ -1,12 +1,9 @@
 /** Runs the engine benchmark with few keys and without peers: all measures end, find their data and clean up. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runMain } from "../cli/run-main.ts";
-
-// Processes are started here, on machines that may be busy.
-setDefaultTimeout(120_000);
 
 const KEYS = 2000;
 

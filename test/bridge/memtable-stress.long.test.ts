@@ -2,7 +2,7 @@
  * The memtable under two real threads, one writing and rotating, one reading: whatever is at or below the applied index
  * and not in a retired arena is found whole, never an older version after a newer one, and every walk is in order.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { Worker } from "node:worker_threads";
 import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
 import { createRingPair, MainRingPort } from "../../src/bridge/ring-port.ts";
@@ -13,8 +13,6 @@ import { Random } from "../../src/core/random.ts";
 import { compareUserKeys, type VersionCursor } from "../../src/record/version.ts";
 import { isStressValue, type MemtableStress, stressKeys } from "./stress-protocol.ts";
 import { newSeed } from "../seed.ts";
-
-setDefaultTimeout(60_000);
 
 const KEY_COUNT = 300;
 const VERSION_COUNT = 400_000;

@@ -2,11 +2,9 @@
  * Both sides of a pair of rings, in every order in which their Atomics can fall: no wake-up is lost, and everybody comes to
  * his end. Messages are as long as a ring, so that it is full all the time, and all alike (see interleavings.ts).
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { createRingPair, MainRingPort, type RingPair, WorkerRingPort } from "../../src/bridge/ring-port.ts";
 import { explore, type Program } from "./interleavings.ts";
-
-setDefaultTimeout(120_000);
 
 const RING_BYTES = 1024;
 /** With its length, a ring. */

@@ -1,10 +1,8 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { settingDocs } from "../../src/node/config.ts";
 import { readableLine } from "../../src/core/text/log-line.ts";
 import { formatReply } from "../../src/cli/prompt/reply-text.ts";
 import { runMain } from "./run-main.ts";
-
-setDefaultTimeout(60_000);
 
 const complete = async (...words) => (await runMain(["complete", "--", ...words])).out.trim().split("\n");
 

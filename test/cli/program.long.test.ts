@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -7,9 +7,6 @@ import { formatChildLine } from "../../src/cli/cluster/cluster.ts";
 import { layOutCluster, nodeFlags } from "../../src/cli/cluster/cluster-layout.ts";
 import { FakeServer } from "./fake-server.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
-
-// Processes are started here, on machines that may be busy.
-setDefaultTimeout(30_000);
 
 async function takePort(): Promise<{ port: number; release: () => void }> {
   const server = createServer();

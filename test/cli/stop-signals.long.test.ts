@@ -1,10 +1,8 @@
 /** One request to stop may reach a process several times; a second request ends it at once. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "./run-main.ts";
-
-setDefaultTimeout(60_000);
 
 const ROOT = join(import.meta.dir, "../..");
 const COMMAND = join(import.meta.dir, "patient-command.ts");

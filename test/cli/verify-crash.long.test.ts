@@ -1,13 +1,11 @@
 /** Crashes leave no damage: at most torn tails and incomplete files, however often the shard restarts. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { Finding } from "../../src/core/reports/file-report.ts";
 import { Random } from "../../src/core/random.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { verifyDirectory } from "../../src/tools/verify.ts";
 import { KIB, put, ShardHarness } from "../shard/shard-harness.ts";
 import { newSeed } from "../seed.ts";
-
-setDefaultTimeout(60_000);
 
 test("after any power cut and any number of recoveries nothing is reported as damage", () => {
   const seed = newSeed();
@@ -42,4 +40,4 @@ test("after any power cut and any number of recoveries nothing is reported as da
     harness.reopen();
   }
   expect(noteCount).toBeGreaterThan(0);
-}, 60_000);
+});

@@ -1,5 +1,5 @@
 /** A client of a malicious or foreign server: each call ends with an answer or an error of the closed set. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { createServer, type Server, type Socket } from "node:net";
 import { connect } from "../../src/client.ts";
 import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
@@ -11,8 +11,6 @@ import { type BinaryReply, encodeReply, ReplyType } from "../../src/wire/binary-
 import { chanceBytes } from "../fuzz/mutation.ts";
 import { nearly } from "../fuzz/target.ts";
 import { SAMPLE_REPLIES } from "../wire/binary-samples.ts";
-
-setDefaultTimeout(120_000);
 
 const SERVERS = 160;
 const TOGETHER = 20;

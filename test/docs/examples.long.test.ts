@@ -49,7 +49,7 @@ beforeAll(async () => {
   symlinkSync(join(ROOT, "node_modules/zod"), join(directory, "node_modules/zod"));
   symlinkSync(join(ROOT, "examples"), join(directory, "examples"));
   writeFileSync(join(directory, "package.json"), JSON.stringify({ type: "module" }));
-}, 60_000);
+});
 
 afterAll(async () => {
   for (const one of servers) await one.stop();
@@ -132,4 +132,4 @@ test("the commands of the README print what it shows", async () => {
     const { out } = await run(["sh", "-euc", `${SHELL_PRELUDE}envelopedb ${command}`], server.targets);
     expect(timeless(out)).toBe(timeless(shown));
   }
-}, 60_000);
+});

@@ -1,10 +1,8 @@
 /** A program continues after a failed assertion of its database, and the database does not answer any more. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-
-setDefaultTimeout(60_000);
 
 const PROGRAM = join(import.meta.dir, "defective-program.ts");
 

@@ -1,5 +1,5 @@
 /** Direct reads and `putMany` of an embedded database in unusual states. */
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
@@ -10,8 +10,6 @@ import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";
 import { errorResult } from "../../src/record/result.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-
-setDefaultTimeout(60_000);
 
 const { open, text } = edb;
 const SMALL = { memtableBytes: 128 * 1024, segmentBytes: 1024 * 1024, keyBytesMax: 64, valueBytesMax: 2048 };

@@ -1,5 +1,5 @@
 /** A database inside the process: its directory, its life beside that of the process, its ports. */
-import { afterEach, beforeEach, expect, jest, setDefaultTimeout, test } from "bun:test";
+import { afterEach, beforeEach, expect, jest, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,9 +23,6 @@ import { parseTargets } from "../../src/client/target.ts";
 import { isSetting } from "../../src/core/settings/setting-table.ts";
 import { parseSetting } from "../../src/node/config.ts";
 import { TestCluster } from "../process/test-cluster.ts";
-
-// Processes are started here, on machines that may be busy.
-setDefaultTimeout(60_000);
 
 const ENTRY = join(import.meta.dir, "../../src/embedded.ts");
 const SMALL = { memtableBytes: 32 * 1024 * 1024, segmentBytes: 1024 * 1024 };
@@ -162,14 +159,14 @@ test("a server's directory opens here, under whatever name it has, and the other
   } finally {
     await server.stop();
   }
-}, 60_000);
+});
 
 test("the directory of a cluster's node is refused", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, dataElsewhere: new Map([[0, path]]) });
   await cluster.stop();
   await expect(openSmall()).rejects.toBeInstanceOf(ForeignDirectoryError);
   await expect(openSmall()).rejects.toThrow("node of a cluster");
-}, 60_000);
+});
 
 test("others reach it as long as it is served, by every protocol, and it goes on for its own program", async () => {
   const db = await openSmall();
@@ -240,7 +237,7 @@ test("when the disk fails, calls are rejected with the reason until it is opened
   await db.close();
   await using again = await openSmall();
   expect(await again.bucket("0").get("k")).toBeUndefined();
-}, 30_000);
+});
 
 test("its own program has all rights, whoever else must log in", async () => {
   const passwordFile = join(directory, "password");
@@ -327,7 +324,7 @@ test("a program that does nothing but read lets timers and writers have their tu
   }, 1);
   for (let i = 0; i < 1_000_000 && !isWritten; i++) await bucket.get("k");
   expect(isWritten).toBe(true);
-}, 60_000);
+});
 
 test("a scan goes on while its keys are deleted, and ends early without a trace", async () => {
   await using db = await openSmall();
@@ -405,7 +402,7 @@ test("bun --hot: the reloaded program takes over the directory from itself", asy
     child.kill();
     await child.exited;
   }
-}, 30_000);
+});
 
 test("of several who replace a database the last one has it; who does not say so is told how", async () => {
   const first = await openSmall();
@@ -453,7 +450,7 @@ test("20,000 writes at once wait for their turn", async () => {
   const bucket = db.bucket<number>("0");
   await Promise.all(Array.from({ length: 20_000 }, (_, i) => bucket.put(`k${i}`, i, { timeoutMs: 60_000 })));
   expect(await db.buckets.count("0")).toBe(20_000);
-}, 60_000);
+});
 
 test("a program that serves no port loads none of their code", () => {
   const program = `const { open } = await import(${JSON.stringify(import.meta.resolve("../../src/embedded.ts"))});
@@ -464,4 +461,4 @@ test("a program that serves no port loads none of their code", () => {
   const unwanted =
     /\/src\/(lua|server\/(resp|http|commands))\/|open-socket|body-compression|node_modules\/(?!@msgpack)/;
   expect(loaded.filter((path) => unwanted.test(path))).toEqual([]);
-}, 30_000);
+});

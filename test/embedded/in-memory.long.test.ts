@@ -1,12 +1,9 @@
 /** A database with the path `:memory:`: no files, apart from all others, and gone when it is closed. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "../../src/client.ts";
 import { BadCredentialsError, bytes, ConfigError, open, text } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-
-// On machines that may be busy.
-setDefaultTimeout(60_000);
 
 const OPEN_AT_ONCE = 30;
 const OPEN_MS_MAX = 5;

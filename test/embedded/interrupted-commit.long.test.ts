@@ -28,4 +28,4 @@ test("after a crash in a commit, getSync sees all of it or nothing, and does not
     counts.add(KEYS.filter((key) => db.bucket("0").getSync(key) === 1).length);
   }
   expect([...counts]).toEqual([0, KEYS.length]);
-}, 60_000);
+});

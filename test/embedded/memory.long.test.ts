@@ -1,9 +1,7 @@
 /** A database that is closed gives its memory back, however it was open. Linux only. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { temporaryDirectory } from "../cli/run-main.ts";
-
-setDefaultTimeout(120_000);
 
 const PROGRAM = join(import.meta.dir, "open-and-close.ts");
 const CYCLES = 12;

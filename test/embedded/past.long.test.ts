@@ -1,8 +1,6 @@
 /** Snapshots and history on a single node: ordinary scans, limits and the text commands. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { open } from "../../src/embedded.ts";
-
-setDefaultTimeout(60_000);
 
 const KEYS = Array.from({ length: 2000 }, (_, i) => `k${1000 + i}`);
 const codeOf = (call: Promise<unknown>): Promise<unknown> =>

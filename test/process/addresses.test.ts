@@ -1,12 +1,10 @@
 /** Members that come back at other addresses are found there: one alone, and all at once; and a copy of a cluster keeps to itself. */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { runMain } from "../cli/run-main.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
-
-setDefaultTimeout(120_000);
 
 const FLAGS = ["--election-ms", "600", "--request-timeout-ms", "2000"];
 const clusters: TestCluster[] = [];

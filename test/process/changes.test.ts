@@ -1,10 +1,8 @@
 /** Watches, messages and tracking on three nodes with workers: across nodes, and through the loss of a leader. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { RespPeer, until } from "../cluster/changes/resp-peer.ts";
 import { MAIN, TestCluster } from "./test-cluster.ts";
-
-setDefaultTimeout(90_000);
 
 let cluster: TestCluster;
 const peerAt = (node: number): RespPeer => new RespPeer(cluster.clientPorts[node % 3]);

@@ -1,5 +1,5 @@
 /** The console in headless Chromium, by clicks and keys, on a cluster of three. The tests build on each other. */
-import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { replyText } from "../../src/cli/resp/reply.ts";
@@ -65,8 +65,6 @@ async function underLoad(run: () => Promise<void>): Promise<void> {
   );
   await run().finally(() => clearInterval(load));
 }
-
-setDefaultTimeout(120_000);
 
 describe.skipIf(CHROMIUM === null)("the console", () => {
   beforeAll(async () => {

@@ -1,13 +1,11 @@
 /** What a new user types and gets wrong: members by their ports, files of settings, variables, and a first benchmark. */
-import { afterEach, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { until } from "./backup/backup-kit.ts";
-
-setDefaultTimeout(90_000);
 
 const MAIN = join(import.meta.dir, "../../src/main.ts");
 const ANY_PORTS = ["--client", "--peer", "--http"].flatMap((flag) => [flag, "127.0.0.1:0"]);

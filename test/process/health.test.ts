@@ -1,10 +1,8 @@
 /** Health, status and log of a node that is cut off, or whose peers are gone. */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
-
-setDefaultTimeout(90_000);
 
 const NODES = [0, 1, 2];
 

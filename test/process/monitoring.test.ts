@@ -1,13 +1,11 @@
 /** Reports and settings across three processes. The shard has two replicas, so one node has no copy of the catalog. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import type { ClusterReport, Reports } from "../../src/core/reports/node-figures.ts";
 import { until } from "../server/monitor/served-node.ts";
 import { MAIN, TestCluster } from "./test-cluster.ts";
-
-setDefaultTimeout(60_000);
 
 let cluster: TestCluster;
 let leader: number;

@@ -1,9 +1,7 @@
 /** Snapshots and history on three real nodes, through a failover, and with users. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { TestCluster } from "./test-cluster.ts";
-
-setDefaultTimeout(90_000);
 
 const KEYS = Array.from({ length: 9 }, (_, i) => `k${i}`);
 let cluster: TestCluster;
@@ -12,7 +10,7 @@ let others = [0, 1, 2];
 
 beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 3, shards: 3, workers: 0 });
-}, 120_000);
+});
 afterAll(() => cluster.stop());
 
 test("snapshots keep the order of writes and survive a failover, as does the history", async () => {

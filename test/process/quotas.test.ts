@@ -18,4 +18,4 @@ test("a leader without the catalog learns of a quota", async () => {
   } finally {
     await cluster.stop();
   }
-}, 90_000);
+});

@@ -2,7 +2,7 @@
  * A node that must not start does not: it ends with the exit code that the operations manual promises and one line that
  * names the place and the reason, and what lies in the data directory is afterwards what it was before.
  */
-import { afterEach, beforeEach, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import {
   chmodSync,
   readdirSync,
@@ -19,8 +19,6 @@ import { replyText } from "../../src/cli/resp/reply.ts";
 import { crc32 } from "../../src/core/bytes/crc32.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
-
-setDefaultTimeout(60_000);
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;

@@ -1,5 +1,5 @@
 /** Scripts on three nodes: libraries that need them, the shared cache, contention, and failovers. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { RedisStore } from "rate-limit-redis";
 import { RateLimiterRedis } from "rate-limiter-flexible";
@@ -9,7 +9,6 @@ import { TestCluster } from "./test-cluster.ts";
 
 const SHARDS = 4;
 const CALLS = 100_000;
-setDefaultTimeout(120_000);
 
 let cluster: TestCluster;
 let clients: Redis[];

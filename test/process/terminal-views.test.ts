@@ -1,5 +1,5 @@
 /** `top`, `explore` and `doctor`, in tmux and in pipes, on a cluster with a wrong clock and a low limit of open files. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { runMain } from "../cli/run-main.ts";
@@ -16,7 +16,6 @@ const terminalWith = (words: string) =>
   openTerminal(`"${process.execPath}" "${MAIN}" ${words} --target ${cluster.targets}`, { CI: "true" });
 const run = (words: string, env = {}) => runMain([...words.split(" "), "--target", cluster.targets], "", env);
 
-setDefaultTimeout(60_000);
 beforeAll(async () => {
   cluster = await TestCluster.start({
     nodes: 3,

@@ -2,11 +2,9 @@
  * With any faults of network, disks and processes, Raft's invariants hold after every single step, and without faults there is
  * progress. The judge checks numbers 1–5, 11 and 14 of the project's list of Raft properties (docs), and 6, 7, 10, 23, 26, 32.
  */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import type { RaftOptions } from "../../src/raft/ready.ts";
 import { CALM, Chaos, type Hazards } from "./support/chaos.ts";
-
-setDefaultTimeout(60_000);
 
 const STEPS = 12000;
 /** Milliseconds: a shared machine may be slow, and nothing here is about time. */

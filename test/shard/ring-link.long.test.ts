@@ -1,4 +1,4 @@
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
@@ -25,8 +25,6 @@ import {
   type TestCommand,
   testOptions,
 } from "./shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const ENTRY = new URL("../../workers/shard.worker.ts", import.meta.url);
 const COMPACTOR = new URL("../../workers/compactor.worker.ts", import.meta.url);

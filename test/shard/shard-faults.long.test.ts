@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { copyFileSync, cpSync, readdirSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
@@ -8,8 +8,6 @@ import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { encodeEntry, KIB, put, ShardHarness, SILENT, type TestCommand, testOptions } from "./shard-harness.ts";
 import { newSeed } from "../seed.ts";
-
-setDefaultTimeout(60_000);
 
 test("on a full disk writes are announced as refused, none is lost, and there are more when there is room", () => {
   const disk = new HeldSyncDisk();

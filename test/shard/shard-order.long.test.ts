@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import type { ReadRequest } from "../../src/bridge/shard-protocol.ts";
@@ -8,8 +8,6 @@ import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { BUCKET, command, encodeEntry, i64, KIB, put, ShardHarness, testOptions } from "./shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 function get(key: string): ReadRequest {
   return { type: "get", bucket: BUCKET, key: utf8(key), metadataOnly: false };

@@ -1,12 +1,10 @@
 /** A shard that is told to stop says how that ended, whatever its disk does. */
-import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { logIndex } from "../../src/core/ids.ts";
 import { Log } from "../../src/log/log.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { KIB, put, ShardHarness, testOptions } from "./shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 test("a failure while it stops is told, and everything is there at the next start", () => {
   const disk = new SimDisk(1, { capacityBytes: 1 << 30, sync: null });

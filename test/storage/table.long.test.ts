@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { fileNumber, shardId } from "../../src/core/ids.ts";
@@ -31,8 +31,6 @@ import {
   walkBack,
 } from "./support/versions.ts";
 import { newSeed } from "../seed.ts";
-
-setDefaultTimeout(60_000);
 
 const CHECKS: readonly BlockChecks[] = ["always", "first", "never"];
 

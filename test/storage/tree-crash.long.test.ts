@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
 import type { DropRule, Job } from "../../src/storage/compaction/job.ts";
@@ -8,8 +8,6 @@ import { MemoryDisk } from "./support/memory-disk.ts";
 import { type Answer, Model, sorted } from "./support/model.ts";
 import { ArrayCursor, IDENTITY, position, run, SMALL } from "./support/versions.ts";
 import { newSeed } from "../seed.ts";
-
-setDefaultTimeout(60_000);
 
 const FLUSHES = 6;
 const COMPACTIONS_MAX = 3;

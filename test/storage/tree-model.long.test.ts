@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,8 +13,6 @@ import { MemoryDisk } from "./support/memory-disk.ts";
 import { Model, sorted } from "./support/model.ts";
 import { ArrayCursor, IDENTITY, type PlainVersion, position, SMALL } from "./support/versions.ts";
 import { newSeed } from "../seed.ts";
-
-setDefaultTimeout(60_000);
 
 const COMPACTIONS_MAX = 3;
 
@@ -145,7 +143,7 @@ test("a tree agrees with a sorted Map through flushes, compactions, aborts and r
     expect(disk.openDirectly).toBe(0);
   }
   expect(compactionsMost, `seeds from ${first}`).toBeGreaterThan(1);
-}, 60_000);
+});
 
 test("the same on a real disk", () => {
   const directory = mkdtempSync(join(tmpdir(), "envelopedb-tree-"));
@@ -154,4 +152,4 @@ test("the same on a real disk", () => {
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
-}, 60_000);
+});

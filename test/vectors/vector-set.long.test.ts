@@ -209,4 +209,4 @@ test(`a saved set that is damaged, cut or of another shape is refused (seed ${se
   }
   expect(() => VectorSet.load({ ...set.shape, metric: "ip" }, budget, readerOf(saved))).toThrow(corruption);
   expect(budget.used).toBe(0);
-}, 60_000);
+});

@@ -1,9 +1,7 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { open } from "../../../src/embedded.ts";
 import { follow, freeBasePort, isListening } from "./followed-cluster.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../run-main.ts";
-
-setDefaultTimeout(60_000);
 
 /** Shared machines stall for longer than a usual election timeout. */
 const PATIENT = { ENVELOPEDB_ELECTION_MS: "1500", ENVELOPEDB_HEARTBEAT_MS: "150" };

@@ -1,5 +1,5 @@
 /** One set of records, saved in the ways that editors, other systems and spreadsheets save it, gives the same keys and values. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -8,8 +8,6 @@ import { jsonValues } from "../../../src/cli/import/json-values.ts";
 import { ProgressLine } from "../../../src/cli/progress.ts";
 import { FakeServer } from "../fake-server.ts";
 import { runMain, temporaryDirectory } from "../run-main.ts";
-
-setDefaultTimeout(60_000);
 
 const RECORDS = [
   { id: "a1", name: "Zoë", note: 'says "hi", twice' },

@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -6,9 +6,6 @@ import { open } from "../../../src/embedded.ts";
 import { keyTemplate } from "../../../src/cli/import/record-key.ts";
 import { FakeServer } from "../fake-server.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../run-main.ts";
-
-// Processes are started here, on machines that may be busy.
-setDefaultTimeout(30_000);
 
 const RECORD_COUNT = 3_000;
 

@@ -104,7 +104,7 @@ test("a quota that has room delays overwrites, and one that is used up ends the 
   for (let round = 0; round < 2; round++) expect((await link.write(writes)).filter(Boolean)).toEqual([]);
   await using hasty = linkTo(server.address, { bucket: "q", giveUpAfterMs: 4_000 });
   await expect(hasty.write(writes.map((_, i) => put(`more${i}`, "v".repeat(1_000))))).rejects.toThrow("quota");
-}, 30_000);
+});
 
 test("without a bucket the keys go to the user's own one, and the right to write is enough", async () => {
   await using server = await serve();

@@ -41,7 +41,7 @@ test("no leaves everything as it is, yes creates the bucket and goes on", async 
   ]);
   expect([accepted.code, isThere()]).toEqual([0, true]);
   server.stop();
-}, 60_000);
+});
 
 test("the prompt greets, explains commands, and keeps passwords out of its history", async () => {
   using home = temporaryDirectory();
@@ -57,4 +57,4 @@ test("the prompt greets, explains commands, and keeps passwords out of its histo
   expect(shown).toContain("GET <key>");
   expect(shown).toContain("Type a command, help for a list");
   expect(await Bun.file(join(home.path, ".envelopedb_history")).text()).toBe("help get\n");
-}, 60_000);
+});

@@ -1,9 +1,7 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { errorResult } from "../../../src/record/result.ts";
 import { HOUR_MS, numbered, QuorumCluster } from "./quorum-cluster.ts";
 import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
-
-setDefaultTimeout(60_000);
 
 const SETS = numbered(200, (key) => `set ${key} ${"v".repeat(100)}`);
 const copiesOf = (cluster) => [Object.keys(cluster.copies()).length, ...new Set(Object.values(cluster.copies()))];

@@ -1,5 +1,5 @@
 /** No node of a simulated cluster accepts a value that the schema refuses, whatever it knows of the catalog. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { waiterOf } from "../../../src/cluster/api/request.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
@@ -9,8 +9,6 @@ import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { SchemaChange } from "../../../src/record/system/schema-format.ts";
 import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
-
-setDefaultTimeout(30_000);
 
 const SEEDS = Number(process.env["SEEDS"] ?? 2);
 const NUMBERS = { kind: SchemaChange.add, version: 0, text: '{"type":"number"}' };

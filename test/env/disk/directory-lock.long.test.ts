@@ -2,12 +2,10 @@
  * A directory has one owner: with the kernel's lock and without it (flock answers ENOLCK), seen from the same process, from
  * another one, and from another process namespace, as containers have. Linux only.
  */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-
-setDefaultTimeout(60_000);
 
 const HOLDER = join(import.meta.dir, "../lock-holder.ts");
 const IN_WORKER = join(import.meta.dir, "../lock-in-worker.ts");

@@ -1,5 +1,5 @@
 /** Backups to a local S3 server (s3rver) behind a gate that injects its failures, and to a disk without room. */
-import { afterAll, beforeAll, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { join } from "node:path";
@@ -9,8 +9,6 @@ import { fill, refusal, resultOf } from "./backup-kit.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { cli, contents, serve, type Served } from "../../cli/import/served-database.ts";
 import { MIB, SmallDisk, whyNoSmallDisk } from "../faults/small-disk.ts";
-
-setDefaultTimeout(60_000);
 
 const CREDENTIALS = {
   S3_ACCESS_KEY_ID: "S3RVER",

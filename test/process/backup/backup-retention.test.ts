@@ -1,5 +1,5 @@
 /** Which backups stay, when clocks are wrong and schedules are restarted. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
@@ -8,8 +8,6 @@ import { temporaryDirectory } from "../../cli/run-main.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
 import { resultOf, until } from "./backup-kit.ts";
-
-setDefaultTimeout(60_000);
 
 const YEAR_MS = 366 * 86_400_000;
 const keysIn = async (path: string) => (await resultOf(cli, "backup", "list", path)).backups.map(({ keys }) => keys);

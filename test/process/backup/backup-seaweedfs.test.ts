@@ -1,5 +1,5 @@
 /** Backups to SeaweedFS, which checks signatures and checksums. Skipped if `weed` is not installed. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { S3Location, s3Address } from "../../../src/backup/locations/s3-location.ts";
@@ -9,8 +9,6 @@ import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { contents, serve, type Served } from "../../cli/import/served-database.ts";
 import { fill, refusal, resultOf, until } from "./backup-kit.ts";
 import { freePorts } from "../free-ports.ts";
-
-setDefaultTimeout(120_000);
 
 const PORTS = ["s3", "master", "volume", "filer"].flatMap((part) => [`-${part}.port`, `-${part}.port.grpc`]);
 const CREDENTIALS = {

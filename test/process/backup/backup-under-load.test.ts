@@ -89,4 +89,4 @@ test("50 clients, kill -9 during a backup, another number of shards: equal to th
     await expectState(version | 0xffffn, "--to-time", String(version >> 16n));
   }
   await expectState(1n << 64n, "--to-time", "latest", "--backup", first.id);
-}, 120_000);
+});

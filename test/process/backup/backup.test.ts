@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "../../../src/core/random.ts";
@@ -6,8 +6,6 @@ import { temporaryDirectory } from "../../cli/run-main.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
 import { fill, refusal, resultOf, until } from "./backup-kit.ts";
-
-setDefaultTimeout(60_000);
 
 test("keys, expiry, settings, users and roles arrive in another number of shards", async () => {
   using place = temporaryDirectory();

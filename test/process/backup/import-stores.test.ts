@@ -2,7 +2,7 @@
  * Imports from files that the real LevelDB, LMDB and RocksDB write. Each test is skipped without its library or
  * program.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   existsSync,
   mkdirSync,
@@ -21,8 +21,6 @@ import { Random } from "../../../src/core/random.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { chanceBytes } from "../../fuzz/mutation.ts";
 import { contents, type Served, serve } from "../../cli/import/served-database.ts";
-
-setDefaultTimeout(60_000);
 
 const ENGINES = join(import.meta.dir, "../../../bench/engine");
 const hasEngines = existsSync(join(ENGINES, "node_modules/lmdb"));

@@ -1,11 +1,9 @@
 /** A restored ledger has the same tree, so a checkpoint from before the backup is provable in another cluster. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { cli, serve, type Served } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { refusal, resultOf } from "./backup-kit.ts";
-
-setDefaultTimeout(60_000);
 
 async function add(server: Served, from: number, to: number): Promise<void> {
   await Promise.all(Array.from({ length: to - from }, (_, i) => server.ask("ADD", `k${to - i}`, `v${i}`.repeat(50))));

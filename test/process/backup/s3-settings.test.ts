@@ -1,11 +1,9 @@
 /** Which store a backup goes to, and with which keys. S3, STS and the container's agent are one local server. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { s3Settings } from "../../../src/backup/locations/s3-settings.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
-
-setDefaultTimeout(60_000);
 
 const SOURCE = join(import.meta.dir, "../../../src");
 const LIST = [join(SOURCE, "main.ts"), "backup", "list", "s3://safe"];

@@ -1,11 +1,9 @@
 /** Schemas travel in backups, and imports meet them. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { resultOf } from "./backup-kit.ts";
-
-setDefaultTimeout(60_000);
 
 test("a restore brings back all versions, and the values that the newest one refuses", async () => {
   using place = temporaryDirectory();

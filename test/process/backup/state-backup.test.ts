@@ -1,10 +1,8 @@
 /** A restore keeps the integrity of each bucket, whatever the default of the node. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { resultOf } from "./backup-kit.ts";
-
-setDefaultTimeout(60_000);
 
 test("a plain bucket stays plain, and a state bucket has its root again", async () => {
   using place = temporaryDirectory();

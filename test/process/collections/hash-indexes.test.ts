@@ -20,7 +20,7 @@ test("a restore into other shards builds an index on hashes again", async () => 
   const query = ["FT.SEARCH", "docs", "@n:[1 3]=>[KNN 2 @v $v]", "PARAMS", "2", "v", vector("A"), "RETURN", "1", "n"];
   expect((await to.ask(...query)).slice(1)).toEqual(["d:1", ["n", "1"], "d:2", ["n", "2"]]);
   expect(await to.database.bucket("0").indexes.verify("docs")).toMatchObject({ ok: true, entries: 8 });
-}, 60_000);
+});
 
 test("verify compares the entries with the pages of hashes", async () => {
   using place = temporaryDirectory();
@@ -34,4 +34,4 @@ test("verify compares the entries with the pages of hashes", async () => {
   const findings: string[] = [];
   verifyDirectory(new RealDisk(), place.path, false, ({ what }) => findings.push(what));
   expect(findings.join()).toContain("1 entries match the values");
-}, 60_000);
+});

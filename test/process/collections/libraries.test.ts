@@ -1,5 +1,5 @@
 /** Libraries that others have written for Redis's collections, unchanged, through two nodes of a cluster. */
-import { afterAll, afterEach, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createAdapter } from "@socket.io/redis-adapter";
@@ -12,8 +12,6 @@ import { Server } from "socket.io";
 import { io } from "socket.io-client";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(60_000);
 
 const HOST = "127.0.0.1";
 let cluster: TestCluster;

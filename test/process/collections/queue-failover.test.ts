@@ -11,4 +11,4 @@ test("BullMQ completes every job whose add was answered, although the leader is 
   } finally {
     await cluster.stop();
   }
-}, 120_000);
+});

@@ -1,5 +1,5 @@
 /** Collections in backups, the past, feeds, scans, quotas and the buckets that refuse them, on a database in this process. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { connect } from "../../../src/client.ts";
 import { decodeIdentity, IDENTITY_FILE } from "../../../src/cluster/members/identity-format.ts";
@@ -10,8 +10,6 @@ import { type Served, serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { StoppedTables } from "../../shard/stopped-tables.ts";
 import { resultOf, until } from "../backup/backup-kit.ts";
-
-setDefaultTimeout(60_000);
 
 const VALUE_BYTES = 64 * 1024;
 const say = (server: Served, line: string) => server.ask(...line.split(" "));

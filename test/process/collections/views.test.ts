@@ -75,4 +75,4 @@ test("explore turns the pages of a list", async () => {
     screen.press(key);
     await until(() => shown.test(text()));
   }
-}, 60_000);
+});

@@ -1,10 +1,8 @@
 /** A node whose own promise is broken ends: it must not serve on after a failed assertion. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { MAIN } from "../test-cluster.ts";
-
-setDefaultTimeout(60_000);
 
 const PLANTED_DEFECT = join(import.meta.dir, "planted-defect.ts");
 const END_MS_MAX = 15_000;

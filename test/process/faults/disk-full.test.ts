@@ -2,13 +2,11 @@
  * A full disk: writes are refused with DISKFULL, reads continue, nothing acknowledged is lost, and writes resume
  * by themselves when there is room. The disk is a small tmpfs, which takes root to mount.
  */
-import { afterEach, beforeEach, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { VALUE_BYTES, WrittenRecords } from "../written-records.ts";
-
-setDefaultTimeout(90_000);
 
 const PAGE_BYTES = 4096;
 const DISK_BYTES = 48 * MIB;

@@ -130,7 +130,7 @@ test("one node by itself keeps what it acknowledged, on its main thread as in a 
     reader.close();
     await running.stop();
   }
-}, 120_000);
+});
 
 test("SIGTERM and SIGINT end a node cleanly and quickly, and its data is there again", async () => {
   const running = await TestCluster.start({ nodes: 1, shards: 2, workers: 1 });
@@ -145,4 +145,4 @@ test("SIGTERM and SIGINT end a node cleanly and quickly, and its data is there a
     expect(replyText(await again.command("GET", signal))).toBe("kept");
     again.close();
   }
-}, 60_000);
+});

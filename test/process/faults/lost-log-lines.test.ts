@@ -1,5 +1,5 @@
 /** Whatever becomes of its log lines, a node serves, and it stops in order. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { RespClient } from "../../../src/cli/resp/resp-client.ts";
@@ -7,8 +7,6 @@ import { parseTargets } from "../../../src/client/target.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { MAIN } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(60_000);
 
 const PORTS = ["--client", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--http", "127.0.0.1:0"];
 /** More than a pipe holds. */

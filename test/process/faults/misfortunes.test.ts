@@ -3,13 +3,11 @@
  * help, all nodes reach the same index, every node has all acknowledged writes, and the history of the clients is
  * linearizable.
  */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(60_000);
 
 const ELECTION_MS = 600;
 const FLAGS = ["--election-ms", String(ELECTION_MS), "--request-timeout-ms", "2000"];

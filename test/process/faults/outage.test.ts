@@ -10,7 +10,7 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 2, shards: 1, workers: 0, flags: ["--request-timeout-ms", "1000"] });
-}, 60_000);
+});
 afterAll(() => cluster.stop());
 
 test("an EventSource is told to reconnect while other clients get 503, but not after a lasting error", async () => {

@@ -1,5 +1,5 @@
 /** A quorum bucket on three real nodes in two sites, as clients and operators see it. The tests build on each other. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { runMain } from "../../cli/run-main.ts";
@@ -10,7 +10,6 @@ const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
 const WEST = 2;
 let cluster: TestCluster;
 
-setDefaultTimeout(60_000);
 beforeAll(async () => {
   const flagsOf = (node) => ["--rack", node === WEST ? "west" : "east", "--election-ms", "600"];
   cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, linked: true, flagsOf });

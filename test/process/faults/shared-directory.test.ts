@@ -2,14 +2,12 @@
  * Two servers on one directory of a mount without flock, each in a process namespace of its own, as containers on one volume are:
  * one of them serves, and what was acknowledged is there whatever happens to it. Linux only, as root.
  */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../../src/client/target.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { MAIN } from "../test-cluster.ts";
-
-setDefaultTimeout(120_000);
 
 const WITHOUT_FLOCK = join(import.meta.dir, "without-flock.ts");
 const NAMESPACE = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];

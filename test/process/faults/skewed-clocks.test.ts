@@ -2,14 +2,12 @@
  * Wall clocks that are wrong, or are put right: what a later leader writes still replaces what an earlier one wrote by a clock
  * that was ahead of its own, and keys live as long as was said. Elections and reads do not look at the time of day.
  */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(60_000);
 
 const AHEAD = 0;
 const BEHIND = 1;

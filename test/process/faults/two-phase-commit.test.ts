@@ -1,10 +1,8 @@
 /** Commands on keys of several shards, through real nodes. Faults are the simulator's part. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { connect } from "../../../src/client.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(60_000);
 
 let cluster: TestCluster;
 let a: Redis;

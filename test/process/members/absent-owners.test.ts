@@ -1,13 +1,11 @@
 /** The tools and commands around quorum buckets while owners are cut off or lost, on real nodes. */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
 import { connect } from "../../../src/client/connect.ts";
 import { cli } from "../../cli/import/served-database.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { said, until } from "../faults/quorum-kit.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(90_000);
 
 const SMALL = { shards: 1, workers: 0, flags: ["--election-ms", "600", "--replication-factor", "5"] };
 

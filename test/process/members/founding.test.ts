@@ -2,14 +2,12 @@
  * A cluster begins once, with all of its first members. Directories that are new later on never pass for an empty database, and
  * a survivor's data stays reachable.
  */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(120_000);
 
 const FLAGS = ["--election-ms", "600", "--request-timeout-ms", "1500"];
 const KEYS = Array.from({ length: 20 }, (_, i) => `key ${i}`);

@@ -1,13 +1,11 @@
 /** Nodes that join a cluster while it runs: once, under a name of their own, whatever happens in between. */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(120_000);
 
 let cluster: TestCluster | null = null;
 

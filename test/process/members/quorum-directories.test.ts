@@ -1,5 +1,5 @@
 /** The files of quorum buckets in recover, fork, the offline tools and a rolling upgrade. */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { prepareDirectory } from "../../../src/cli/cluster/cluster-layout.ts";
@@ -11,8 +11,6 @@ import { runMain } from "../../cli/run-main.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(60_000);
 
 const RELEASE = "102c98d";
 const SMALL = { shards: 1, flags: ["--election-ms", "300", "--heartbeat-ms", "50", "--segment-bytes", "1MiB"] };

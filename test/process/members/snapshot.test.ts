@@ -99,4 +99,4 @@ test("over a narrow link a snapshot takes its time, and the leader stays", async
   const there = await running.client([away]);
   await expectAll(there, 1150);
   there.close();
-}, 120_000);
+});

@@ -22,7 +22,7 @@ beforeAll(async () => {
   process.env["BUN_JSC_useFTLJIT"] = "0";
   cluster = await TestCluster.start({ nodes: 3, shards: 4, workers: 0 });
   delete process.env["BUN_JSC_useFTLJIT"];
-}, 60_000);
+});
 afterAll(() => cluster.stop());
 
 async function total(tx: Transaction): Promise<number> {

@@ -1,5 +1,5 @@
 /** The binary protocol against real nodes: over three shards led by three nodes, with forwarding, failover and retries. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { TokenTable } from "../../../src/core/token-table.ts";
 import type { KeyOperation } from "../../../src/wire/binary-messages.ts";
@@ -8,9 +8,6 @@ import { BinaryClient, HELLO, operation } from "../../server/binary/binary-clien
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 
-// Processes are started here, on machines that may be busy.
-setDefaultTimeout(60_000);
-
 const SHARDS = 3;
 const KEY_COUNT = 300;
 
@@ -18,7 +15,7 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 3, shards: SHARDS, workers: 1 });
-}, 120_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
@@ -247,7 +244,7 @@ test("a write that is sent again tells the version of the first time, through ev
   const client = await open(leader);
   for (const key of keys) expect(await client.do(get(key))).toMatchObject({ value: utf8("newer") });
   client.close();
-}, 120_000);
+});
 
 test("a request with a deadline is answered by then, a node without a majority or not; the others are told who leads", async () => {
   const watcher = await open(0, true);
@@ -267,4 +264,4 @@ test("a request with a deadline is answered by then, a node without a majority o
   expect(versions[0]).toBeGreaterThan(before.version);
   expect((await watcher.do(put("company", "1"))).type).toBe("done");
   watcher.close();
-}, 120_000);
+});

@@ -1,11 +1,8 @@
 /** The TypeScript client against real nodes: what a database promises, and what it promises when nodes fail. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Database } from "../../../src/client.ts";
 import { databaseContract } from "../../client/contract.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-// Processes are started here, on machines that may be busy.
-setDefaultTimeout(60_000);
 
 let server: TestCluster;
 let cluster: TestCluster;
@@ -13,7 +10,7 @@ let cluster: TestCluster;
 beforeAll(async () => {
   server = await TestCluster.start({ nodes: 1, shards: 1, workers: 0 });
   cluster = await TestCluster.start({ nodes: 3, shards: 3, workers: 1 });
-}, 120_000);
+});
 
 afterAll(async () => {
   await Promise.all([server.stop(), cluster.stop()]);

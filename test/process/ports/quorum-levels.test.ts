@@ -54,4 +54,4 @@ test("a new client works at ONE without a majority, and gets the refusal at QUOR
     expect(await resp.ask("RESET", "SELECT 3", command)).toContain(refusal);
     expect(await resp.ask("READ LEVEL one", "WRITE LEVEL one", command)).toMatch(/^(OK|1 nil|0 a|a|1)$/);
   }
-}, 60_000);
+});

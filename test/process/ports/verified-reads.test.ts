@@ -1,12 +1,10 @@
 /** The client's ledgers and verified reads on a cluster of three, under Node, and against an earlier release. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { connect, text } from "../../../src/client.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(90_000);
 
 const RELEASE = "102c98d";
 let cluster: TestCluster;

@@ -38,7 +38,7 @@ beforeAll(async () => {
   client.close();
   const entrypoints = [join(import.meta.dir, "../../../src/verify.ts")];
   bundle = await (await Bun.build({ entrypoints, target: "browser", minify: true })).outputs[0].text();
-}, 120_000);
+});
 
 afterAll(() => cluster?.stop());
 

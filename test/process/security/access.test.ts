@@ -2,7 +2,7 @@
  * Users on real nodes: a change through one node holds on all of them and after a crash; a node that others can reach is never open by
  * oversight; guessing does not block other logins; no secret is stored in plain text.
  */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,8 +12,6 @@ import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { type Login, parseTargets } from "../../../src/client/target.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(120_000);
 
 const ROOT: Login = { user: "root", password: "the-root-password" };
 const ANN: Login = { user: "ann", password: "the-ann-password" };

@@ -2,15 +2,13 @@
  * Hostile or faulty clients: the node's memory stays within bounds, a client that asks in an
  * orderly manner is answered, and the node lives on.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import type { Socket } from "bun";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(60_000);
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

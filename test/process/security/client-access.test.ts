@@ -1,5 +1,5 @@
 /** The TypeScript client on real nodes with users and TLS: who is let in, as whom, and for how long. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,8 +17,6 @@ import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { parseTargets } from "../../../src/client/target.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(60_000);
 
 const ROOT = { user: "root", password: "the-root-password" };
 const ANN = { user: "ann", password: "the-ann-password" };

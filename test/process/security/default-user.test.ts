@@ -1,11 +1,9 @@
 /** Whether `default` stays open beside users that ACL SETUSER enters, in new directories and in those of earlier builds. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(120_000);
 
 let cluster: TestCluster;
 

@@ -182,7 +182,7 @@ test("a missing, wrong or malformed key ends with exit code 2 and one sentence, 
   await using db = await open({ path: data, encryptionKey: keyText(1) });
   expect(await db.bucket("0").get("planted")).toBe(1);
   expect((await runMain(["rekey", data, ...withKey(1), "--decrypt"])).err).toContain("DIRECTORY_IN_USE");
-}, 120_000);
+});
 
 test("verify notes a damaged header and damaged keys, and rekey repairs both", async () => {
   const data = await created("worn", keyText(0));
@@ -259,4 +259,4 @@ test("encrypted backups and archives are incremental, reveal nothing, and need t
     code: 1,
     out: expect.stringContaining("damaged"),
   });
-}, 120_000);
+});

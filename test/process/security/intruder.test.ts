@@ -2,7 +2,7 @@
  * The intruder's tour: a cluster with TLS on all ports and users, and the attempts of an unauthorized client. Each
  * time he is refused, and each time a line in the audit log of the node tells of it; the chain of lines holds afterwards.
  */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect as connectPlain, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -25,8 +25,6 @@ import { PackReader } from "../../../src/wire/message-pack.ts";
 import { HELLO, operation } from "../../server/binary/binary-client.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
-
-setDefaultTimeout(60_000);
 
 const ROOT = { user: "root", password: "the-root-password" };
 /** May read the bucket orders, and nothing else. */

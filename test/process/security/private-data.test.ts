@@ -1,13 +1,11 @@
 /** Only the user of the process can access a data directory, except for a group that was chosen on purpose. */
-import { afterEach, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Logger } from "../../../src/embedded.ts";
 import { open } from "../../../src/embedded.ts";
 import { runMain } from "../../cli/run-main.ts";
-
-setDefaultTimeout(60_000);
 
 const VALUE = "x".repeat(10_000);
 const OTHER_GROUP = 12_345;

@@ -1,5 +1,5 @@
 /** Real nodes with TLS: they find each other, npm's clients find them, strangers do not, and certificates change under them. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { tmpdir } from "node:os";
@@ -10,8 +10,6 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { authorityFile, certificateFlags, writeCertificates } from "../../../src/cli/security/certs.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(60_000);
 
 const NODES = ["n1", "n2", "n3"];
 const HOSTS = ["localhost", "127.0.0.1"];

@@ -1,10 +1,8 @@
 /** Commands on very many keys: answered whole, in order, in portions that let others through, within bounds. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { Feature } from "../../../src/cluster/api/features.ts";
 import { FakeCoordinator } from "../fake-coordinator.ts";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
-
-setDefaultTimeout(60_000);
 
 const ARGUMENTS_MAX = 1_048_576;
 const MANY = 100_000;

@@ -14,4 +14,4 @@ test("every key has the same chance, also if a tag puts most keys into one shard
   expect(new Set(drawn).size).toBeGreaterThan(95);
   // 100 are expected, with a deviation below 10.
   expect(drawn.filter((key) => key.startsWith("few")).length).toBeWithin(40, 160);
-}, 60_000);
+});

@@ -142,4 +142,4 @@ test("a restore builds the indexes of the backup, and drops those that a replace
       .put(["u", 2], { email: "a" })
       .catch(({ code }) => code),
   ).toBe("DUPLICATE");
-}, 30_000);
+});

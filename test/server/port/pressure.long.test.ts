@@ -1,11 +1,9 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { FRAME_PROGRESS_BYTES, FrameWatch } from "../../../src/server/connection/frame-watch.ts";
 import { FakeCoordinator } from "../fake-coordinator.ts";
 import { BinaryClient, operation } from "../binary/binary-client.ts";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
-
-setDefaultTimeout(60_000);
 
 test("half a request and silence, or one byte at a time, is closed; idling between requests is not", async () => {
   const server = startPort({ frameIdleMs: 200 });

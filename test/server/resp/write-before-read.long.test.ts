@@ -1,5 +1,5 @@
 /** Clients that write a whole pipeline, and perhaps say that nothing more comes, before they read the first reply. */
-import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { BINARY_MAGIC, type BinaryFrame, BinaryFrameReader } from "../../../src/wire/binary-format.ts";
 import { ReplyType } from "../../../src/wire/binary-reply-format.ts";
@@ -8,8 +8,6 @@ import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import { HELLO, operation, requestFrame } from "../binary/binary-client.ts";
 import { command, type StartedPort, startPort } from "../started-port.ts";
 import { WritingClient, wires } from "../writing-client.ts";
-
-setDefaultTimeout(30_000);
 
 const KEY = "k".repeat(100);
 const VALUE = "v".repeat(1_000);

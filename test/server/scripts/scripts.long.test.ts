@@ -1,10 +1,9 @@
 /** Scripts on one node with four shards. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { open } from "../../../src/embedded.ts";
 import { CASES, RECORDED_PATH, repliesOf } from "./cases.ts";
 
-setDefaultTimeout(60_000);
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
 const ENDLESS = "redis.call('set', KEYS[1], 'spoiled') while true do end";
 

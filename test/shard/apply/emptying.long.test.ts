@@ -2,14 +2,12 @@
  * A shard that is told to be empty: it holds nothing then, remembers its vote and from where on it may vote again, and goes on
  * as a new one does. Every single call of the disk on the way fails or crashes in turn: what is found is all or nothing.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { ShardReply } from "../../../src/bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { type PlannedFault, SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
-
-setDefaultTimeout(120_000);
 
 const { log } = testOptions("");
 const OPTIONS = { log: { ...log, segmentBytes: 16 * KIB } };

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
@@ -15,8 +15,6 @@ import {
 import { Compactors } from "../../../src/shard/maintenance/compactors.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { KIB, put, ShardHarness, SILENT, testOptions } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const COMPACTOR = new URL("../../../workers/compactor.worker.ts", import.meta.url);
 const STEPS_MAX = 1_000_000;

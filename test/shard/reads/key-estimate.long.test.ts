@@ -1,12 +1,10 @@
 /** The estimate of keys against a model, through overwrites, deletions and expiry, and while writes continue. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { decodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { KEY_COUNTS } from "../../../src/record/key-count.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS, type TestCommand, testOptions } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const KEYS = 12_000;
 const HOUR_MS = 3_600_000;

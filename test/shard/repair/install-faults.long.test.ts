@@ -1,13 +1,11 @@
 /** Every single call of the disk in an installation fails or crashes in turn: what is found then is the old state or the new one. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { ShardReply } from "../../../src/bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { nodeId, term } from "../../../src/core/ids.ts";
 import { type PlannedFault, SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { decodeSnapshotDescription } from "../../../src/storage/snapshot-format.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
-
-setDefaultTimeout(120_000);
 
 const { tree, log } = testOptions("");
 const OPTIONS = {

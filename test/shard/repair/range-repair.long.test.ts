@@ -1,5 +1,5 @@
 /** What a damaged table or value file held comes back from another replica, and everything is as if nothing had happened. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { logIndex, SESSION_BUCKET } from "../../../src/core/ids.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
@@ -8,8 +8,6 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { tableKeyOf } from "../../../src/storage/table/key-ranges.ts";
 import { BUCKET, command, i64, KIB, put, testOptions } from "../shard-harness.ts";
 import { repair, Replicas, ROOT } from "./replicas.ts";
-
-setDefaultTimeout(60_000);
 
 const TABLE = /\.sst$/;
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);

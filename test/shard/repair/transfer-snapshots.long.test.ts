@@ -1,5 +1,5 @@
 /** Snapshots for members that are far behind: what is in them, how long it stays, and what is refused. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "../../../src/core/bytes/crc32.ts";
@@ -9,9 +9,6 @@ import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { decodeSnapshotDescription, type SnapshotDescription } from "../../../src/storage/snapshot-format.ts";
 import { Tree } from "../../../src/storage/tree.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
-
-// On a real disk, every write with a sync of its own.
-setDefaultTimeout(60_000);
 
 const VALUES = { thresholdBytes: 100, collectBelow: 0.9, segmentBytes: 64 * KIB, hotKeyBytes: 0 };
 

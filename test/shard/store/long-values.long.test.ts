@@ -1,5 +1,5 @@
 /** Many small changes of long values: what they come to, and that they cost little more than one. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType, MODIFIER_GET } from "../../../src/record/command-format.ts";
@@ -8,8 +8,6 @@ import type { Result } from "../../../src/record/result.ts";
 import { encodeTransaction, type TransactionOperation } from "../../../src/record/transaction-format.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, START_MS, type TestCommand } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
-
-setDefaultTimeout(60_000);
 
 const MIB = 1024 * KIB;
 const COUNT = 1000;

@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
@@ -8,8 +8,6 @@ import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import type { ValueOptions } from "../../../src/storage/tree-options.ts";
 import { COLLECTED, EVERY_VALUE, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { BUCKET, command, KIB, put, ShardHarness } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const VALUE_BYTES = 5000;
 

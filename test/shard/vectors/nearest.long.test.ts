@@ -1,5 +1,5 @@
 /** Searches of an embedded database are compared with the distances to all documents of a model. */
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { scratchDirectory } from "../../../bench/support/processes.ts";
 import { NodeIndexes } from "../../../src/cluster/indexes/node-indexes.ts";
@@ -13,9 +13,6 @@ import { createIndex, dropIndex, listIndexes } from "../../../src/server/find/in
 import { nearest } from "../../../src/server/find/nearest.ts";
 import { newSeed } from "../../seed.ts";
 import { randomVector } from "../../vectors/samples.ts";
-
-// Threads are started here, on machines that may be busy.
-setDefaultTimeout(30_000);
 
 const seed = newSeed();
 const DIMENSIONS = 9;

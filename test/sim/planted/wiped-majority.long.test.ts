@@ -1,9 +1,7 @@
 /** After a majority has lost its disks, no node answers like an empty database. A node that participates at once is detected. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { runWipedMajority } from "./wiped-majority.ts";
-
-setDefaultTimeout(120_000);
 
 const SEEDS = 15;
 
