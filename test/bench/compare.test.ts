@@ -64,7 +64,7 @@ describe("the generator", () => {
     expect(await db.buckets.count("0")).toBe(1_000);
     await generate(target, workload, { ...traffic, mix: "d" });
     expect(await db.buckets.count("0")).toBeWithin(1_025, 1_075);
-  }, 30_000);
+  });
 
   test("counts replies however they are cut", () => {
     const replies = Buffer.from("$3\r\nabc\r\n+OK\r\n");
@@ -87,7 +87,7 @@ describe("the generator", () => {
     const run = await generate({ protocol: "resp", ports: [server.port], valueBytes: 1 }, new Workload(10), traffic);
     expect([run.requests, count]).toEqual([500, 500]);
     expect(run.p99Ms).toBeGreaterThan(150);
-  }, 30_000);
+  });
 
   test("speaks gRPC, and fails on a refused Put", async () => {
     const puts = new Set<string>();
@@ -107,7 +107,7 @@ describe("the generator", () => {
     await fill();
     expect([...puts].sort()).toEqual(Array.from({ length: 10 }, (_, i) => `/etcdserverpb.KV/Put key:00000000000${i}`));
     await expect(fill()).rejects.toThrow("refused");
-  }, 30_000);
+  });
 });
 
 describe("the commands", () => {
@@ -130,17 +130,13 @@ describe("the commands", () => {
     const rows = await rowsOf("micro --seconds 0.001 --keys 100");
     expect(rows.length).toBeGreaterThan(15);
     for (const row of rows) expect(row).toMatch(/^\| \S+ +\| +[1-9]/);
-  }, 60_000);
+  });
 
   test.each([
     ["--only nonsense", "No row matches"],
     ["--list --write --short", "cannot be used with"],
-  ])(
-    "compare refuses %s",
-    async (flags, message) => {
-      const run = await runMain(["bench", "compare", ...flags.split(" ")]);
-      expect(run).toMatchObject({ code: 2, err: expect.stringContaining(message) });
-    },
-    30_000,
-  );
+  ])("compare refuses %s", async (flags, message) => {
+    const run = await runMain(["bench", "compare", ...flags.split(" ")]);
+    expect(run).toMatchObject({ code: 2, err: expect.stringContaining(message) });
+  });
 });

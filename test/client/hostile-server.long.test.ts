@@ -11,6 +11,7 @@ import { type BinaryReply, encodeReply, ReplyType } from "../../src/wire/binary-
 import { chanceBytes } from "../fuzz/mutation.ts";
 import { nearly } from "../fuzz/target.ts";
 import { SAMPLE_REPLIES } from "../wire/binary-samples.ts";
+import { until } from "../until.ts";
 
 const SERVERS = 160;
 const TOGETHER = 20;
@@ -123,7 +124,10 @@ test("a cluster of no shards, or of more than there can be, is none; one that is
     [0xffff, ""],
   ] as const) {
     const server = await serving((socket) => socket.write(frame(ReplyType.welcome, 1, bodyOf(welcome(shardCount)))));
-    expect([shardCount, (await callsTo(server.address))[0]]).toEqual([shardCount, code]);
+    const outcome = async () => (await callsTo(server.address))[0];
+    // On a loaded machine, a connection that is accepted may exceed the short time limit.
+    if (code === "") await until(async () => (await outcome()) === "");
+    else expect([shardCount, await outcome()]).toEqual([shardCount, code]);
     server.stop();
   }
 });

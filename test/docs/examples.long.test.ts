@@ -105,7 +105,7 @@ for (const document of DOCUMENTS) {
   for (const [i, code] of commands.entries()) {
     test(`${document}, commands ${i + 1}: ${code.split("\n")[0]}`, async () => {
       await run(["sh", "-euc", SHELL_PRELUDE + code], server.targets);
-    }, 60_000);
+    });
   }
 
   for (const [i, code] of programs.entries()) {
@@ -120,7 +120,7 @@ for (const document of DOCUMENTS) {
         expect(errors).toBe("");
         expect(out.trimEnd().split("\n")).toEqual(expected);
       }
-    }, 60_000);
+    });
   }
 }
 

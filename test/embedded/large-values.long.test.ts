@@ -19,28 +19,24 @@ test.each([
   ["plain", {}],
   ["encrypted", { encryptionKey: new Uint8Array(32).fill(7) }],
   ["worker", { workers: 1 }],
-])(
-  "they are read, scanned, served and backed up from the log's files (%s)",
-  async (kind, options) => {
-    using directory = temporaryDirectory();
-    const path = join(directory.path, "data");
-    const first = await open({ path, ...options });
-    await first.bucket("0", { codec: text }).putMany(KEYS.map((key) => [key, large(key)]));
-    await first.close();
-    expect(tableBytes(path)).toBeWithin(1, 20_000);
-    expect(filesOf(path, ".evp").some((file) => readFileSync(file).includes("large k7"))).toBe(kind !== "encrypted");
+])("they are read, scanned, served and backed up from the log's files (%s)", async (kind, options) => {
+  using directory = temporaryDirectory();
+  const path = join(directory.path, "data");
+  const first = await open({ path, ...options });
+  await first.bucket("0", { codec: text }).putMany(KEYS.map((key) => [key, large(key)]));
+  await first.close();
+  expect(tableBytes(path)).toBeWithin(1, 20_000);
+  expect(filesOf(path, ".evp").some((file) => readFileSync(file).includes("large k7"))).toBe(kind !== "encrypted");
 
-    await using db = await open({ path, ...options });
-    const bucket = db.bucket("0", { codec: text });
-    expect(await bucket.getMany(KEYS)).toEqual(KEYS.map(large));
-    expect((await Array.fromAsync(bucket.scan())).map(({ value }) => value)).toEqual(KEYS.toSorted().map(large));
-    const client = new Bun.RedisClient(`redis://${(await db.serve({ client: "127.0.0.1:0" })).client}`);
-    expect(await Promise.all(KEYS.map((key) => client.get(key)))).toEqual(KEYS.map(large));
-    client.close();
-    expect((await db.backup(join(directory.path, "backup"))).bytes).toBeGreaterThan(KEYS.length * 20_000);
-  },
-  30_000,
-);
+  await using db = await open({ path, ...options });
+  const bucket = db.bucket("0", { codec: text });
+  expect(await bucket.getMany(KEYS)).toEqual(KEYS.map(large));
+  expect((await Array.fromAsync(bucket.scan())).map(({ value }) => value)).toEqual(KEYS.toSorted().map(large));
+  const client = new Bun.RedisClient(`redis://${(await db.serve({ client: "127.0.0.1:0" })).client}`);
+  expect(await Promise.all(KEYS.map((key) => client.get(key)))).toEqual(KEYS.map(large));
+  client.close();
+  expect((await db.backup(join(directory.path, "backup"))).bytes).toBeGreaterThan(KEYS.length * 20_000);
+});
 
 test("with compression they go to the tables, which compress them", async () => {
   using directory = temporaryDirectory();

@@ -94,7 +94,7 @@ describe("the command", () => {
     const run = await runMain(["tune", "--config", user.file, "--only", "workers", "--seconds", "1", "--dry-run"]);
     expect(run.out).toContain("workers, now 1: nothing to try");
     expect(readFileSync(user.file, "utf8")).toBe(user.text);
-  }, 60_000);
+  });
 
   test("starts from the shards of the directory, and leaves nothing behind when it is interrupted", async () => {
     using user = userDirectory("");
@@ -111,20 +111,16 @@ describe("the command", () => {
     expect(out).not.toContain("logIo, now");
     expect(readFileSync(user.file, "utf8")).toBe(user.text);
     expect(readdirSync(user.path).sort()).toEqual(["data", "node.toml"]);
-  }, 60_000);
+  });
 
   test.each([
     ["is not a setting", "wokers = 1", []],
     ["--only takes", "", ["--only", "durability"]],
     ["exceeds", "", ["--clients", "5000", "--value-bytes", "1000000"]],
     ["another --directory", "", ["--directory", import.meta.path]],
-  ])(
-    "refuses before it measures: %s",
-    async (message, settings, flags) => {
-      using user = userDirectory(settings);
-      const run = await runMain(["tune", "--config", user.file, ...flags]);
-      expect(run).toEqual({ code: 2, out: "", err: expect.stringContaining(message) });
-    },
-    30_000,
-  );
+  ])("refuses before it measures: %s", async (message, settings, flags) => {
+    using user = userDirectory(settings);
+    const run = await runMain(["tune", "--config", user.file, ...flags]);
+    expect(run).toEqual({ code: 2, out: "", err: expect.stringContaining(message) });
+  });
 });

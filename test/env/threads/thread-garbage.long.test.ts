@@ -5,10 +5,8 @@ import { join } from "node:path";
 test.each([
   ["short-lived buffers", 0],
   ["long values, which count less,", 2 ** 20],
-])(
-  "400 MiB of %s take less than 150 MiB beside 1 GiB of memtables",
-  async (_, longBytes) => {
-    const script = `
+])("400 MiB of %s take less than 150 MiB beside 1 GiB of memtables", async (_, longBytes) => {
+  const script = `
     import { edenGC } from "bun:jsc";
     import { THREAD_GARBAGE } from ${JSON.stringify(join(import.meta.dir, "../../../src/env/threads/thread-garbage.ts"))};
     globalThis.arena = new SharedArrayBuffer(2 ** 30);
@@ -24,8 +22,6 @@ test.each([
       peak = Math.max(peak, process.memoryUsage.rss() - before);
     }
     console.log(String(peak / 2 ** 20));`;
-    const output = await Bun.spawn([process.execPath, "-e", script]).stdout.text();
-    expect(Number.parseFloat(output)).toBeLessThan(150);
-  },
-  60_000,
-);
+  const output = await Bun.spawn([process.execPath, "-e", script]).stdout.text();
+  expect(Number.parseFloat(output)).toBeLessThan(150);
+});

@@ -21,34 +21,30 @@ await bucket.call("sadd", "seen", ["ann"]);
 await bucket.call("zadd", "top", [1.5, "bob"]);
 await bucket.call("xadd", "visits", ["7-1", "path", "/home"]);
 
-test.skipIf(CHROMIUM === null)(
-  "the console lists types, pages through members, and deletes a collection",
-  async () => {
-    await using browser = await launchBrowser();
-    const page = await newPage(browser);
-    const sees = (text: string, within = "tbody") =>
-      page.locator(within).getByText(text, { exact: true }).first().waitFor();
-    const open = (key: string) => page.getByRole("link", { name: new RegExp(`^${key} `) }).click();
-    const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
-    await page.goto(`http://${served.address}/console/#/keys`);
-    await page.getByRole("link", { name: /^top sorted set · 1 member · \d+ B$/ }).waitFor();
-    for (const [key, text] of Object.entries({ seen: "ann", top: "1.5", visits: "7-1", jobs: "job 49" })) {
-      await open(key);
-      await sees(text);
-    }
-    await click("Next members");
-    await sees("job 59");
-    await open("doc");
-    await sees(String.raw`<img src=x onerror="alert(1)">\u{202e}`);
-    await page.locator("tbody summary").click();
-    await page.locator("tbody pre").waitFor();
-    expect(await page.locator("img").count()).toBe(0);
-    await click("Delete");
-    await page.locator("form [type=submit]").click();
-    await until(async () => !(await bucket.has("doc")));
-  },
-  60_000,
-);
+test.skipIf(CHROMIUM === null)("the console lists types, pages through members, and deletes a collection", async () => {
+  await using browser = await launchBrowser();
+  const page = await newPage(browser);
+  const sees = (text: string, within = "tbody") =>
+    page.locator(within).getByText(text, { exact: true }).first().waitFor();
+  const open = (key: string) => page.getByRole("link", { name: new RegExp(`^${key} `) }).click();
+  const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  await page.goto(`http://${served.address}/console/#/keys`);
+  await page.getByRole("link", { name: /^top sorted set · 1 member · \d+ B$/ }).waitFor();
+  for (const [key, text] of Object.entries({ seen: "ann", top: "1.5", visits: "7-1", jobs: "job 49" })) {
+    await open(key);
+    await sees(text);
+  }
+  await click("Next members");
+  await sees("job 59");
+  await open("doc");
+  await sees(String.raw`<img src=x onerror="alert(1)">\u{202e}`);
+  await page.locator("tbody summary").click();
+  await page.locator("tbody pre").waitFor();
+  expect(await page.locator("img").count()).toBe(0);
+  await click("Delete");
+  await page.locator("form [type=submit]").click();
+  await until(async () => !(await bucket.has("doc")));
+});
 
 test("explore turns the pages of a list", async () => {
   const prefix = Buffer.from("j");

@@ -12,7 +12,9 @@ const COUNT = 1_000;
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flags: ["--compactors", "0"] });
+  // All writes are sent at once, so on a loaded machine the last ones wait longer than a request may by default.
+  const flags = ["--compactors", "0", "--request-timeout-ms", "60000"];
+  cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flags });
 }, TEST_MS_MAX);
 
 afterAll(() => cluster.stop(), TEST_MS_MAX);

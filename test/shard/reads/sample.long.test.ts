@@ -20,17 +20,13 @@ function drawn(harness) {
   return counts;
 }
 
-test.each([false, true])(
-  "in tables: %p",
-  (isFlushed) => {
-    const harness = new ShardHarness();
-    // Names that share prefixes unevenly: a choice by bytes would favour the few.
-    for (let i = 0; i < KEYS; i++) harness.run(put(i < 5 ? `a${i}` : `user:2026:${i}`, "x"));
-    if (isFlushed) harness.maintain("flush");
-    const counts = drawn(harness);
-    // Of 1,000 keys 950 are expected to come up, with a deviation of 6.
-    expect(counts.size).toBeGreaterThan(915);
-    expect(Math.max(...counts.values())).toBeLessThan(16);
-  },
-  60_000,
-);
+test.each([false, true])("in tables: %p", (isFlushed) => {
+  const harness = new ShardHarness();
+  // Names that share prefixes unevenly: a choice by bytes would favour the few.
+  for (let i = 0; i < KEYS; i++) harness.run(put(i < 5 ? `a${i}` : `user:2026:${i}`, "x"));
+  if (isFlushed) harness.maintain("flush");
+  const counts = drawn(harness);
+  // Of 1,000 keys 950 are expected to come up, with a deviation of 6.
+  expect(counts.size).toBeGreaterThan(915);
+  expect(Math.max(...counts.values())).toBeLessThan(16);
+});
