@@ -40,7 +40,7 @@ import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./ro
 import { Feature } from "./api/features.ts";
 import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
-import type { FastOrigin } from "./routing/own-requests.ts";
+import type { FastOrigin } from "./routing/round-request.ts";
 import type { Lane } from "./routing/lane.ts";
 import type { Keys } from "./coordinator.ts";
 import { ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering, termsOf, withTerms } from "./api/operation.ts";

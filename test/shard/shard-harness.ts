@@ -16,7 +16,16 @@ import { EnvelopeError } from "../../src/core/errors.ts";
 import type { Disk } from "../../src/env/disk.ts";
 import type { Logger } from "../../src/env/environment.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
-import { CommandType, encodeCommand, encodedBytes, rangeOf, sealCommand } from "../../src/record/command-format.ts";
+import {
+  CommandType,
+  encodeCommand,
+  encodedBytes,
+  FLAG_RUN,
+  RECEIPT_BYTES,
+  rangeOf,
+  sealCommand,
+} from "../../src/record/command-format.ts";
+import type { Receipt } from "../../src/record/receipt-format.ts";
 import { SYNC } from "../../src/core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../src/record/entry-format.ts";
 import type { Result } from "../../src/record/result.ts";
@@ -39,6 +48,9 @@ export interface TestCommand {
   readonly expiryMs?: number;
   /** Of the session that the command is part of. */
   readonly once?: { readonly session: number; readonly sequence: number };
+  readonly receipt?: Receipt;
+  /** The flags of its receipt; default: it begins a run. */
+  readonly receiptFlags?: number;
 }
 
 export function put(key: string, value: string, more: Partial<TestCommand> = {}): TestCommand {
@@ -117,8 +129,9 @@ export function encodeEntry(
 function encodeOne(one: TestCommand): Uint8Array {
   const { type, modifiers = 0, bucket = BUCKET, key, value = EMPTY_BYTES, expiryMs = 0, once } = one;
   const command = { type, modifiers, bucket, key: rangeOf(key), value: rangeOf(value), expiryMs, once };
-  const bytes = new Uint8Array(encodedBytes(command));
-  encodeCommand(bytes, viewOf(bytes), 0, command);
+  const { receipt = null, receiptFlags = receipt === null ? 0 : FLAG_RUN } = one;
+  const bytes = new Uint8Array(encodedBytes(command) + (receipt === null ? 0 : RECEIPT_BYTES));
+  encodeCommand(bytes, viewOf(bytes), 0, command, receiptFlags, receipt);
   return bytes;
 }
 

@@ -33,9 +33,9 @@ import {
   type Unanswered,
   unansweredBy,
 } from "./forward-format.ts";
-import { FastRequest, type OwnResults } from "./own-requests.ts";
-import { Request, Round } from "./round.ts";
-import { jointOf, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
+import { Round } from "./round.ts";
+import { type OwnResults, Request } from "./round-request.ts";
+import { jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
 
 /** The part of the transport that a forwarder uses. */
 export type ForwardTransport = Pick<
@@ -265,7 +265,6 @@ export class Forwarder implements OwnResults {
   /** The requests of the fast path get their deadlines at a tick, which spares them a look at the clock. */
   #setDeadlines(deadlineMs: number): void {
     for (let request = this.#round.newest; request !== null; request = request.older) {
-      if (!(request instanceof FastRequest)) continue;
       if (request.deadlineMs !== 0) return;
       request.deadlineMs = deadlineMs;
     }
@@ -279,9 +278,9 @@ export class Forwarder implements OwnResults {
     if (!round.isOwn) return;
     this.#setDeadlines(this.#host.nowMs() + this.#host.settings.requestTimeoutMs);
     for (const request of round.unanswered()) {
-      if (!(request instanceof FastRequest)) continue;
+      if (request.operation !== null) continue;
       request.operation = request.toOperation(this.#host.shard);
-      if (request.isWrite) request.ordering.underway(this.#host.shard, -1);
+      if (request.isWrite) request.chain!.ordering.underway(this.#host.shard, -1);
       this.#host.adopt(request.operation);
     }
   }
@@ -361,9 +360,9 @@ export class Forwarder implements OwnResults {
     this.#sent.clear();
     this.figures.operations_resent += repeated.length;
     const isJoint = ([request, operation]: [Request, Operation]): boolean =>
-      jointOf(request) !== 0 && operation === request.operation;
+      request.jointId !== 0 && operation === request.operation;
     this.putBack(repeated.filter((one) => !isJoint(one)).map(([, operation]) => operation));
-    const joints = Map.groupBy(repeated.filter(isJoint), ([request]) => jointOf(request));
+    const joints = Map.groupBy(repeated.filter(isJoint), ([request]) => request.jointId);
     this.putBack(Array.from(joints.values(), (reads) => this.#joined(reads.map(([, operation]) => operation))));
     if (round.isOwn) this.#lookUpRenewed();
     for (const [request, result] of failed) this.#answer(request.operation!, result);
@@ -389,13 +388,14 @@ export class Forwarder implements OwnResults {
 
   #expireRequests(nowMs: number): void {
     const overdueMs = nowMs + (1 - OVERDUE_SHARE) * this.#host.settings.requestTimeoutMs;
-    for (const request of this.#round.unanswered()) {
-      const { isWrite, state, operation } = request;
-      if (state === "answered" || state === "held") continue;
-      // A call may wait for an event for as long as its deadline allows.
-      const isPrompt = isWrite || operation!.work.kind !== "call";
-      if (this.#round.id !== 0 && isPrompt && operation!.deadlineMs <= overdueMs) this.#endRound();
-      if (operation!.deadlineMs > nowMs) continue;
+    const round = this.#round;
+    const overdue = round.unanswered().filter(({ operation }) => operation!.deadlineMs <= overdueMs);
+    // A call may wait for an event for as long as its deadline allows.
+    if (round.id !== 0 && overdue.some(({ isWrite, operation }) => isWrite || operation!.work.kind !== "call"))
+      this.#endRound();
+    const late = overdue.filter(({ state, operation }) => state !== "held" && operation!.deadlineMs <= nowMs);
+    for (const request of late) {
+      const { isWrite, state } = request;
       this.#deliverInOrder(request, state === "returned" ? NO_LEADER : isWrite ? LOST : READ_LOST);
     }
   }
@@ -418,15 +418,18 @@ export class Forwarder implements OwnResults {
 
   #deliver(request: Request, result: Result): void {
     const round = this.#round;
+    const { chain, operation, waiter, tag } = request;
+    const isFirst = chain === null || chain.first === request;
     request.mayHaveRun = result.kind !== "error" || result.code === "UNKNOWN_OUTCOME";
     round.remove(request);
     if (!round.isOwn) this.#sent.delete(request.number);
+    if (operation === null && request.isWrite) chain!.ordering.underway(this.#host.shard, -1);
+    // After the end of a round, this node's group may still answer a request that has been settled.
     if (round.hasEnded) this.#host.wake();
-    if (request.operation !== null) return this.#answer(request.operation, result);
-    const { ordering, waiter, tag, isWrite } = request as FastRequest;
-    if (isWrite) ordering.underway(this.#host.shard, -1);
+    else if (isFirst) request.recycle();
+    if (operation !== null) return this.#answer(operation, result);
     this.#count(result);
-    waiter.resolve(tag, result);
+    waiter!.resolve(tag, result);
   }
 
   #answer(operation: Operation, result: Result): void {
@@ -491,7 +494,7 @@ export class Forwarder implements OwnResults {
       );
       while (next < operations.length && writer.length - start < FRAME_OPERATION_BYTES_MAX) {
         const operation = operations[next++]!;
-        const request = new Request(mayWrite(operation.work), operation);
+        const request = Request.of(this, mayWrite(operation.work), operation);
         this.#add(request, operation.ordering, sinceIndex);
         this.#sent.set(request.number, request);
         const connection = namesConnections ? (operation.ordering?.id ?? 0) : 0;

@@ -10,7 +10,7 @@ import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { Admission } from "../group/admission.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { Forwarder, type ForwardTransport, type KnownLeader } from "./forwarder.ts";
-import { FastRead, type FastOrigin, FastWrite, OwnRequest } from "./own-requests.ts";
+import { type FastOrigin, Request } from "./round-request.ts";
 import { waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
 import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
@@ -143,15 +143,18 @@ export class Lane {
   writeAtOnce(admission: Admission, write: Write, origin: FastOrigin): number | Result {
     const { group, forwarder } = this;
     if (group.isAlone) return admission.write(write, origin.waiter, origin.tag);
-    const request = new FastWrite(forwarder, origin, write);
-    const receipt = forwarder.addOwn(request, request.ordering, admission.term, group.commitIndex);
-    request.ordering.underway(group.shard, 1);
+    const { ordering } = origin;
+    const request = Request.onFastPath(forwarder, true, origin);
+    const receipt = forwarder.addOwn(request, ordering, admission.term, group.commitIndex);
+    ordering.underway(group.shard, 1);
+    const { number } = request;
     const outcome = admission.write(write, request, 0, receipt);
-    if (typeof outcome === "number") request.logged(admission.lastWrite);
-    else {
-      request.ordering.underway(group.shard, -1);
+    if (typeof outcome !== "number") {
+      ordering.underway(group.shard, -1);
       forwarder.retract(request);
     }
+    // A write that the admission has answered at once is not logged, and its request may have been used again.
+    else if (request.number === number && request.state === "open") request.rememberWrite(write, admission.lastWrite);
     return outcome;
   }
 
@@ -159,8 +162,9 @@ export class Lane {
   readAtOnce(admission: Admission, read: KeyRead, terms: ReadTerms, origin: FastOrigin): boolean {
     const { group, forwarder } = this;
     if (group.isAlone) return admission.get(read, terms, origin.waiter, origin.tag) === null;
-    const request = new FastRead(forwarder, origin, read);
-    forwarder.addOwn(request, request.ordering, admission.term, 0);
+    const request = Request.onFastPath(forwarder, false, origin);
+    request.rememberRead(read);
+    forwarder.addOwn(request, origin.ordering, admission.term, 0);
     if (admission.get(read, terms, request, 0) === null) return true;
     forwarder.retract(request);
     return false;
@@ -267,7 +271,7 @@ export class Lane {
     const { work, ordering, readMode } = operation;
     // A call may wait for long, and its caller repeats it.
     const request =
-      isAlone || work.kind === "call" ? null : new OwnRequest(this.forwarder, work.kind === "write", operation);
+      isAlone || work.kind === "call" ? null : Request.of(this.forwarder, work.kind === "write", operation);
     const receipt = request && this.forwarder.addOwn(request, ordering, term, commitIndex);
     const waiter = request ?? waiterOf((result) => this.#answer(operation, result));
     const minIndex = work.kind === "read" ? (ordering?.ownWriteIndex(shard, term) ?? openIndex) : 0;

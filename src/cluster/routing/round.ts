@@ -7,60 +7,8 @@
  * requests while an earlier one is unanswered, because that one must not be repeated behind them. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
-import type { Stamp } from "../../core/stamp.ts";
-import type { Result } from "../../record/result.ts";
-import type { ConnectionOrdering, Operation } from "../api/operation.ts";
-
-/**
- *   open      the leader of the round may still answer
- *   lost      it will not answer, and may have executed the request
- *   returned  the request has had no effect, and never will
- *   held      the answer of this read waits for that of an earlier read
- */
-export type RequestState = "open" | "lost" | "returned" | "held" | "answered";
-
-export class Request {
-  state: RequestState = "open";
-  number = 0;
-  /** This entry was committed before the request was made, so the request can only be in a later one. */
-  sinceIndex = 0;
-  readonly isWrite: boolean;
-  /** Null while the request is on the fast path (own-requests.ts). */
-  operation: Operation | null;
-  chain: Chain | null = null;
-  /** The next request of its chain. */
-  next: Request | null = null;
-  /** Its neighbours among the unanswered requests of the round. */
-  older: Request | null = null;
-  newer: Request | null = null;
-  /** An earlier read of its connection was unanswered when this write was made. */
-  isAfterRead = false;
-  /** The answer says that it was executed, or may have been. */
-  mayHaveRun = false;
-  /** The receipts have been searched for it. */
-  isAsked = false;
-  /** Its stamp, if replicas keep the state before it. */
-  past: Stamp | null = null;
-  heldResult: Result | null = null;
-
-  constructor(isWrite: boolean, operation: Operation | null) {
-    this.isWrite = isWrite;
-    this.operation = operation;
-  }
-}
-
-class Chain {
-  readonly ordering: ConnectionOrdering;
-  /** The oldest unanswered request. */
-  first: Request | null = null;
-  last: Request | null = null;
-  /** The oldest unanswered request that is no write. */
-  firstRead: Request | null = null;
-
-  constructor(ordering: ConnectionOrdering) {
-    this.ordering = ordering;
-  }
-}
+import type { ConnectionOrdering } from "../api/operation.ts";
+import type { Chain, Request } from "./round-request.ts";
 
 export interface RoundTerms {
   readonly number: number;
@@ -142,7 +90,7 @@ export class Round implements RoundTerms {
     if (this.#lastChain?.ordering === ordering) return this.#lastChain;
     let chain = this.#chains.get(ordering);
     if (chain === undefined) {
-      chain = new Chain(ordering);
+      chain = { ordering, first: null, last: null, firstRead: null };
       this.#chains.set(ordering, chain);
     }
     this.#lastChain = chain;

@@ -20,8 +20,8 @@ import { bucketOf, type Operation } from "../api/operation.ts";
 import { waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import { CLOSING_REQUESTS_MAX } from "./forward-format.ts";
-import { FastRead } from "./own-requests.ts";
-import { type Request, requestsOf, type Round } from "./round.ts";
+import type { Request } from "./round-request.ts";
+import { requestsOf, type Round } from "./round.ts";
 
 export const LOST = errorResult(
   "UNKNOWN_OUTCOME",
@@ -106,7 +106,7 @@ function settleInOrder(requests: readonly Request[], { failed, repeated }: Settl
     let next: Operation | Result;
     if (!request.isWrite) {
       // A read behind a write that never ran has not run either, so only a lock on other keys can have passed it.
-      next = wholeJoints.has(jointOf(request)) ? repeatedRead(request, repeatsWrite ? "now" : readAt) : READ_LOST;
+      next = wholeJoints.has(request.jointId) ? repeatedRead(request, repeatsWrite ? "now" : readAt) : READ_LOST;
     } else if (request.state !== "returned") next = LOST;
     else next = blockWrite && !isLock(request) ? NOT_EXECUTED : operation;
     repeatsWrite ||= request.isWrite && next === operation && !isLock(request);
@@ -119,7 +119,7 @@ function settleInOrder(requests: readonly Request[], { failed, repeated }: Settl
 function wholeJointsOf(requests: readonly Request[]): ReadonlySet<number> {
   const joints = new Set([0]);
   for (const request of requests) {
-    if (!(request instanceof FastRead) || request.jointId === 0) continue;
+    if (request.jointId === 0) continue;
     if (request.state === "answered") joints.delete(request.jointId);
     else if (request.jointId === request.sequence) joints.add(request.jointId);
   }
@@ -159,10 +159,6 @@ function repeatedRead({ operation, state }: Request, at: Successors["readAt"]): 
 
 function isLock({ operation }: Request): boolean {
   return operation?.work.kind === "write" && operation.work.type === CommandType.lockPart;
-}
-
-export function jointOf(request: Request): number {
-  return request instanceof FastRead ? request.jointId : 0;
 }
 
 /**

@@ -1,0 +1,222 @@
+/** What a node does with the requests of a lost leader, for each answer that the next leader can give about them. */
+import { expect, test } from "bun:test";
+import { ConnectionOrdering } from "../../../src/cluster/api/operation.ts";
+import {
+  decodeForwarded,
+  decodeFrameHead,
+  encodeClosing,
+  encodeForwarded,
+  encodeForwardOutcome,
+  encodeFrameHead,
+  decodeForwardOutcome,
+} from "../../../src/cluster/routing/forward-format.ts";
+import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
+import { Forwarder } from "../../../src/cluster/routing/forwarder.ts";
+import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
+import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { bytesIn, CommandReader, rangeOf } from "../../../src/record/command-format.ts";
+import { FOUND_RECEIPTS, roundId } from "../../../src/record/receipt-format.ts";
+import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
+import { RESULT } from "../../../src/record/result-format.ts";
+import { LeadingGroup, put } from "../leading-group.ts";
+
+const SESSION = 77;
+const COMMITTED = 10;
+const STAMP = { high: 5, low: 6 };
+
+function readerOf(bytes: Uint8Array): ByteReader {
+  return new ByteReader("PROTOCOL", "a test").over(bytes);
+}
+
+function workOf(name: string) {
+  const key = utf8(name);
+  if (name.startsWith("write")) return put(rangeOf(key), rangeOf(key));
+  return { kind: "read", read: { type: "get", bucket: 1, key, metadataOnly: false } };
+}
+
+/** A node with one connection, whose operations are named "write …" or "read …". They have been sent to node 2. */
+class Asker {
+  leader = { node: 2, term: 1, isSelf: false };
+  readonly results = {};
+  /** What the leaders have got since the last `take`. */
+  #sent = [];
+  readonly #numbers = {};
+  readonly #ordering = new ConnectionOrdering(1, 1);
+  #sequence = 0;
+  readonly forwarder = new Forwarder({
+    ...{ self: 1, shard: 0, session: SESSION, settings: { requestTimeoutMs: 5000, electionMs: 300 } },
+    ...{ nowMs: () => 1000, followedTerm: () => 0, committedIndex: () => COMMITTED, wake: () => undefined },
+    leader: () => this.leader,
+    answered: ({ tag }, result) => (this.results[tag] = result.code ?? result.value ?? result.kind),
+    transport: {
+      ...{ connected: () => true, tellsVersions: true, namesConnections: true, hasReceipts: true },
+      frame: (_to, _type, _shard, write) => this.#receive(write),
+    },
+  });
+
+  constructor(...names: string[]) {
+    this.submit(...names);
+    this.take();
+  }
+
+  submit(...names: string[]): void {
+    for (const tag of names) {
+      const operation = { sequence: ++this.#sequence, work: workOf(tag), bucket: null, ordering: this.#ordering };
+      this.forwarder.hold({ ...operation, readMode: "linearizable", tag, deadlineMs: 5000 });
+    }
+  }
+
+  /** The names of what is sent in a turn. */
+  take(): string[] {
+    this.forwarder.pump();
+    return this.#sent.splice(0);
+  }
+
+  answer(name: string, result): void {
+    const body = new ByteWriter();
+    body.u32(SESSION);
+    encodeForwardOutcome(this.#numbers[name], result, body);
+    this.forwarder.onReply(this.leader.node, body.copy());
+  }
+
+  /** Node 3 takes over, and has these receipts. Returns what is sent afterwards. */
+  failOver(receipts, wholeFromIndex = COMMITTED + 1): string[] {
+    this.forwarder.onLost(this.leader.node);
+    this.leader = { node: 3, term: this.leader.term + 1, isSelf: false };
+    const [closing, ...others] = this.take();
+    if (!Array.isArray(closing)) return [closing, ...others];
+    expect(others).toEqual([]);
+    const outcomes = closing.map((name) => {
+      const { result, past = null } = receipts[name] ?? {};
+      return result === undefined ? null : { answers: [encodeWhole(RESULT, result)], past };
+    });
+    this.answer("closing", { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, { wholeFromIndex, outcomes }) });
+    return this.take();
+  }
+
+  #receive(write): boolean {
+    const body = new ByteWriter();
+    write(body);
+    const reader = readerOf(body.copy());
+    decodeFrameHead(reader, true);
+    while (reader.remaining > 0) {
+      const { requestId, work, asked } = decodeForwarded(reader, new CommandReader());
+      const name = asked ? "closing" : text(work.read?.key ?? bytesIn(work.key));
+      const nameOf = (number) => Object.keys(this.#numbers).find((one) => this.#numbers[one] === number);
+      this.#sent.push(
+        asked?.map(nameOf) ?? (work.read?.type === "before" ? `${name} at ${work.read.stamp.low}` : name),
+      );
+      this.#numbers[name] = requestId;
+    }
+    return true;
+  }
+}
+
+test("a write that ran gets its result, and the others are sent again before new ones", () => {
+  const asker = new Asker("write 1", "write 2", "read 3");
+  asker.submit("write 4");
+  expect(asker.failOver({ "write 1": { result: integerResult(8) } })).toEqual(["write 2", "read 3", "write 4"]);
+  expect(asker.results).toEqual({ "write 1": 8n });
+  expect(asker.forwarder.figures).toMatchObject({ outcomes_recovered: 1, operations_resent: 2, outcomes_unknown: 0 });
+});
+
+test("a write in a gap of the receipts is unknown, and is not sent again", () => {
+  const asker = new Asker("write 1", "read 2");
+  expect(asker.failOver({}, COMMITTED + 2)).toEqual(["read 2"]);
+  expect(asker.results).toEqual({ "write 1": "UNKNOWN_OUTCOME" });
+  expect(asker.forwarder.figures).toMatchObject({ receipt_gaps: 1, outcomes_unknown: 1 });
+});
+
+test("a read is repeated before the write that has passed it, also if that write was answered", () => {
+  const asker = new Asker("read 1", "write 2", "read 3");
+  asker.answer("write 2", OK);
+  expect(asker.failOver({ "write 2": { result: OK, past: STAMP } })).toEqual(["read 1 at 6", "read 3"]);
+  expect(asker.failOver({})).toEqual(["read 1 at 6", "read 3"]);
+});
+
+test("a read fails if a write may have passed it and the state before is not kept", () => {
+  const asker = new Asker("read 1", "write 2", "read 3");
+  expect(asker.failOver({}, COMMITTED + 2)).toEqual(["read 3"]);
+  expect(asker.results).toEqual({ "read 1": "UNAVAILABLE", "write 2": "UNKNOWN_OUTCOME" });
+});
+
+test("the answer of a read waits for that of an earlier one, and is dropped if that one is repeated", () => {
+  const asker = new Asker("read 1", "read 2", "read 3", "read 4");
+  asker.answer("read 2", NIL);
+  asker.answer("read 4", NIL);
+  expect(asker.results).toEqual({});
+  asker.answer("read 1", NIL);
+  expect(asker.failOver({})).toEqual(["read 3", "read 4"]);
+  expect(asker.results).toEqual({ "read 1": "nil", "read 2": "nil" });
+});
+
+test("a refused write is not executed behind its successor, with or without a note of the refusal", () => {
+  for (const [note, code] of [
+    [{ result: errorResult("QUOTA_EXCEEDED", "full") }, "QUOTA_EXCEEDED"],
+    [undefined, "UNAVAILABLE"],
+  ]) {
+    const asker = new Asker("write 1", "write 2", "write 3");
+    expect(asker.failOver({ "write 1": note, "write 2": { result: OK } })).toEqual(["write 3"]);
+    expect(asker.results).toEqual({ "write 1": code, "write 2": "ok" });
+  }
+});
+
+test("a leader of an earlier term is not asked, and without a leader the write is unknown at its deadline", () => {
+  const asker = new Asker("write 1", "read 2");
+  asker.forwarder.onLost(2);
+  asker.leader = { node: 3, term: 0, isSelf: false };
+  expect(asker.take()).toEqual([]);
+  asker.forwarder.expire(5000);
+  expect(asker.results).toEqual({ "write 1": "UNKNOWN_OUTCOME", "read 2": "UNAVAILABLE" });
+});
+
+/** A real leader, and the outcomes that it has sent to node 2. */
+function serving() {
+  const leading = new LeadingGroup();
+  const outcomes = {};
+  const frame = (_to, _type, _shard, write): boolean => {
+    const body = new ByteWriter();
+    write(body);
+    for (const reader = readerOf(body.copy().subarray(4)); reader.remaining > 0; ) {
+      const { requestId, result } = decodeForwardOutcome(reader);
+      outcomes[requestId] = result;
+    }
+    return true;
+  };
+  const server = new ForwardServer(leading.group, 2, SESSION, { frame, backlogBytes: () => 0 }, () => undefined);
+  const send = (head, write): void => {
+    const body = new ByteWriter();
+    encodeFrameHead({ session: SESSION, followedTerm: 0, term: leading.group.term, confirmed: 1, ...head }, body);
+    write(body);
+    server.onForward(body.copy(), true);
+    server.flush();
+  };
+  const write = (head, number) => send(head, (body) => encodeForwarded(number, { work: workOf("write") }, body));
+  const close = (head, number) => send(head, (body) => encodeClosing(number, [1], body));
+  return { leading, server, outcomes, send, write, close };
+}
+
+test("a leader admits nothing of a closed round, of a round whose link has broken, or of another term", () => {
+  const { leading, server, outcomes, write, close } = serving();
+  const { term, openIndex } = leading.group;
+  write({ round: 1 }, 1);
+  close({ round: 1 }, 2);
+  write({ round: 1 }, 3);
+  write({ round: 2 }, 4);
+  server.lose();
+  write({ round: 2 }, 5);
+  write({ round: 3, term: term - 1 }, 6);
+  close({ round: 4, term: term + 1 }, 7);
+  expect(outcomes).toEqual({ 3: "returned", 5: "returned", 6: "returned", 7: "returned" });
+  // The read of receipts waits for the entry that was still open.
+  const asked = leading.requests.filter(({ type }) => type === "read");
+  expect(asked).toMatchObject([{ minIndex: openIndex + 1, read: { type: "receipts", round: roundId(2, SESSION, 1) } }]);
+});
+
+test("a peer cannot read the receipts of a round without closing it", () => {
+  const work = { kind: "read", read: { type: "receipts", bucket: 0, round: roundId(3, 1, 1), numbers: [1] } };
+  const ask = () => serving().send({ round: 1 }, (body) => encodeForwarded(1, { work }, body));
+  expect(ask).toThrow("a forwarded read of receipts");
+});
