@@ -102,7 +102,8 @@ export async function openPorts(
     return drain.answer(http === undefined ? [clients] : [clients, http]);
   };
   const end = async (): Promise<void> => {
-    await Promise.all([monitor.stop(), door.stop(), drain.linger()]).finally(() => http?.end());
+    const lingering = drain.linger(core.isAlone ? "alone" : "member");
+    await Promise.all([monitor.stop(), door.stop(), lingering]).finally(() => http?.end());
   };
   try {
     door.start();

@@ -14,9 +14,10 @@ const BEGIN_MS_MAX = 1_000;
 export const DRAIN_MS_MAX = 4_000;
 /**
  * The time that clients have after the drain to close their side. A socket that gets input after its process has ended
- * is reset, and a reset can discard replies that the client has not read.
+ * is reset, and a reset can discard replies that the client has not read. Idle connections of a pool use all of the
+ * time, so it is shorter for a single node, whose clients wait for its next start.
  */
-const LINGER_MS_MAX = 500;
+const LINGER_MS_MAX = { member: 2_500, alone: 500 };
 const POLL_MS = 2;
 
 export interface DrainingPort {
@@ -36,7 +37,7 @@ export class Drain {
   readonly #clock: Clock;
   readonly #hasFailed: () => boolean;
   #ports: readonly DrainingPort[] = [];
-  #lingerUntilMs = 0;
+  #answeredMs = 0;
 
   /** A node that has failed answers nothing more, so the drain does not wait for it. `clock` must outlive the node. */
   constructor(clock: Clock, hasFailed: () => boolean) {
@@ -54,12 +55,12 @@ export class Drain {
     for (const port of this.#ports) port.finish?.();
     await this.#until(isDrained, beganMs + DRAIN_MS_MAX);
     for (const port of this.#ports) if (!port.isDrained) port.giveUp();
-    this.#lingerUntilMs = this.#clock.monotonicMs() + LINGER_MS_MAX;
+    this.#answeredMs = this.#clock.monotonicMs();
   }
 
   /** Resolves when the process may end. */
-  linger(): Promise<void> {
-    return this.#until(() => !this.#ports.some((port) => port.hasSockets), this.#lingerUntilMs);
+  linger(role: keyof typeof LINGER_MS_MAX): Promise<void> {
+    return this.#until(() => !this.#ports.some((port) => port.hasSockets), this.#answeredMs + LINGER_MS_MAX[role]);
   }
 
   async #until(condition: () => boolean, deadlineMs: number): Promise<void> {

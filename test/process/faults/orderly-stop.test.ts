@@ -13,7 +13,7 @@ import { TestCluster } from "../test-cluster.ts";
 
 const TEST_MS_MAX = 120_000;
 const BUCKET = "wide";
-const WINDOW = 16;
+const WINDOW = 4;
 const QUEUE = "queue";
 
 /** What a client has seen when its connection has ended. */

@@ -93,7 +93,7 @@ test("the process stays until a client has closed its side, or until its time is
     endings.push(() => socket.destroy());
     await until(() => clientPort.connectionCount === 1);
     await Promise.all([answer(), once(socket, "end")]);
-    const lingered = drain.linger().then(() => "over");
+    const lingered = drain.linger("member").then(() => "over");
     socket.write("PING\r\n");
     expect(await Promise.race([lingered, Bun.sleep(20)])).toBeUndefined();
     if (doesClose) socket.end();
