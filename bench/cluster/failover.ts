@@ -4,7 +4,7 @@
  * if its own node ends, and after an orderly stop such a command must not have run.
  *
  *   bun bench/cluster/failover.ts [--count 100] [--seed 1] [--shapes 3x1,3x4,5x1,5x4] [--faults kill,restart,…]
- *                                 [--node-flags "--workers 0"]
+ *                                 [--node-flags="--workers 0"]
  *
  * A shape is nodes x shards. The faults take turns, and test/process/failover/fault-round.ts describes them.
  * The pause of a fault is the longest time for which a client of an unaffected node waited without any reply.

@@ -4,10 +4,10 @@
  * Needs python3 with its package registry, and `sidekiq` (Debian: ruby-sidekiq).
  *
  *   bun run test:job-queues [--only celery,rq,bullmq,sidekiq] [--fault leader] [--count 10] [--shards 1]
- *                           [--node-flags "--request-timeout-ms 60000"] [--tools DIRECTORY]
+ *                           [--patient] [--tools DIRECTORY]
  *
  * `--tools` keeps the Python packages for the next run. The faults `majority` and `own-node` show the limits that the
- * guide on job queues describes, so a run with them may fail.
+ * guide on job queues describes, so a run with them may fail. `--patient` uses its settings for a lost majority.
  *
  * A job appends its number to RUNS_FILE. A producer adds a job every PAUSE_SECONDS until its input ends, and prints
  * `added NUMBER` or `error TEXT` for each. It then waits up to FINISH_SECONDS, and prints `unfinished COUNT`: the jobs
@@ -39,7 +39,7 @@ const { values } = parseArgs({
     fault: { type: "string", default: "leader" },
     count: { type: "string", default: "10" },
     shards: { type: "string", default: "1" },
-    "node-flags": { type: "string", default: "" },
+    patient: { type: "boolean", default: false },
     tools: { type: "string" },
   },
 });
@@ -90,7 +90,7 @@ if (names.includes("celery") || names.includes("rq")) {
   await outputOf([python, "-m", "pip", "install", "--quiet", ...PYTHON_PACKAGES]);
 }
 
-const flags = values["node-flags"].split(" ").filter((word) => word !== "");
+const flags = values.patient ? ["--request-timeout-ms", "60000"] : [];
 using nodes = await startNodes({ nodes: 3, shards: Number(values.shards), flags });
 const { cluster } = nodes;
 using started = new DisposableStack();
@@ -119,6 +119,7 @@ function startLibrary(name: string, database: number) {
     const url = `redis://127.0.0.1:${node === OTHER ? linkToOther.port : nodes.ports[node]}/${database}`;
     const env = {
       ...process.env,
+      ...(values.patient ? { NETWORK_TIMEOUT: "70" } : {}),
       ...{ REDIS_URL: url, RQ_REDIS_URL: url, PYTHONPATH: import.meta.dir, PYTHONDONTWRITEBYTECODE: "1" },
       ...{ RUNS_FILE: runsFile, PAUSE_SECONDS: String(pauseSeconds), FINISH_SECONDS: String(FINISH_SECONDS) },
     };

@@ -2,6 +2,12 @@
 require "sidekiq"
 require "sidekiq/api"
 
+if ENV["NETWORK_TIMEOUT"]
+  settings = { network_timeout: ENV["NETWORK_TIMEOUT"].to_i }
+  Sidekiq.configure_server { |config| config.redis = settings }
+  Sidekiq.configure_client { |config| config.redis = settings }
+end
+
 class Record
   include Sidekiq::Worker
 
