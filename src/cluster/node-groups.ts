@@ -94,6 +94,9 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
   return ({ number, nowMs }) => {
     // An operation that runs out of time has waited for a leader or a majority.
     beginAnswers("round", nowMs);
+    const absent = neighbours.members
+      .map(({ id }) => id)
+      .filter((id) => id !== node.identity.nodeId && !neighbours.isConnected(id));
     for (const lane of lanes) {
       const { group } = lane;
       if (founding.isOver) {
@@ -103,7 +106,7 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
         // All groups beat at the same ticks, so that their heartbeats share frames.
         if (number % times.heartbeatTicks === 0) group.beat();
       }
-      if (group.accepting) recoverCommits(group, dispatcher, features, nowMs);
+      if (group.accepting) recoverCommits(group, dispatcher, features, nowMs, absent);
       if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);
     }
     endAnswers();

@@ -5,7 +5,7 @@
  */
 import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import type { AttemptId } from "../../record/system/commit-format.ts";
+import { type AttemptId, newStream } from "../../record/system/commit-format.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, errorResult, type Result } from "../../record/result.ts";
 import {
@@ -243,8 +243,7 @@ export class Commits {
   #nextId(): AttemptId {
     const last = this.#idle.pop();
     if (last !== undefined) return { stream: last.stream, sequence: last.sequence + 1 };
-    const { random } = this.#node;
-    return { stream: (random.u32() >>> 11) * 2 ** 32 + random.u32(), sequence: 1 };
+    return { stream: newStream(this.#node.identity.nodeId, this.#node.random), sequence: 1 };
   }
 
   *#close(attempt: Attempt, id: AttemptId): Waiting {

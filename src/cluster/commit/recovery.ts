@@ -1,7 +1,7 @@
 /**
  * Ends the transactions of silent coordinators. A leader looks at its records at every tick, and takes up those that
- * have outlived their lease. A lease that is too short aborts a transaction needlessly; safety never depends on a
- * clock.
+ * have outlived their lease, or whose coordinator is not connected. A transaction that is aborted needlessly is
+ * repeated; safety depends neither on a clock nor on a connection.
  *
  *   hold       is dropped
  *   lock       is aborted, after the home shard has ruled out a commit
@@ -9,9 +9,10 @@
  *
  * Main thread only.
  */
+import type { NodeId } from "../../core/ids.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { decodeDecision, encodeReference } from "../../record/system/commit-format.ts";
+import { decodeDecision, encodeReference, mayCoordinate } from "../../record/system/commit-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { Features } from "../api/features.ts";
 import type { GroupState } from "../group/group-state.ts";
@@ -23,15 +24,18 @@ const DECISION_MS = 500;
 /** The pause after a recovery that did not succeed. */
 const RETRY_MS = 250;
 
+/** `absent` are the members to which this node has no connection. */
 export function recoverCommits(
   { shard, locks }: GroupState,
   dispatcher: Dispatcher,
   features: Features,
   nowMs: number,
+  absent: readonly NodeId[] = [],
 ): void {
   const table = locks.current();
   for (const held of table.held.owners) {
-    if (!takeIfDue(held, held.lock.leaseMs, nowMs)) continue;
+    const isOrphan = absent.some((member) => mayCoordinate(member, held.lock.stream));
+    if (!takeIfDue(held, isOrphan ? 0 : held.lock.leaseMs, nowMs)) continue;
     if (held.state === "hold") {
       table.release(held);
       locks.changed();

@@ -4,7 +4,7 @@
  * again. The node's own operations on system buckets take this path too. Main thread only.
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
-import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import type { TokenTable } from "../../core/token-table.ts";
 import { gather } from "../../core/waiting.ts";
@@ -41,6 +41,7 @@ export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag">;
 
 /** The parts of a node that routing needs. */
 export interface RoutingParts {
+  readonly identity: { readonly nodeId: NodeId };
   readonly lanes: readonly Lane[];
   readonly tokens: TokenTable;
   readonly catalog: Catalog;

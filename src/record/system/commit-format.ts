@@ -6,7 +6,8 @@
  *   key        "commit/", u64 stream, u32 part
  *
  * A coordinator numbers its attempts within a stream, and begins the next one when all parts of the last are finished.
- * So the same few keys are written again and again. The values:
+ * So the same few keys are written again and again. A stream has 53 bits: the low byte of its coordinator's id, and 45
+ * random ones. In a stream of release 0.1.0 all are random. The values:
  *
  *   lock       u8 1, u32 sequence, u64 stream, u32 part, u16 home, u32 lease ms, u8 wait policy (WaitPolicy),
  *              keys, ranges, staged writes (commit-lists-format.ts)
@@ -28,6 +29,8 @@
  * Numbers are persisted: never reuse one. Decoders return views, and throw PROTOCOL. Any thread.
  */
 import { EMPTY_BYTES, readU32, utf8 } from "../../core/bytes/bytes.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Random } from "../../core/random.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { CommandType } from "../command-format.ts";
 import { integerResult, type Result } from "../result.ts";
@@ -56,6 +59,8 @@ import { hasPrefix } from "../../core/prefix-index.ts";
 
 const PREFIX = utf8("commit/");
 const KEY_BYTES = PREFIX.length + 12;
+const STREAM_MARKS = 2 ** 8;
+const STREAMS_OF_MARK = 2 ** 45;
 /** In the system bucket: a u32 that counts the aborts of transactions without a record. */
 export const EPOCH_KEY = utf8("commit-epoch");
 
@@ -143,6 +148,15 @@ export function endsCommit(type: CommandType): boolean {
 /** Whether a command ends a transaction that has judged expiry by the stamp of its versions. */
 export function isAtLocks({ type, modifiers }: { readonly type: CommandType; readonly modifiers: number }): boolean {
   return endsCommit(type) && (modifiers & MODIFIER_AT_LOCKS) !== 0;
+}
+
+export function newStream(coordinator: NodeId, random: Random): number {
+  return (coordinator % STREAM_MARKS) * STREAMS_OF_MARK + (random.u32() >>> 19) * 2 ** 32 + random.u32();
+}
+
+/** Several nodes can match a stream, and any node can match one of an older build. */
+export function mayCoordinate(node: NodeId, stream: number): boolean {
+  return Math.floor(stream / STREAMS_OF_MARK) === node % STREAM_MARKS;
 }
 
 export function commitKey(stream: number, part: number): Uint8Array {

@@ -1,0 +1,30 @@
+/** When a leader takes up the locks of a silent coordinator. */
+import { expect, test } from "bun:test";
+import { recoverCommits } from "../../../src/cluster/commit/recovery.ts";
+import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
+import { Random } from "../../../src/core/random.ts";
+import { commitKey, encodeLock, newStream, WaitPolicy } from "../../../src/record/system/commit-format.ts";
+import { ALL_FEATURES } from "../all-features.ts";
+
+test("the lock of a disconnected coordinator is taken up at once, and any other after its lease", () => {
+  const locks = new LockGate({ term: 1 });
+  const random = new Random(1);
+  const coordinators = [1, 2, 65_535];
+  for (const [home, coordinator] of coordinators.entries()) {
+    const stream = newStream(coordinator, random);
+    expect(Number.isSafeInteger(stream)).toBe(true);
+    const terms = { sequence: 1, part: 0, leaseMs: 2_000, waitPolicy: WaitPolicy.sole };
+    const value = encodeLock({ ...terms, stream, home, keys: [], ranges: [], staged: [] });
+    locks.learn([{ key: commitKey(stream, 0), value }], false);
+  }
+  const asked: number[] = [];
+  const dispatcher = { submit: (_: unknown, home: number) => asked.push(coordinators[home]) };
+  const takenUpAt = (nowMs: number, absent: number[]): number[] => {
+    recoverCommits({ shard: 0, locks }, dispatcher, ALL_FEATURES, nowMs, absent);
+    return asked.splice(0);
+  };
+  expect(takenUpAt(0, [3])).toEqual([]);
+  expect(takenUpAt(1, [2, 65_535])).toEqual([2, 65_535]);
+  expect(takenUpAt(1_999, [])).toEqual([]);
+  expect(takenUpAt(2_000, [])).toEqual([1]);
+});
