@@ -55,12 +55,18 @@ for (const [place, shape] of shapes.entries()) {
   };
   using nodes = await startNodes({ ...shape, linked: true, flags, onEnded });
   await createBuckets(nodes.cluster);
+  // A new process is slow until its code has been compiled.
+  const [problem] = (await playRound(nodes.cluster, "none", random)).problems;
+  if (problem !== undefined) throw new Error(`without a fault, ${problem.kind}: ${problem.text}`);
   while (rounds.length < (count * (place + 1)) / shapes.length) {
     const fault = faults[rounds.length % faults.length]!;
     const round = await playRound(nodes.cluster, fault, random);
     rounds.push({ ...round, fault });
     const title = `${rounds.length}. ${shape.nodes}x${shape.shards}, ${fault} of n${round.victim + 1}`;
-    console.log(`${title}: pause ${round.pauseMs.toFixed(0)} ms, ${round.answeredCount} replies`);
+    const waiter = round.pause.request.filter((word) => !word.includes("\n")).slice(0, 4);
+    console.log(
+      `${title}: ${round.answeredCount} replies, pause ${round.pause.ms.toFixed(0)} ms in ${waiter.join(" ")}`,
+    );
     const alike = Map.groupBy(round.problems, ({ kind, text }) => `${kind}: ${text}`);
     // The rarer kinds come first, so that many error replies do not hide them.
     const rank = ([, [problem]]): number => -PROBLEM_KINDS.indexOf(problem.kind);
@@ -75,8 +81,8 @@ const print = printTable("fault", "count", "replies", ...PROBLEM_KINDS, ...pause
 for (const [name, some] of [...Map.groupBy(rounds, ({ fault }) => fault), ["all", rounds] as const]) {
   const problems = some.flatMap((round) => round.problems);
   const counts = PROBLEM_KINDS.map((wanted) => problems.filter(({ kind }) => kind === wanted).length);
-  const pauses = some.map(({ pauseMs }) => pauseMs);
-  const times = [median(pauses), Math.max(...pauses), Math.max(...some.map(({ pauseAfterMs }) => pauseAfterMs))];
+  const pauses = some.map(({ pause }) => pause.ms);
+  const times = [median(pauses), Math.max(...pauses), Math.max(...some.map(({ pauseAfter }) => pauseAfter.ms))];
   const answeredCount = some.reduce((sum, round) => sum + round.answeredCount, 0);
   print(name, some.length, answeredCount, ...counts, ...times.map(Math.round));
 }

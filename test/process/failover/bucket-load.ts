@@ -9,7 +9,7 @@ import { asker } from "../../server/http/served.ts";
 import { grpcClient } from "../ports/grpc-client.ts";
 import type { TestCluster } from "../test-cluster.ts";
 import { type Access, counterProblems, listProblems, type Outcome, type Problem, type Push } from "./history.ts";
-import { PipelinedConnection } from "./pipelined-connection.ts";
+import { longest, NO_PAUSE, type Pause, PipelinedConnection } from "./pipelined-connection.ts";
 import { type Keys, pop, randomSteps, type Step } from "./steps.ts";
 
 const COUNTERS_OF_CLIENT = 4;
@@ -78,12 +78,11 @@ export class BucketLoad {
   }
 
   /** The longest time since the last call for which a writer of these nodes waited without any reply. */
-  takePauseMs(nodes: readonly number[]): number {
-    const silences = this.#writers.map(({ node, connection }) =>
-      nodes.includes(node) ? connection.longestSilenceMs : 0,
-    );
-    for (const { connection } of this.#writers) connection.longestSilenceMs = 0;
-    return Math.max(...silences);
+  takePause(nodes: readonly number[]): Pause {
+    const writers = this.#writers.filter(({ node }) => nodes.includes(node));
+    const pause = longest(writers.map(({ connection }) => connection.longestPause));
+    for (const { connection } of writers) connection.longestPause = NO_PAUSE;
+    return pause;
   }
 
   /** Sends nothing more, and waits for the outstanding replies. Those that take longer count as unanswered. */

@@ -5,6 +5,7 @@ import { MISFORTUNES, type Misfortune } from "../faults/misfortune.ts";
 import type { TestCluster } from "../test-cluster.ts";
 import { BucketLoad, type Fate } from "./bucket-load.ts";
 import type { Problem } from "./history.ts";
+import { longest, NO_PAUSE, type Pause } from "./pipelined-connection.ts";
 
 /** Scripts and transactions take other paths in a bucket that lies in one shard. */
 const PLACEMENTS = ["spread", "single"];
@@ -33,6 +34,8 @@ export const FAULTS = {
   bridge: { ...outage(MISFORTUNES.bridge), hitsNext: true },
   /** The connections break, and can be made again before an election begins. */
   reset: { ...outage(MISFORTUNES.partition), lastsMs: 10 },
+  /** It shows the pauses that the load and the machine cause. */
+  none: outage({ begin: async () => undefined, end: async () => undefined }),
 } as const satisfies Record<string, Fault>;
 
 export type FaultName = keyof typeof FAULTS;
@@ -41,8 +44,8 @@ export interface RoundResult {
   readonly victim: number;
   readonly answeredCount: number;
   /** The longest time without a reply for a client of an unaffected node, during the fault and after its end. */
-  readonly pauseMs: number;
-  readonly pauseAfterMs: number;
+  readonly pause: Pause;
+  readonly pauseAfter: Pause;
   readonly problems: readonly Problem[];
 }
 
@@ -78,24 +81,24 @@ export async function playRound(cluster: TestCluster, name: FaultName, random: R
     const deadlineMs = performance.now() + REPLY_MS_MAX;
     while (!checks.every((check) => check()) && performance.now() < deadlineMs) await Bun.sleep(10);
   };
-  const takePauseMs = (): number => Math.max(...loads.map((load) => load.takePauseMs(unaffected)));
-  const pauses = { pauseMs: 0, pauseAfterMs: 0 };
+  const takePause = (): Pause => longest(loads.map((load) => load.takePause(unaffected)));
+  const pauses = { pause: NO_PAUSE, pauseAfter: NO_PAUSE };
   try {
     await progress();
     for (const load of loads) load.isHurried = true;
     await Bun.sleep(HURRY_MS);
-    takePauseMs();
+    takePause();
     const begun = fault.begin(cluster, victim);
     for (const load of loads) load.isHurried = false;
     await begun;
     const timedEnd =
       fault.lastsMs === undefined ? null : Bun.sleep(fault.lastsMs).then(() => fault.end(cluster, victim));
     await Promise.all([timedEnd, progress()]);
-    pauses.pauseMs = takePauseMs();
+    pauses.pause = takePause();
     if (timedEnd === null) await fault.end(cluster, victim);
     await untilWhole(cluster);
     await progress();
-    pauses.pauseAfterMs = takePauseMs();
+    pauses.pauseAfter = takePause();
   } finally {
     await Promise.all(loads.map((load) => load.finish(REPLY_MS_MAX)));
   }
