@@ -4,10 +4,10 @@
  * thread only.
  */
 import { decodeWhole, encodeWhole, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
-import type { Waiting } from "../../core/waiting.ts";
-import { type Done, errorResult, isError, OK } from "../../record/result.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
+import { type Done, errorResult, isError, OK, orThrow, type Result } from "../../record/result.ts";
 import { CallType } from "../api/operation.ts";
-import { awaitedOk, type BucketRef } from "../api/request.ts";
+import type { BucketRef } from "../api/request.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { Lane } from "../routing/lane.ts";
@@ -35,7 +35,10 @@ export class LedgerWaits {
   *until(bucket: BucketRef, size: number, waitMs: number): Waiting {
     const shard = yield* shardWithIntegrity(this.#dispatcher, bucket);
     const wait = { bucket: bucket.id, size, waitMs: Math.min(waitMs, this.#node.settings.requestTimeoutMs >>> 1) };
-    yield* awaitedOk((done) => this.#dispatcher.call(shard, CallType.awaitLedger, encodeWhole(WAIT, wait), done));
+    const body = encodeWhole(WAIT, wait);
+    const result = yield* awaited<Result>((done) => this.#dispatcher.call(shard, CallType.awaitLedger, body, done));
+    // The loss of the leader only ends the wait. The caller's next read waits for another leader.
+    if (!isError(result) || result.code !== "UNAVAILABLE") orThrow(result);
   }
 
   #hold({ group, applyListeners }: Lane, { bucket, size, waitMs }: ValueOf<typeof WAIT>, answer: Done): void {

@@ -13,6 +13,7 @@ import { type Done, errorResult, OK, orThrow, type Result } from "../../record/r
 import { CallType } from "../api/operation.ts";
 import { awaitedOk, type Waiter } from "../api/request.ts";
 import { type Dispatcher, PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
+import { READ_LOST } from "../routing/settlement.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { waiterBy } from "../routing/own-times.ts";
@@ -121,12 +122,22 @@ export class NodeMoments implements Moments {
     const isAssured = mayBeAssured && this.#owners.isAssured(owner, time.monotonicMs());
     if (!this.#owners.admits(owner, String(id), time.monotonicMs(), leaseMs)) throw OWNER_FULL;
     const body = encodeWhole(HOLDER, { holder: holderOf(id, owner), leaseMs, keepsLater, isAssured });
-    const result = yield* awaited<Result>((done) => this.#dispatcher.call(0, CallType.takeMoment, body, done));
+    const result = yield* this.#askTaker(body);
     this.#owners.forget(owner, String(id));
     orThrow(result);
     if (result.kind !== "written") throw new EnvelopeError("PROTOCOL", "a moment without a stamp");
     this.#owners.admits(owner, shareName(stampOf(result), id), time.monotonicMs(), leaseMs);
     return { stamp: stampOf(result), id, owner };
+  }
+
+  /** Asks the next leader of shard 0 if the first is lost. A pin that the first has made ends with its lease. */
+  *#askTaker(body: Uint8Array): Waiting<Result> {
+    const { time, settings } = this.#node;
+    const lastTryMs = time.monotonicMs() + settings.requestTimeoutMs / 2;
+    for (;;) {
+      const result = yield* awaited<Result>((done) => this.#dispatcher.call(0, CallType.takeMoment, body, done));
+      if (result !== READ_LOST || time.monotonicMs() > lastTryMs) return result;
+    }
   }
 
   *renew({ stamp, id, owner = "" }: Moment, leaseMs: number): Waiting {

@@ -35,7 +35,7 @@ import {
 } from "./forward-format.ts";
 import { Round } from "./round.ts";
 import { type OwnResults, Request } from "./round-request.ts";
-import { jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
+import { isLock, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
 
 /** The part of the transport that a forwarder uses. */
 export type ForwardTransport = Pick<
@@ -48,7 +48,7 @@ const HELD_BYTES_MAX = 32 * 1024 * 1024;
 const FRAME_OPERATION_BYTES_MAX = 256 * 1024;
 /** A round takes no requests from this number on, and the next one counts from 1 again. */
 const REQUEST_NUMBER_MAX = 2 ** 30;
-/** An answer is overdue after this share of `requestTimeoutMs`. A leader gives up waiting for a lock earlier. */
+/** An answer is overdue after this share of `requestTimeoutMs`. A leader waits less long for a lock. */
 const OVERDUE_SHARE = 0.9;
 
 const OVERLOADED = errorResult("OVERLOADED", "too many operations wait for a leader; it is safe to retry");
@@ -113,6 +113,7 @@ export class Forwarder implements OwnResults {
   readonly #sent = new Map<number, Request>();
   #question: Question | null = null;
   #lastNumber = 0;
+  #roundBeganMs = 0;
   /** This leader has refused a request, and is not asked again in the same term until the next tick. */
   #resting: Pick<KnownLeader, "node" | "term"> | null = null;
 
@@ -130,6 +131,11 @@ export class Forwarder implements OwnResults {
   get count(): number {
     const round = this.#round;
     return this.#held.length + (round.isOwn && !round.hasEnded ? 0 : round.count);
+  }
+
+  /** Whether clients must be paused, so that no operation has to be refused while there is no leader. */
+  get isFull(): boolean {
+    return this.#heldBytes > HELD_BYTES_MAX / 2;
   }
 
   /** Whether `expire` has nothing to do. */
@@ -252,6 +258,7 @@ export class Forwarder implements OwnResults {
     const id = transport.hasReceipts ? roundId(self, session, number) : 0;
     if (this.#lastNumber >= REQUEST_NUMBER_MAX) this.#lastNumber = 0;
     this.#round = new Round({ number, id, leader, term, isOwn: leader === self });
+    this.#roundBeganMs = this.#host.nowMs();
     this.#question = null;
     return this.#round;
   }
@@ -300,6 +307,8 @@ export class Forwarder implements OwnResults {
     if (!round.hasEnded) return;
     const asked = this.#question?.leader;
     if (asked !== undefined && asked.node === leader.node && asked.term === leader.term) return;
+    // An election takes many turns, which need not walk a long round each.
+    if (round.id !== 0 && leader.node === NO_NODE) return;
     const requests = round.id === 0 ? [] : requestsToAsk(round);
     if (requests.length > 0) this.#ask(leader, requests);
     else if (!round.unanswered().some((request) => this.#isAwaited(request, isReplaced))) this.#settle();
@@ -364,6 +373,8 @@ export class Forwarder implements OwnResults {
     this.putBack(repeated.filter((one) => !isJoint(one)).map(([, operation]) => operation));
     const joints = Map.groupBy(repeated.filter(isJoint), ([request]) => request.jointId);
     this.putBack(Array.from(joints.values(), (reads) => this.#joined(reads.map(([, operation]) => operation))));
+    // The joined reads have become writes, which the later reads of their connections must wait for.
+    if (joints.size > 0) this.#held = this.#held.map((operation) => ({ ...operation, afterOwnWrite: true }));
     if (round.isOwn) this.#lookUpRenewed();
     for (const [request, result] of failed) this.#answer(request.operation!, result);
   }
@@ -387,11 +398,14 @@ export class Forwarder implements OwnResults {
   }
 
   #expireRequests(nowMs: number): void {
-    const overdueMs = nowMs + (1 - OVERDUE_SHARE) * this.#host.settings.requestTimeoutMs;
+    const { requestTimeoutMs, electionMs } = this.#host.settings;
+    const overdueMs = nowMs + (1 - OVERDUE_SHARE) * requestTimeoutMs;
     const round = this.#round;
     const overdue = round.unanswered().filter(({ operation }) => operation!.deadlineMs <= overdueMs);
+    // An operation may have used up its time before this round, whose leader is not to blame for that.
+    const mayClose = round.id !== 0 && nowMs - this.#roundBeganMs > electionMs;
     // A call may wait for an event for as long as its deadline allows.
-    if (round.id !== 0 && overdue.some(({ isWrite, operation }) => isWrite || operation!.work.kind !== "call"))
+    if (mayClose && overdue.some(({ isWrite, operation }) => isWrite || operation!.work.kind !== "call"))
       this.#endRound();
     const late = overdue.filter(({ state, operation }) => state !== "held" && operation!.deadlineMs <= nowMs);
     for (const request of late) {
@@ -433,7 +447,8 @@ export class Forwarder implements OwnResults {
   }
 
   #answer(operation: Operation, result: Result): void {
-    this.#count(result);
+    // A commit begins again after an unknown lock, so no client learns of it.
+    if (!isLock(operation)) this.#count(result);
     this.#host.answered(operation, result);
   }
 

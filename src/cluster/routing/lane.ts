@@ -173,7 +173,7 @@ export class Lane {
   /** Whether clients have to be paused. */
   get congested(): boolean {
     if (this.group.congested) return true;
-    return this.#openCount > 0 && (this.waitingCount > WAITING_MAX || this.heavyWrites.isFull);
+    return this.#openCount > 0 && (this.waitingCount > WAITING_MAX || this.forwarder.isFull || this.heavyWrites.isFull);
   }
 
   /** Whether anything waits here or is under way to another node. */

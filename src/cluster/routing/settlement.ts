@@ -108,8 +108,8 @@ function settleInOrder(requests: readonly Request[], { failed, repeated }: Settl
       // A read behind a write that never ran has not run either, so only a lock on other keys can have passed it.
       next = wholeJoints.has(request.jointId) ? repeatedRead(request, repeatsWrite ? "now" : readAt) : READ_LOST;
     } else if (request.state !== "returned") next = LOST;
-    else next = blockWrite && !isLock(request) ? NOT_EXECUTED : operation;
-    repeatsWrite ||= request.isWrite && next === operation && !isLock(request);
+    else next = blockWrite && !isLock(request.operation) ? NOT_EXECUTED : operation;
+    repeatsWrite ||= request.isWrite && next === operation && !isLock(request.operation);
     if ("kind" in next) failed.push([request, next]);
     else repeated.push([request, next]);
   }
@@ -134,7 +134,7 @@ function successorsOf(requests: readonly Request[]): Successors[] {
     all[place] = later;
     const isUnknown = request.isWrite && (request.state === "open" || request.state === "lost");
     if (isUnknown || request.mayHaveRun || request.past !== null)
-      later = { blockWrite: later.blockWrite || !isLock(request), readAt: request.past ?? "gone" };
+      later = { blockWrite: later.blockWrite || !isLock(request.operation), readAt: request.past ?? "gone" };
   }
   return all;
 }
@@ -157,7 +157,7 @@ function repeatedRead({ operation, state }: Request, at: Successors["readAt"]): 
   return { ...operation!, work: { kind: "read", read: before } };
 }
 
-function isLock({ operation }: Request): boolean {
+export function isLock(operation: Operation | null): boolean {
   return operation?.work.kind === "write" && operation.work.type === CommandType.lockPart;
 }
 

@@ -5,9 +5,10 @@
  * for any script. If the leader is lost, the call is answered from the notes of its commits, or sent again
  * (cluster/routing/settlement.ts). Main thread only.
  */
+import { READ_LOST } from "../../cluster/routing/settlement.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import { errorResult, NIL, type Result } from "../../record/result.ts";
+import { NIL, type Result } from "../../record/result.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import type { Invocation, Job, Script } from "../command/scripting.ts";
 import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
@@ -21,7 +22,6 @@ const CALL_BYTES = 256 * 1024;
  * many times first.
  */
 const SHARING_RETURNS_MAX = 4;
-const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answered; it is safe to retry");
 
 /** The leaders that have got the source of a script. A leader that has lost it returns the job. */
 const informedOf = new WeakMap<Script, Set<unknown>>();

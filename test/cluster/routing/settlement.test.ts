@@ -39,6 +39,7 @@ function workOf(name: string) {
 /** A node with one connection, whose operations are named "write …" or "read …". They have been sent to node 2. */
 class Asker {
   leader = { node: 2, term: 1, isSelf: false };
+  nowMs = 1000;
   readonly results = {};
   /** What the leaders have got since the last `take`. */
   #sent = [];
@@ -47,7 +48,7 @@ class Asker {
   #sequence = 0;
   readonly forwarder = new Forwarder({
     ...{ self: 1, shard: 0, session: SESSION, settings: { requestTimeoutMs: 5000, electionMs: 300 } },
-    ...{ nowMs: () => 1000, followedTerm: () => 0, committedIndex: () => COMMITTED, wake: () => undefined },
+    ...{ nowMs: () => this.nowMs, followedTerm: () => 0, committedIndex: () => COMMITTED, wake: () => undefined },
     leader: () => this.leader,
     answered: ({ tag }, result) => (this.results[tag] = result.code ?? result.value ?? result.kind),
     transport: {
@@ -170,6 +171,24 @@ test("a leader of an earlier term is not asked, and without a leader the write i
   expect(asker.take()).toEqual([]);
   asker.forwarder.expire(5000);
   expect(asker.results).toEqual({ "write 1": "UNKNOWN_OUTCOME", "read 2": "UNAVAILABLE" });
+});
+
+test("an overdue answer closes the round, unless that round has only just begun", () => {
+  const asker = new Asker("write 1");
+  asker.forwarder.expire(4600);
+  expect(asker.take()).toEqual([["write 1"]]);
+  const late = new Asker();
+  late.nowMs = 4550;
+  late.submit("write 1");
+  expect(late.take()).toEqual(["write 1"]);
+  late.forwarder.expire(4600);
+  expect(late.take()).toEqual([]);
+});
+
+test("clients are paused before an operation is refused for lack of a leader", () => {
+  const asker = new Asker();
+  for (let i = 0; i < 100 && !asker.forwarder.isFull; i++) asker.submit("write".padEnd(512 * 1024));
+  expect([asker.forwarder.isFull, asker.results]).toEqual([true, {}]);
 });
 
 /** A real leader, and the outcomes that it has sent to node 2. */
