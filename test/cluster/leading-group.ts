@@ -273,6 +273,7 @@ export function routerOver(
       tokens: new TokenTable(shards.length),
       time: new ClusterTime(clock, QUIET),
       settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS, valueBytesMax: 1 << 20 },
+      identity: { nodeId: nodeId(1) },
       commonValueBytesMax: 1 << 20,
       features,
       random: new Random(1),
