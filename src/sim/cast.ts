@@ -8,6 +8,7 @@ import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { IndexClients } from "./clients/index-clients.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { load } from "./clients/loader.ts";
+import { startPipeliners } from "./clients/pipeliner.ts";
 import { QuorumClients } from "./clients/quorum-clients.ts";
 import { StateClients } from "./clients/state-clients.ts";
 import { CollectionClients } from "./collections/collection-clients.ts";
@@ -19,6 +20,7 @@ import type { Weather } from "./weathers.ts";
 import type { Scheduler } from "./world/scheduler.ts";
 
 const EVERYTHING = {
+  pipelinerCount: 1,
   tellerCount: 4,
   branchTellerCount: 2,
   quorumClientCount: 3,
@@ -37,7 +39,9 @@ export type Cast = Readonly<typeof EVERYTHING>;
 /** Most clients also take part in some runs of the other weathers. The seed decides, so no random number is drawn. */
 export function castOf(seed: number, weather: Weather, scenario: Scenario): Cast {
   if (weather === "everything") return EVERYTHING;
+  if (weather === "failover") return failoverCastOf(seed);
   return {
+    pipelinerCount: seed % 7 === 5 ? 2 : 0,
     tellerCount: scenario === "transfers" ? 8 : seed % 3 === 0 ? 4 : 0,
     branchTellerCount: weather === "scripts" ? 8 : 0,
     quorumClientCount: scenario === "quorum" || scenario === "moves" ? 6 : seed % 29 === 0 ? 2 : 0,
@@ -50,6 +54,25 @@ export function castOf(seed: number, weather: Weather, scenario: Scenario): Cast
     hasCollections: weather === "collections",
     hasProofs: weather === "proofs" || seed % 11 === 0,
     isCrowded: false,
+  };
+}
+
+/** Every run has pipelines. The other clients take turns, which keeps a run cheap. */
+function failoverCastOf(seed: number): Cast {
+  const turn = seed % 8;
+  return {
+    pipelinerCount: 4,
+    tellerCount: turn === 1 || turn === 6 ? 4 : 0,
+    branchTellerCount: turn === 2 || turn === 4 ? 6 : 0,
+    quorumClientCount: 0,
+    hasDoubter: false,
+    hasChronicle: false,
+    hasLoader: turn === 5,
+    hasWatches: turn === 5,
+    hasIndexes: turn === 7,
+    hasCollections: turn === 0 || turn === 3,
+    hasProofs: false,
+    isCrowded: turn === 0 || turn === 3 || turn === 7,
   };
 }
 
@@ -91,5 +114,6 @@ export function startCast(cast: Cast, scenario: Scenario, world: CastWorld): Pla
     tasks.start("proofs", provers, auditor.pace);
   } else if (scenario === "divergence")
     tasks.start("plain", [divergence.inPlainBucket(tasks, tasks.random.pick(nodes))]);
+  startPipeliners(tasks, cast.pipelinerCount, SCENARIOS[scenario].giveUpMs);
   return { books, quorum, collections };
 }

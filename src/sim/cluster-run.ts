@@ -1,5 +1,6 @@
 /** Clients count each kind of work when it has succeeded. Zero means that a check has seen nothing. */
 export const WORK = [
+  "pipelines",
   "transfers",
   "backups",
   "scripts",

@@ -19,6 +19,7 @@
  *   - the comparison of replicas raises no false alarm (divergence.ts)
  *   - neither term, commit index nor applied index of a node falls, and applied never passes commit (node-checker.ts)
  *   - an injected fault or the request explains every error (client-errors.ts), and no command has a defect
+ *   - a client gets no error while its node can reach the leaders in time (failover-promise.ts)
  *   - no operation is answered twice, only planned disk faults throw, and no event loop runs for ever
  *
  * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
@@ -31,6 +32,7 @@ import { WatchClients } from "./clients/watch-clients.ts";
 import { Divergence } from "./faults/divergence.ts";
 import { wrongEntry } from "./checks/replica-entries.ts";
 import { Witness } from "./checks/witness.ts";
+import { FailoverPromise } from "./checks/failover-promise.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
 import { Hunt } from "./faults/hunt.ts";
@@ -50,6 +52,7 @@ import {
   clientOf,
   hasTurnover,
   isHunted,
+  isPlaced,
   type Scenario,
   scenarioOf,
   shapeInWeather,
@@ -107,6 +110,7 @@ class ClusterSim {
   readonly #nemesis: Nemesis;
   readonly #watch: NodeChecker;
   readonly #masters: MasterWatch;
+  readonly #promise: FailoverPromise;
   readonly #watchClients: WatchClients;
   readonly #tasks: Tasks;
   readonly #players: Players;
@@ -145,6 +149,7 @@ class ClusterSim {
     this.#nodes = this.#shape.memberNames.map((name) => new SimNode(name, world));
     this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
     this.#masters = new MasterWatch(this.#nodes, this.#shape.electionMs);
+    this.#promise = new FailoverPromise(this.#nodes, world);
     for (const node of this.#nodes) node.start();
     const usedCount = terms.usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
@@ -163,7 +168,7 @@ class ClusterSim {
     this.#watchClients = new WatchClients(areClocksSet(scenario), this.#scheduler, this.#nodes, watched);
     if (cast.hasWatches) this.#watchClients.start();
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
-    this.#observers.push(this.#divergence, this.#masters);
+    this.#observers.push(this.#divergence, this.#masters, this.#promise);
     this.#misfortunes = new Misfortunes(seed, shortening);
     this.#nemesis = this.#newNemesis(terms, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
@@ -266,6 +271,7 @@ class ClusterSim {
         this.#thrown(thrown);
       }
       this.#watch.look(this.#scheduler.running);
+      this.#promise.look();
       this.#divergence.look(this.#scheduler.nowMs);
       this.#masters.look(this.#scheduler.nowMs);
       this.#gatherViolations();
@@ -322,7 +328,7 @@ class ClusterSim {
   #isAtRest(): boolean {
     if (!this.#tasks.isIdle) return false;
     if (!this.#clients.every((client) => client.isIdle) || this.#staying.some(isBuilding)) return false;
-    return isAtRest(this.#nodes, this.#shape, hasTurnover(this.#scenario)) && !this.#staying.some(hasCommitRecords);
+    return isAtRest(this.#nodes, this.#shape, isPlaced(this.#scenario)) && !this.#staying.some(hasCommitRecords);
   }
 
   /** The nodes without permanent damage. */

@@ -1,4 +1,5 @@
 /** The requests that simulated clients make to a node, and the operations of their transactions. */
+import type { ConnectionOrdering } from "../cluster/api/operation.ts";
 import {
   type BucketRef,
   type Ordering,
@@ -9,12 +10,14 @@ import {
 } from "../cluster/api/request.ts";
 import { Write, type WriteOptions } from "../cluster/api/write.ts";
 import type { Coordinator, Keys } from "../cluster/coordinator.ts";
+import { isQuorum } from "../core/bucket-kinds.ts";
 import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { runCatching, type Waiting } from "../core/waiting.ts";
 import { type CommandType, rangeOf } from "../record/command-format.ts";
 import { type Done, errorResult, integerResult, isError, OK, type Result } from "../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../record/transaction-format.ts";
+import { promiseOf } from "./checks/failover-promise.ts";
 
 export interface ClientWaiter extends Waiter {
   /** Judges the errors of a result that does not reach `resolve`, such as one step of a transaction. */
@@ -62,16 +65,32 @@ export function atNode(make: (node: Coordinator) => Request): Request {
   return (node, ...reply) => make(node)(node, ...reply);
 }
 
+/** A request that a failover must only delay, unless its connection has ended or it is for a quorum bucket. */
+export function promised(what: string, bucket: string, request: Request): Request {
+  return (node, waiter, tag, ordering) => {
+    const isExempt = (): boolean =>
+      (ordering as ConnectionOrdering).hasEnded || isQuorum(node.buckets.ref(bucket).settings);
+    if (isExempt()) return request(node, waiter, tag, ordering);
+    const judge = promiseOf(node, `${what} in bucket ${bucket}`);
+    const resolve = (ownTag: number, result: Result): void => {
+      if (!isExempt()) judge(result);
+      waiter.resolve(ownTag, result);
+    };
+    request(node, { resolve }, tag, ordering);
+  };
+}
+
 /** Looks up the bucket when the request reaches its node. */
-function onKeys(bucket: string, make: (keys: Keys, ref: BucketRef) => Request): Request {
-  return atNode((node) => {
+function onKeys(what: string, bucket: string, make: (keys: Keys, ref: BucketRef) => Request): Request {
+  const request = atNode((node) => {
     const ref = node.buckets.ref(bucket);
     return make(node.keysOf(ref), ref);
   });
+  return promised(what, bucket, request);
 }
 
 export function write(bucket: string, operation: WriteOperation, options?: WriteOptions): Request {
-  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+  return onKeys("a write", bucket, (keys, ref) => (_, waiter, tag, ordering) => {
     const { type, key, value, modifiers, expiryMs } = operation;
     const command = new Write().set(type, rangeOf(key), rangeOf(value), modifiers, expiryMs);
     keys.write(ordering, ref, options === undefined ? command : command.with(options), waiter, tag);
@@ -80,7 +99,7 @@ export function write(bucket: string, operation: WriteOperation, options?: Write
 
 /** The read waits for the node's next turn, together with other reads. */
 export function read(bucket: string, key: Uint8Array, mode: ReadMode, staleMs: number, metadataOnly: boolean): Request {
-  return onKeys(bucket, (keys, ref) => (node, waiter, tag, ordering) => {
+  return onKeys("a read", bucket, (keys, ref) => (node, waiter, tag, ordering) => {
     node.clients.setReadMode(ordering, mode, staleMs);
     keys.read(ordering, ref, rangeOf(key), metadataOnly, waiter, tag);
   });
@@ -94,17 +113,17 @@ export function readAtOnce(bucket: string, key: Uint8Array, mode: ReadMode, meta
 }
 
 export function readStamped(bucket: string, key: Uint8Array): Request {
-  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+  return onKeys("a read of a stamp", bucket, (keys, ref) => (_, waiter, tag, ordering) => {
     keys.readStamped(ordering, ref, rangeOf(key), false, waiter, tag);
   });
 }
 
 export function readPage(bucket: string, shard: number, page: ShardPage): Request {
-  return onKeys(bucket, (keys, ref) => (_, waiter, tag) => keys.page(ref, shard, page, waiter, tag));
+  return onKeys("a page", bucket, (keys, ref) => (_, waiter, tag) => keys.page(ref, shard, page, waiter, tag));
 }
 
 export function transact(bucket: string, transaction: Transaction, options?: WriteOptions): Request {
-  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+  return onKeys("a transaction", bucket, (keys, ref) => (_, waiter, tag, ordering) => {
     keys.transact(ordering, ref, transaction, waiter, tag, options);
   });
 }
@@ -112,7 +131,7 @@ export function transact(bucket: string, transaction: Transaction, options?: Wri
 /** Like a long MSET or MGET. */
 export function transactBulk(bucket: string, operations: readonly TransactionOperation[]): Request {
   const bulk = { count: operations.length, operationAt: (place: number) => operations[place]! };
-  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+  return onKeys("a long command", bucket, (keys, ref) => (_, waiter, tag, ordering) => {
     keys.transactBulk(ordering, ref, bulk, waiter, tag);
   });
 }

@@ -20,6 +20,7 @@ import type { Environment } from "../env/environment.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
 import type { ShardReader } from "../shard/reads/shard-reader.ts";
 import type { Shard } from "../shard/shard.ts";
+import { RECEIPT_BYTES_MAX } from "../shard/store/receipts.ts";
 import { NodeLog } from "./checks/node-log.ts";
 import { RaftRules } from "./checks/raft-rules.ts";
 import { type ReplicaState, replicaState } from "./checks/replica-state.ts";
@@ -60,6 +61,7 @@ interface Life {
   readonly shards: Shard[];
   /** Null while it asks to join. */
   node: ClusterNode | null;
+  isStopping: boolean;
 }
 
 export class SimNode {
@@ -113,13 +115,21 @@ export class SimNode {
     return this.lanes[0]?.group.role === "leader";
   }
 
+  get isStopping(): boolean {
+    return this.#life?.isStopping === true;
+  }
+
+  get isDamaged(): boolean {
+    return this.#isDamaged || this.hasDiverged;
+  }
+
   get hasLostData(): boolean {
     return this.isWiped || this.#isDamaged || (this.isRetired && !this.#hasLeft);
   }
 
   /** Whether it has not heard yet that all members have the features of this build. */
   get isFounding(): boolean {
-    return this.coordinator?.status.features.isAgreed(Feature.collections) === false;
+    return this.coordinator?.status.features.isAgreed(Feature.receipts) === false;
   }
 
   get wallOffsetMs(): number {
@@ -236,7 +246,7 @@ export class SimNode {
       areShardsSaid: true,
       adopts: false,
     });
-    return { process, clock, env, identity, shards: [], node: null };
+    return { process, clock, env, identity, shards: [], node: null, isStopping: false };
   }
 
   /** Restarts the process if it is not accepted for long: the member that it asks may be gone. */
@@ -261,9 +271,10 @@ export class SimNode {
     const { shape } = this.#world;
     const { env, identity, shards } = life;
     const hasPeers = identity.members.members.length > 1;
+    const ofShards = { directory: DIRECTORY, hasPeers, receiptBytesMax: shape.receiptBytesMax ?? RECEIPT_BYTES_MAX };
     const openShard = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
       const log = this.logOf(shard);
-      const opened = openSimShard(env, DIRECTORY, identity, shard, hasPeers, log, (reply) => {
+      const opened = openSimShard(env, ofShards, identity, shard, log, (reply) => {
         log.onReply(reply);
         onReply(reply);
       });
@@ -343,6 +354,7 @@ export class SimNode {
     const node = life?.node ?? null;
     if (life === null || node === null) return gone();
     this.#world.trace.note(`${this.name} is told to stop`);
+    life.isStopping = true;
     node.stop();
     const look = (): void => {
       if (this.#life !== life) return;

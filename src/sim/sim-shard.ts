@@ -17,13 +17,18 @@ const KIB = 1024;
 export const SEGMENT_BYTES = 64 * KIB;
 export const VALUE_BYTES_MAX = 16 * KIB;
 
+interface SimShardOptions {
+  readonly directory: string;
+  readonly hasPeers: boolean;
+  readonly receiptBytesMax: number;
+}
+
 /** All limits are small, so that a short run has rotations, flushes and compactions. */
 export function openSimShard(
   env: Environment,
-  directory: string,
+  { directory, hasPeers, receiptBytesMax }: SimShardOptions,
   identity: Identity,
   shard: number,
-  hasPeers: boolean,
   log: NodeLog,
   reply: (reply: ShardReply) => void,
 ): { shard: Shard; port: ShardPort } {
@@ -63,6 +68,7 @@ export function openSimShard(
     scrubBytesPerSecond: 0,
     hasPeers: hasPeers && shard < identity.shardCount,
     scrubIntervalMs: 0,
+    receiptBytesMax,
   };
   const opened = Shard.open({ ...env, blockCache: new BlockCache(64 * KIB) }, options, memory, reply);
   const link = new DirectLink(opened);

@@ -63,6 +63,11 @@ export class Tasks {
     this.violations.push(...unexplainedErrors(kind, result, this.#nodes, wasFounding));
   }
 
+  /** Continues a request at its node, which must be the running process. */
+  later(delayMs: number, run: () => void): void {
+    this.#scheduler.schedule(delayMs, this.#scheduler.running, run);
+  }
+
   start(kind: ClientKind, tasks: readonly Task[], pace = briskPace(this.random)): void {
     this.#workingCount += tasks.length;
     for (const task of tasks) this.#continue(kind, task, pace, NIL);
@@ -89,7 +94,8 @@ export class Tasks {
       isAnswered = true;
       end(result);
     };
-    const node = this.random.pickIfAny(this.#nodes.filter((one) => one.coordinator !== null && !one.isRetired));
+    const isServing = (one: SimNode): boolean => one.coordinator !== null && !one.isRetired && !one.isStopping;
+    const node = this.random.pickIfAny(this.#nodes.filter(isServing));
     const extraMs = this.isCrowded && !this.isClosing ? this.random.fraction() * CROWDED_THINK_MS_MAX : 0;
     const delayMs = pace.delayMs(node, previous) + extraMs;
     if (node !== undefined)

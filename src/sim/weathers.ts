@@ -24,6 +24,7 @@
  *   indexes    indexes are built, queried and dropped while documents are written, under the faults of other weathers
  *   scripts    scripts run at the leader of a bucket in one shard (bank/branch.ts), under the faults of other weathers
  *   collections  all five types, queues with blocking consumers, and garbage (collections/), under the same faults
+ *   failover   short faults follow each other quickly, and requests outlast them, so that clients must get no error
  *   everything all these clients and all kinds of bucket in one encrypted cluster, in short runs with dense faults
  */
 import type { QuorumLimits } from "../core/levels.ts";
@@ -47,6 +48,7 @@ export const WEATHERS = [
   "indexes",
   "scripts",
   "collections",
+  "failover",
   "everything",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
@@ -61,6 +63,8 @@ export interface SimClusterShape {
   readonly isEncrypted?: boolean;
   /** With the default, clients that write much make snapshots overtake the repairs of ranges. */
   readonly logRetainBytes?: number;
+  /** A small limit makes replicas evict receipts. */
+  readonly receiptBytesMax?: number;
   /** Only runs with quorum buckets have these two. */
   readonly quorumLimits?: QuorumLimits;
   readonly rackCount?: number;

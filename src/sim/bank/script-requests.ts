@@ -13,6 +13,7 @@ import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
 import { ScanCursors } from "../../server/command/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
+import { promiseOf } from "../checks/failover-promise.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 import type { Request } from "../requests.ts";
 
@@ -92,11 +93,14 @@ export function pipeline(calls: readonly ScriptCall[]): Request {
     for (const [place, { source, ...call }] of calls.entries()) {
       const script = scripts.cache.add(source);
       assert(typeof script !== "string", "the scripts of tellers compile");
+      const judge = promiseOf(coordinator, `a script in bucket ${call.bucket}`);
       const finish = (result: Result): void => {
         assert(results.length === place, "the scripts of a caller end once each, in their order");
         const own = ownedResult(result.kind === "results" ? result.results[0]! : result);
         const reply = own.kind === "bytes" ? byteString(own.bytes) : "";
-        if (reply.startsWith("-")) waiter.judge?.(scriptError(reply.slice(1)));
+        const error = reply.startsWith("-") ? scriptError(reply.slice(1)) : null;
+        if (error !== null) waiter.judge?.(error);
+        judge(error ?? own);
         if (results.push(own) === calls.length) waiter.resolve(0, { kind: "results", results });
       };
       const step = { kind: "script", sha: script.sha, script, ...call, isReadOnly: false, version: 2 } as const;

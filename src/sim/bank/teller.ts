@@ -14,9 +14,11 @@ import type { Books } from "./books.ts";
 import { AUDIT_SCRIPT, pipeline, ROUND_SCRIPT, TRANSFER_SCRIPT } from "./script-requests.ts";
 import {
   atNode,
+  promised,
   readAtOnce,
   reading,
   readStamped,
+  type Request,
   resolveWith,
   transact,
   transactBulk,
@@ -138,7 +140,8 @@ function* transferLocked(teller: Teller): Task {
     keys: operations.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
     run: (workspace) => ({ kind: "results", results: operations.map((one) => workspace.execute(one.bucket, one)) }),
   };
-  noteOutcome(teller, id, yield (node, waiter, tag, ordering) => node.transactLocked(ordering, work, waiter, tag));
+  const request: Request = (node, waiter, tag, ordering) => node.transactLocked(ordering, work, waiter, tag);
+  noteOutcome(teller, id, yield promised("a transaction with locks", BUCKETS[0], request));
 }
 
 /** Reads all accounts in an interactive transaction, by key or as a range, and then makes a transfer in it. */

@@ -3,11 +3,17 @@
  * injected, or from the requests that this kind of client makes. Any other error fails the run.
  */
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Result } from "../../record/result.ts";
+import type { ErrorResult, Result } from "../../record/result.ts";
 import type { SimNode } from "../sim-node.ts";
 
-/** Lost frames, delays and restarts cause these codes. The network has such faults until a run ends. */
-const OF_NETWORK: readonly ErrorCode[] = ["UNAVAILABLE", "OVERLOADED", "SHUTTING_DOWN", "NO_QUORUM", "UNKNOWN_OUTCOME"];
+/** Lost frames, delays and restarts cause these codes. failover-promise.ts judges whether they were avoidable. */
+export const OF_NETWORK: readonly ErrorCode[] = [
+  "UNAVAILABLE",
+  "OVERLOADED",
+  "SHUTTING_DOWN",
+  "NO_QUORUM",
+  "UNKNOWN_OUTCOME",
+];
 
 /** A node refuses newer commands with these codes until it has heard the features of all members. */
 const OF_FOUNDING: readonly ErrorCode[] = ["CROSS_SHARD", "CONFIG", "INVALID_ARGUMENT"];
@@ -36,6 +42,7 @@ const OF_REQUESTS = {
     "ABORTED",
     "SESSION_GONE",
   ],
+  pipelines: ["BUCKET_EXISTS", "QUOTA_EXCEEDED"],
   loader: ["SESSION_GONE"],
   watches: [],
   plain: [],
@@ -53,13 +60,19 @@ export function unexplainedErrors(
   nodes: readonly SimNode[],
   wasFounding = false,
 ): string[] {
-  if (result.kind === "results")
-    return result.results.flatMap((one) => unexplainedErrors(kind, one, nodes, wasFounding));
-  if (result.kind === "written") return unexplainedErrors(kind, result.result, nodes, wasFounding);
-  if (result.kind !== "error") return [];
-  const { code, message } = result;
   const expected: readonly ErrorCode[] = OF_REQUESTS[kind];
-  if (OF_NETWORK.includes(code) || expected.includes(code) || nodes.some((node) => node.explains(code))) return [];
-  if (OF_FOUNDING.includes(code) && (wasFounding || nodes.some((node) => node.isFounding))) return [];
-  return [`no fault explains the error of a client (${kind}): ${code} ${message}`];
+  const isExplained = (code: ErrorCode): boolean =>
+    OF_NETWORK.includes(code) ||
+    expected.includes(code) ||
+    nodes.some((node) => node.explains(code)) ||
+    (OF_FOUNDING.includes(code) && (wasFounding || nodes.some((node) => node.isFounding)));
+  return errorsIn(result)
+    .filter(({ code }) => !isExplained(code))
+    .map(({ code, message }) => `no fault explains the error of a client (${kind}): ${code} ${message}`);
+}
+
+export function errorsIn(result: Result): ErrorResult[] {
+  if (result.kind === "results") return result.results.flatMap(errorsIn);
+  if (result.kind === "written") return errorsIn(result.result);
+  return result.kind === "error" ? [result] : [];
 }

@@ -60,6 +60,8 @@ export class NodeLog implements KnownLog {
   appliedIndex = 0;
   /** Number of configurations appended. */
   changeCount = 0;
+  /** The last entry that the shard has found in its tables, at a start or in a snapshot, instead of applying it. */
+  bootIndex = 0;
   /** How often the log has been given up. */
   emptiedCount = 0;
   /** The log's RaftBoot.votesFrom after that. */
@@ -184,6 +186,7 @@ export class NodeLog implements KnownLog {
   }
 
   #begin(boot: ShardBoot): void {
+    this.bootIndex = Math.max(this.bootIndex, boot.appliedIndex);
     this.#terms = termsOf(boot);
     this.#configurations = boot.configurations.map(({ index, body }) => ({ index, voters: votersIn(body) }));
     this.#firstIndex = boot.firstIndex;

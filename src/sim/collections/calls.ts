@@ -14,7 +14,7 @@ import type { ErrorResult, Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
 import { pipeline, scriptError } from "../bank/script-requests.ts";
-import { type Request, transact, working, write, writing } from "../requests.ts";
+import { promised, type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { type Command, REFUSED } from "./model.ts";
 
@@ -156,13 +156,13 @@ function direct(bucket: string, commands: readonly Command[], once: Once | undef
     return transact(bucket, { conditions: [], operations }, options);
   if (operation.kind === "write") return write(bucket, operation, options);
   const query = { encoded: operation.query!, run: (value: Uint8Array | null) => runWithout(args, value) };
-  return (node, waiter, tag, ordering) => {
+  return promised("a query", bucket, (node, waiter, tag, ordering) => {
     const ref = node.buckets.ref(bucket);
     const finish = waiterOf((result) => waiter.resolve(tag, finishQuery(query, result)));
     node.clients.setReadMode(ordering, mayFollow ? "follower" : "linearizable", 0);
     node.keysOf(ref).read(ordering, ref, rangeOf(operation.key), false, finish, 0, query.encoded);
     node.clients.executeReads();
-  };
+  });
 }
 
 function interactive(bucket: string, commands: readonly Command[]): Request {

@@ -10,6 +10,7 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { TIMED_OUT, type WaitingCall } from "../../cluster/waits/waits.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
+import { promiseOf } from "../checks/failover-promise.ts";
 import type { Request } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { CommandSender, isUnknown, SKIPPED, wordsOf } from "./calls.ts";
@@ -131,10 +132,12 @@ export class Queues {
     return (node, answer, tag, ordering) => {
       const call = this.isOver ? null : node.waits.prepare({ ordering, bucket: node.buckets.ref(queue.bucket), args });
       const waiter: Waiter = { args, started: call && { node, call }, result: null };
+      const judge = promiseOf(node, args.join(" "));
       const ended = (result: Result): void => {
         if (waiter.result !== null) this.#tasks.violations.push(`${args.join(" ")} has ended twice`);
         // No model judges a refused pop, so the errors of other commands on collections are not expected here.
         this.#tasks.judge("plain", result);
+        judge(result);
         waiter.result = result;
         if (result.kind === "reply" && result.reply !== null) this.#tasks.work["blocking pops"] += 1;
       };

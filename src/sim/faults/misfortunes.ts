@@ -100,6 +100,18 @@ const RATES = {
     pause: 2,
     freezeLeader: 3,
   },
+  // Answers get lost in every way, but a majority is soon back.
+  failover: {
+    restartLeader: 8,
+    restartOne: 4,
+    restartOthers: 2,
+    stopInOrder: 3,
+    handOver: 6,
+    deposeLeader: 6,
+    muteLeader: 4,
+    loseAnswers: 10,
+    cutStreams: 5,
+  },
   expiries: { ...ORDINARY_RATES, clockJump: 0, clockLeap: 0 },
   quorum: { ...ORDINARY_RATES, ...CALENDAR_RATES, diskFull: 5, slowDisk: 4, localRot: 20 },
   moves: { ...ORDINARY_RATES, ...CALENDAR_RATES, wipe: 0, join: 25, leave: 25, replace: 12 },

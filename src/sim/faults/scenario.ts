@@ -69,6 +69,7 @@ const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
 };
 
 const PADDING_BYTES = 6000;
+const FEW_RECEIPTS_BYTES = 1024;
 /** Chance that a client opens sessions. */
 const SESSION_CHANCE = 0.4;
 const LONG_TTL_MS = 60_000;
@@ -143,6 +144,16 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
   },
   full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
   quorum: { ...QUORUM, nodeCounts: [3, 3, 4, 5] },
+  failover: {
+    ...ORDINARY,
+    nodeCounts: [3, 3, 3, 4, 5],
+    thinkMsMax: 30,
+    giveUpMs: 5000,
+    troubledMs: 2500,
+    calmMs: 300,
+    betweenMs: { min: 20, max: 300 },
+    timings: { heartbeatMs: 20, electionMs: 60, requestTimeoutMs: 4000 },
+  },
   moves: { ...QUORUM, nodeCounts: [1, 3, 3, 4, 5], troubledMs: 6000 },
 };
 
@@ -184,6 +195,11 @@ export function hasTurnover(scenario: Scenario): boolean {
   return scenario === "members" || scenario === "moves";
 }
 
+/** Whether some nodes may have no replica of a shard. */
+export function isPlaced(scenario: Scenario): boolean {
+  return hasTurnover(scenario) || scenario === "failover";
+}
+
 /** Whether clocks often jump by hours. */
 export function areClocksSet(scenario: Scenario): boolean {
   return scenario === "clocks" || scenario === "quorum" || scenario === "moves";
@@ -211,7 +227,7 @@ export function shapeOf(
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
     shardCount: isHunted(scenario) ? 1 : scenario === "transfers" || scenario === "expiries" ? 3 : random.between(1, 2),
-    replicationFactor: hasTurnover(scenario) ? PLACED_REPLICAS : nodeCount,
+    replicationFactor: isPlaced(scenario) ? PLACED_REPLICAS : nodeCount,
     hasExactClocks: scenario === "expiries",
     ...terms.timings,
     ...(hasQuorumBuckets ? quorumShapeOf(random) : {}),
@@ -232,7 +248,10 @@ export function shapeInWeather(
     ...shape,
     isEncrypted: isEverything || isEncryptedSeed(seed),
     ...(isEverything && { shardCount: shape.memberNames.length > 3 ? 2 : Math.max(2, shape.shardCount) }),
-    ...((weather === "scripts" || (hasCollections && seed % 2 === 0)) && { hasExactClocks: true }),
+    ...((weather === "scripts" || ((hasCollections || weather === "failover") && seed % 2 === 0)) && {
+      hasExactClocks: true,
+    }),
+    ...(weather === "failover" && seed % 5 === 0 && { receiptBytesMax: FEW_RECEIPTS_BYTES }),
     ...(hasCollections && isRepaired && { logRetainBytes: 1 << 24 }),
   };
 }
@@ -255,9 +274,13 @@ const EXPIRIES_WIRE: WireOptions = {
   slowMs: { min: 10, max: 120 },
 };
 
+/** A stream to a dead host is rarely left open, because that would keep the cluster down for most of the run. */
+const FAILOVER_WIRE: WireOptions = { ...EXPIRIES_WIRE, slowChance: 0.001, noticeChance: 0.97 };
+
 export function wireOf(random: Random, scenario: Scenario): WireOptions {
   if (scenario === "expiries") return EXPIRIES_WIRE;
   if (scenario === "ballots") return BALLOTS_WIRE;
+  if (scenario === "failover") return { ...FAILOVER_WIRE, delayMs: { min: 0.1, max: random.between(1, 6) } };
   const isHard = random.chance(0.3);
   return {
     delayMs: { min: 0.1, max: random.between(1, 6) },
@@ -282,13 +305,16 @@ function isRaftOnly(chunk: Uint8Array): boolean {
 
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
+  if (weather === "failover") return 2;
   return ["proofs", "quorum", "moves", "indexes", "scripts", "collections", "everything"].includes(weather)
     ? 1
     : random.between(3, 6);
 }
 
 export function syncDelayOf(random: Random, scenario: Scenario): Range {
-  return random.chance(0.2) && scenario !== "expiries" ? { min: 5, max: 40 } : { min: 0.05, max: 3 };
+  return random.chance(0.2) && scenario !== "expiries" && scenario !== "failover"
+    ? { min: 5, max: 40 }
+    : { min: 0.05, max: 3 };
 }
 
 export function workloadOf(random: Random, scenario: Scenario, shardCount: number): WorkloadOptions {
@@ -313,7 +339,7 @@ export function workloadOf(random: Random, scenario: Scenario, shardCount: numbe
 
 export function clientOf(random: Random, scenario: Scenario, terms: Terms = SCENARIOS[scenario]): ClientOptions {
   const isCrowded = scenario === "renewals";
-  const isPipelining = isCrowded || random.chance(0.4);
+  const isPipelining = isCrowded || scenario === "failover" || random.chance(0.4);
   return {
     depthMax: isPipelining ? random.between(2, 8) : 1,
     thinkMs: { min: 0, max: terms.thinkMsMax * (isPipelining ? 2 : 1) },

@@ -83,6 +83,8 @@ export class SimDisk implements Disk {
   /** The syncs under way, oldest first. */
   readonly #queuedSyncs = new Map<() => void, Timer>();
   #slowSyncMs: Range | null = null;
+  /** The end of the syncs that were queued while the disk was slow. */
+  #slowUntilMs = 0;
 
   constructor(seed: number, options: SimDiskOptions) {
     this.#random = new Random(seed);
@@ -129,9 +131,16 @@ export class SimDisk implements Disk {
     return this.#failed;
   }
 
+  /** Whether it has room, has not failed, and has no slow sync left. */
+  get isHealthy(): boolean {
+    const isSlow = this.#slowSyncMs !== null || this.#slowUntilMs > (this.#options.sync?.scheduler.nowMs ?? 0);
+    return !isSlow && !this.#dead && !this.#failed && !this.isSqueezed;
+  }
+
   /** Later syncs take this long; null: the usual time. */
   slowSyncs(delayMs: Range | null): void {
     this.#slowSyncMs = delayMs;
+    this.#slowUntilMs = this.#syncFreeAtMs;
   }
 
   /** Returns to the usual speed, also for the queued syncs. Those could keep the disk slow for many seconds. */

@@ -18,6 +18,8 @@ export interface WireOptions {
   readonly slowMs: Range;
   /** Probability for each chunk that its stream breaks instead. */
   readonly cutChance: number;
+  /** Probability that a peer notices the end of a host at once. The default is a half. */
+  readonly noticeChance?: number;
   /** `frames` mode; null: an ordinary stream. */
   readonly frames: FrameFaults | null;
   /** Bytes in flight in one direction before `write` accepts no more. */
@@ -47,6 +49,8 @@ interface Host {
 export class Wire {
   readonly scheduler: Scheduler;
   options: WireOptions;
+  /** By host: when one of its streams last lost a chunk that relies on the stream, and stayed open. */
+  readonly lastLossMs = new Map<string, number>();
   /** `from>to` pairs of host names between which nothing is delivered. */
   readonly #blocked = new Set<string>();
   /** `from>to` pairs with an additional delay. */
@@ -86,6 +90,17 @@ export class Wire {
     return this.#blocked.has(`${from}>${to}`);
   }
 
+  /** Whether a stream that `from` has dialed has worked at its usual speed since this time. */
+  isClear(from: string, to: string, sinceMs: number): boolean {
+    if (this.isBlocked(from, to) || this.#slow.has(`${from}>${to}`)) return false;
+    return (
+      this.#hosts
+        .get(from)
+        ?.streams.values()
+        .some((stream) => stream.isClearTo(to, sinceMs)) === true
+    );
+  }
+
   /** The network of one life of a host. */
   attach(name: string, process: SimProcess): SimNetwork {
     const host: Host = { name, process, accept: new Map(), streams: new Set() };
@@ -99,8 +114,8 @@ export class Wire {
     if (host === undefined) return;
     this.#hosts.delete(name);
     for (const stream of host.streams) {
-      const noticedMs = this.scheduler.random.chance(0.5) ? RETRY_MS : this.scheduler.duration(BROKEN_AFTER_MS);
-      stream.vanish(noticedMs);
+      const isNoticed = this.scheduler.random.chance(this.options.noticeChance ?? 0.5);
+      stream.vanish(isNoticed ? RETRY_MS : this.scheduler.duration(BROKEN_AFTER_MS));
     }
   }
 
@@ -146,8 +161,8 @@ class SimNetwork implements Network {
       const unreachable = wire.isBlocked(own.name, name) || wire.isBlocked(name, own.name);
       if (!own.process.alive) return;
       if (other === undefined || accept === undefined || unreachable) return fail();
-      const near = new Endpoint(wire, own, name);
-      const far = new Endpoint(wire, other, own.name);
+      const near = new Endpoint(wire, own, name, true);
+      const far = new Endpoint(wire, other, own.name, false);
       near.join(far);
       far.join(near);
       wire.scheduler.schedule(0, other.process, () => far.attach(accept(far)));
@@ -187,8 +202,13 @@ class Endpoint implements Connection {
   /** Chunks in flight, in order. */
   readonly #line: Passage[] = [];
   #isHeld = false;
+  readonly #hasDialed: boolean;
+  /** Until this time the stream was new or broken, or a chunk of this end was late or lost. */
+  #troubledUntilMs: number;
 
-  constructor(wire: Wire, host: Host, remoteHost: string) {
+  constructor(wire: Wire, host: Host, remoteHost: string, hasDialed: boolean) {
+    this.#hasDialed = hasDialed;
+    this.#troubledUntilMs = wire.scheduler.nowMs;
     this.#wire = wire;
     this.#host = host;
     this.#remoteHost = remoteHost;
@@ -198,6 +218,11 @@ class Endpoint implements Connection {
 
   join(peer: Endpoint): void {
     this.#peer = peer;
+  }
+
+  isClearTo(host: string, sinceMs: number): boolean {
+    const isClear = (end: Endpoint): boolean => end.#state === "open" && end.#troubledUntilMs < sinceMs;
+    return this.#hasDialed && this.#remoteHost === host && isClear(this) && isClear(this.#peer!);
   }
 
   attach(handler: ConnectionHandler): void {
@@ -297,6 +322,8 @@ class Endpoint implements Connection {
     const { scheduler } = this.#wire;
     const arrivalMs = this.#lastArrivalMs;
     const breaksAtMs = arrivalMs + scheduler.duration(BROKEN_AFTER_MS);
+    if (isLost || arrivalMs > scheduler.nowMs + this.#wire.options.delayMs.max)
+      this.#troubledUntilMs = Math.max(this.#troubledUntilMs, arrivalMs);
     const passage: Passage = { chunk, isLost, breaksAtMs, hasArrived: false };
     this.#line.push(passage);
     scheduler.schedule(arrivalMs - scheduler.nowMs, null, () => {
@@ -320,6 +347,8 @@ class Endpoint implements Connection {
       this.#line.shift();
       this.#taken(first.chunk.length);
       if (!first.isLost && !this.#isBlocked) this.#peer.#receive(first.chunk);
+      else if (options.frames?.standsAlone(first.chunk) === false)
+        for (const name of [this.#host.name, this.#remoteHost]) this.#wire.lastLossMs.set(name, scheduler.nowMs);
     }
   }
 
@@ -334,6 +363,7 @@ class Endpoint implements Connection {
   /** Breaks the stream: both sides notice, at different times. */
   cut(): void {
     const { scheduler } = this.#wire;
+    this.#troubledUntilMs = Infinity;
     scheduler.schedule(this.#delayMs(), null, () => this.close());
     scheduler.schedule(this.#delayMs(), null, () => this.#peer?.close());
   }

@@ -22,7 +22,7 @@ export class SimulatedCluster {
   readonly scheduler;
   readonly wire;
   readonly #racks;
-  readonly #world;
+  readonly world;
 
   constructor(founderCount, { replicationFactor = 3, seed = 1, racks = {} } = {}) {
     const scheduler = new Scheduler(seed);
@@ -33,14 +33,14 @@ export class SimulatedCluster {
     this.scheduler = scheduler;
     this.wire = wire;
     this.#racks = racks;
-    this.#world = { scheduler, wire, trace, rules, shape, syncDelayMs: { min: 0.1, max: 0.2 } };
+    this.world = { scheduler, wire, trace, rules, shape, syncDelayMs: { min: 0.1, max: 0.2 } };
     for (const name of memberNames) this.start(name);
     this.settle();
   }
 
   /** Starts a node. One that is no founder joins. */
   start(name) {
-    this.nodes[name] ??= new SimNode(name, this.#world);
+    this.nodes[name] ??= new SimNode(name, this.world);
     this.nodes[name].seedName = () => this.running[0].name;
     this.nodes[name].rack = this.#racks[name] ?? "";
     this.nodes[name].start();

@@ -1,0 +1,95 @@
+/**
+ * Checks that a failover is only a pause: a request on keys of Raft buckets gets no error of the network if its node
+ * was served (reach.ts) without a break for a margin, at some time before the request's timeout. That time may come
+ * after the error, so a node that gives up early fails too.
+ */
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { ErrorResult, Result } from "../../record/result.ts";
+import { CLOCK_DRIFT_MAX, type NodeWorld, type SimNode } from "../sim-node.ts";
+import { errorsIn, OF_NETWORK } from "./client-errors.ts";
+import { Reach } from "./reach.ts";
+
+/** The margin is the time to notice a new leader, and then to make some rounds of the slowest usual writes. */
+const MARGIN_ELECTIONS = 2;
+const MARGIN_WRITES = 8;
+
+/** An error that is a violation if its node turns out to be served in time. */
+interface Suspect {
+  readonly node: SimNode;
+  readonly fromMs: number;
+  readonly description: string;
+}
+
+type Judge = (result: Result) => void;
+
+/** Clients know a node only by its coordinator. */
+const JUDGES = new WeakMap<Coordinator, (what: string) => Judge>();
+
+/** Call this when a request that the promise covers reaches its node. Pass its results to the returned function. */
+export function promiseOf(coordinator: Coordinator, what: string): Judge {
+  return JUDGES.get(coordinator)?.(what) ?? (() => undefined);
+}
+
+export class FailoverPromise {
+  readonly violations: string[] = [];
+  readonly #nodes: readonly SimNode[];
+  readonly #world: NodeWorld;
+  readonly #reach: Reach;
+  /** The request timeout by the fastest clock. */
+  readonly #timeoutMs: number;
+  readonly #marginMs: number;
+  #suspects: Suspect[] = [];
+
+  constructor(nodes: readonly SimNode[], world: NodeWorld) {
+    const { shape, wire, syncDelayMs } = world;
+    this.#nodes = nodes;
+    this.#world = world;
+    this.#reach = new Reach(nodes, wire, shape.shardCount);
+    this.#timeoutMs = shape.requestTimeoutMs / (1 + CLOCK_DRIFT_MAX);
+    const writeMs = 4 * wire.options.delayMs.max + 2 * syncDelayMs.max;
+    this.#marginMs = MARGIN_ELECTIONS * shape.electionMs + MARGIN_WRITES * writeMs;
+  }
+
+  /** Call this after every event. */
+  look(): void {
+    const { nowMs } = this.#world.scheduler;
+    if (!this.#reach.look(nowMs)) return;
+    for (const node of this.#nodes) {
+      // Until all members have announced receipts, a node works as it does with older members.
+      if (node.coordinator !== null && !JUDGES.has(node.coordinator) && !node.isFounding)
+        JUDGES.set(node.coordinator, (what) => this.#judgeOf(node, what));
+    }
+    this.#suspects = this.#suspects.filter(({ node, fromMs, description }) => {
+      const servedMs = this.#reach.longestServiceMs(node, fromMs, fromMs + this.#timeoutMs);
+      if (servedMs < this.#marginMs) return nowMs < fromMs + this.#timeoutMs;
+      this.violations.push(`${description}, but that node could reach all leaders for ${Math.floor(servedMs)} ms`);
+      return false;
+    });
+  }
+
+  #judgeOf(node: SimNode, what: string): Judge {
+    const { scheduler, trace, wire } = this.#world;
+    const sentMs = scheduler.nowMs;
+    return (result) => {
+      const error = errorsIn(result).find(({ code }) => OF_NETWORK.includes(code));
+      if (error === undefined || node.isStopping) return;
+      // A waiter or a commit makes several requests, and each has a timeout of its own.
+      const fromMs = Math.max(sentMs, scheduler.nowMs - this.#timeoutMs);
+      const times = `from ${sentMs.toFixed(3)} to ${scheduler.nowMs.toFixed(3)} ms`;
+      const description = `${what} at ${node.name} took ${times} and got ${error.code} (${error.message})`;
+      // A real stream never loses a frame and stays open, so a node notices that only when the answer is overdue.
+      const hasLostFrame = (wire.lastLossMs.get(node.name) ?? -Infinity) >= Math.max(sentMs, fromMs - this.#timeoutMs);
+      if (hasLostFrame || this.#isOfGap(node, error, fromMs)) return;
+      trace.note(description);
+      this.#suspects.push({ node, fromMs, description });
+    };
+  }
+
+  /** Missing receipts leave a write unknown, which its node must count, and fail the earlier commands of a connection. */
+  #isOfGap(node: SimNode, { code, message }: ErrorResult, fromMs: number): boolean {
+    const hasFewReceipts = this.#world.shape.receiptBytesMax !== undefined;
+    if (!hasFewReceipts && !this.#reach.hasForgetfulLeader(node, fromMs, this.#marginMs)) return false;
+    if (code === "UNKNOWN_OUTCOME") return node.coordinator!.status.figures()["receipt_gaps"]! > 0;
+    return message.includes("the leader was lost");
+  }
+}

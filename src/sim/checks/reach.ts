@@ -1,0 +1,119 @@
+/**
+ * Records when each node could reach the leaders of all shards. It uses only what the simulator knows itself: the
+ * processes, disks and streams, and who leads which term.
+ *
+ * A node is *served* while it runs, and every shard has a sound leader with clear streams to this node and to a sound
+ * majority of its voters. A new term ends a period of service.
+ */
+import type { SimNode } from "../sim-node.ts";
+import type { Wire } from "../world/sim-network.ts";
+
+/** A shorter fault is noticed too, because it leaves a new stream or a new term. */
+const LOOK_MS = 5;
+
+interface Period {
+  readonly fromMs: number;
+  untilMs: number;
+}
+
+interface NodeRecord {
+  readonly periods: Period[];
+  /** For each shard, the last time at which the node considered itself its leader. */
+  readonly ledMs: number[];
+}
+
+export class Reach {
+  readonly #nodes: readonly SimNode[];
+  readonly #wire: Wire;
+  readonly #shards: readonly number[];
+  readonly #records = new Map<SimNode, NodeRecord>();
+  /** The commit indexes of the leaders at each look. */
+  readonly #commits: { readonly atMs: number; readonly indexes: readonly number[] }[] = [];
+  #lookedMs = 0;
+  /** The sum of the leaders' terms at the last look. */
+  #termSum = 0;
+
+  constructor(nodes: readonly SimNode[], wire: Wire, shardCount: number) {
+    this.#nodes = nodes;
+    this.#wire = wire;
+    this.#shards = Array.from({ length: shardCount }, (_, shard) => shard);
+  }
+
+  /** Call this after every event. Returns whether it has looked. */
+  look(nowMs: number): boolean {
+    if (nowMs < this.#lookedMs + LOOK_MS) return false;
+    const leaders = this.#shards.map((shard) => this.#soundLeader(shard));
+    const groups = leaders.map((leader, shard) => leader?.lanes[shard]?.group);
+    const termSum = groups.reduce((sum, group) => sum + (group?.term ?? 0), 0);
+    this.#commits.push({ atMs: nowMs, indexes: groups.map((group) => group?.commitIndex ?? 0) });
+    for (const node of this.#nodes) {
+      const record = this.#recordOf(node);
+      for (const shard of this.#shards) if (leads(node, shard)) record.ledMs[shard] = nowMs;
+      if (!this.#isSound(node) || !leaders.every((leader) => leader !== null && this.#areLinked(node, leader)))
+        continue;
+      const last = record.periods.at(-1);
+      if (last?.untilMs === this.#lookedMs && termSum === this.#termSum) last.untilMs = nowMs;
+      else record.periods.push({ fromMs: nowMs, untilMs: nowMs });
+    }
+    this.#lookedMs = nowMs;
+    this.#termSum = termSum;
+    return true;
+  }
+
+  /** The length of the node's longest period of service between two times. */
+  longestServiceMs(node: SimNode, fromMs: number, untilMs: number): number {
+    const lengthOf = (period: Period): number => Math.min(period.untilMs, untilMs) - Math.max(period.fromMs, fromMs);
+    return this.#recordOf(node).periods.reduce((longest, period) => Math.max(longest, lengthOf(period)), 0);
+  }
+
+  /**
+   * Whether a leader since `sentMs` may lack receipts for which the asker looks. It is damaged, or has not applied all
+   * entries behind the commit index that the asker knew. An asker knows an index after `learnMs` of service.
+   */
+  hasForgetfulLeader(asker: SimNode, sentMs: number, learnMs: number): boolean {
+    const learnedMs = ({ untilMs }: Period): number => Math.min(untilMs, sentMs) - learnMs;
+    const period = this.#recordOf(asker).periods.findLast((one) => learnedMs(one) >= one.fromMs);
+    const known = period && this.#commits.findLast(({ atMs }) => atMs <= learnedMs(period));
+    return this.#nodes.some((node) =>
+      this.#shards.some((shard) => {
+        const hasLed = leads(node, shard) || (this.#recordOf(node).ledMs[shard] ?? -Infinity) >= sentMs;
+        return hasLed && (node.isDamaged || node.logOf(shard).bootIndex > (known?.indexes[shard] ?? 0));
+      }),
+    );
+  }
+
+  #recordOf(node: SimNode): NodeRecord {
+    return this.#records.getOrInsertComputed(node, () => ({ periods: [], ledMs: [] }));
+  }
+
+  /** The leader that has committed an entry of its term, and has a majority now. */
+  #soundLeader(shard: number): SimNode | null {
+    for (const leader of this.#nodes) {
+      const group = leader.lanes[shard]?.group;
+      if (group?.role !== "leader" || !this.#isSound(leader)) continue;
+      const log = leader.logOf(shard);
+      const follows = (node: SimNode): boolean =>
+        log.voters.includes(node.name) &&
+        node.lanes[shard]?.group.term === group.term &&
+        this.#isSound(node) &&
+        this.#areLinked(node, leader);
+      const hasMajority = 2 * this.#nodes.filter(follows).length > log.voters.length;
+      if (hasMajority && log.termAt(group.commitIndex) === group.term) return leader;
+    }
+    return null;
+  }
+
+  #isSound(node: SimNode): boolean {
+    const isRunning = node.coordinator !== null && node.process!.pausedUntilMs <= this.#lookedMs;
+    return isRunning && node.disk.isHealthy && !node.isDamaged && !node.isWiped && !node.isStopping;
+  }
+
+  #areLinked(one: SimNode, other: SimNode): boolean {
+    const isClear = (from: SimNode, to: SimNode): boolean => this.#wire.isClear(from.name, to.name, this.#lookedMs);
+    return one === other || (isClear(one, other) && isClear(other, one));
+  }
+}
+
+function leads(node: SimNode, shard: number): boolean {
+  return node.lanes[shard]?.group.role === "leader";
+}
