@@ -165,6 +165,7 @@ export class Lane {
     const request = Request.onFastPath(forwarder, false, origin);
     request.rememberRead(read);
     forwarder.addOwn(request, origin.ordering, admission.term, 0);
+    terms.proof = request.proofInOrder(terms.proof);
     if (admission.get(read, terms, request, 0) === null) return true;
     forwarder.retract(request);
     return false;
@@ -275,10 +276,11 @@ export class Lane {
     const receipt = request && this.forwarder.addOwn(request, ordering, term, commitIndex);
     const waiter = request ?? waiterOf((result) => this.#answer(operation, result));
     const minIndex = work.kind === "read" ? (ordering?.ownWriteIndex(shard, term) ?? openIndex) : 0;
+    const proof = request?.isWrite === false ? request.proofInOrder(PROOF_OF[readMode]) : PROOF_OF[readMode];
     const outcome =
       work.kind === "write"
         ? admission.write(work, waiter, 0, receipt)
-        : admission.read(work, { minIndex, asker, proof: PROOF_OF[readMode], source: ordering?.id ?? 0 }, waiter, 0);
+        : admission.read(work, { minIndex, asker, proof, source: ordering?.id ?? 0 }, waiter, 0);
     if (typeof outcome === "number") ordering?.wrote(shard, outcome, term);
     else if (outcome !== null) waiter.resolve(0, outcome);
   }

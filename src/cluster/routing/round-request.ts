@@ -11,7 +11,7 @@ import { type ByteRange, CommandReader } from "../../record/command-format.ts";
 import type { Note } from "../../record/receipt-format.ts";
 import type { Result } from "../../record/result.ts";
 import { type ConnectionOrdering, type Operation, termsOf, type Work } from "../api/operation.ts";
-import type { BucketRef, Waiter } from "../api/request.ts";
+import type { BucketRef, Proof, Waiter } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import type { KeyRead } from "../reads/read-batch.ts";
 
@@ -43,6 +43,8 @@ export interface Chain {
   last: Request | null;
   /** The oldest unanswered request that is no write. */
   firstRead: Request | null;
+  /** The number of the newest read for which this node, as the leader, asks a majority. */
+  lastUnleased: number;
 }
 
 /** Gets the results of the requests that this node has admitted. */
@@ -169,6 +171,18 @@ export class Request implements Waiter {
     this.#bucketId = bucket;
     this.#manner = (metadataOnly ? METADATA_ONLY : 0) | (isStamped === true ? STAMPED : 0);
     this.#query = query;
+  }
+
+  /**
+   * The proof for this read, which has just joined a round of this node. A read on the lease would pass an earlier one
+   * that waits for a majority. If the leader were deposed then, the earlier one could not be repeated.
+   */
+  proofInOrder(wanted: Proof): Proof {
+    const { chain } = this;
+    if (chain === null) return wanted;
+    if (wanted === "lease") return chain.firstRead!.number <= chain.lastUnleased ? "round" : wanted;
+    chain.lastUnleased = this.number;
+    return wanted;
   }
 
   /** The operation that the dispatcher would have made for this request of the fast path. */

@@ -90,7 +90,7 @@ export class Round implements RoundTerms {
     if (this.#lastChain?.ordering === ordering) return this.#lastChain;
     let chain = this.#chains.get(ordering);
     if (chain === undefined) {
-      chain = { ordering, first: null, last: null, firstRead: null };
+      chain = { ordering, first: null, last: null, firstRead: null, lastUnleased: 0 };
       this.#chains.set(ordering, chain);
     }
     this.#lastChain = chain;
