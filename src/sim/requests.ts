@@ -17,11 +17,10 @@ import { runCatching, type Waiting } from "../core/waiting.ts";
 import { type CommandType, rangeOf } from "../record/command-format.ts";
 import { type Done, errorResult, integerResult, isError, OK, type Result } from "../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../record/transaction-format.ts";
-import { promiseOf } from "./checks/failover-promise.ts";
 
 export interface ClientWaiter extends Waiter {
   /** Judges the errors of a result that does not reach `resolve`, such as one step of a transaction. */
-  readonly judge?: (result: Result) => void;
+  readonly judge?: Judge;
 }
 
 /** `ordering` stands for the client's connection. The node answers `waiter` once, with `tag`. */
@@ -63,6 +62,16 @@ export function working(start: (node: Coordinator) => Waiting<unknown>): Request
 /** A request that is made only when it reaches its node, for example from the node's clock. */
 export function atNode(make: (node: Coordinator) => Request): Request {
   return (node, ...reply) => make(node)(node, ...reply);
+}
+
+export type Judge = (result: Result) => void;
+
+/** checks/failover-promise.ts enters each node here, because requests know a node only by its coordinator. */
+export const JUDGES = new WeakMap<Coordinator, (what: string) => Judge>();
+
+/** Call this when a request that a failover must only delay reaches its node. Pass its result to the judge. */
+export function promiseOf(node: Coordinator, what: string): Judge {
+  return JUDGES.get(node)?.(what) ?? (() => undefined);
 }
 
 /** A request that a failover must only delay, unless its connection has ended or it is for a quorum bucket. */

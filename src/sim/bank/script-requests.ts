@@ -13,9 +13,8 @@ import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
 import { ScanCursors } from "../../server/command/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
-import { promiseOf } from "../checks/failover-promise.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
-import type { Request } from "../requests.ts";
+import { promiseOf, type Request } from "../requests.ts";
 
 /** Posts by reading and replacing, so that a lost update shows. Arguments: bucket, key and posting of each account. */
 export const TRANSFER_SCRIPT = `

@@ -2,7 +2,7 @@
  * Judges every error that a simulated client gets, by its code. The error must follow from a fault that the run has
  * injected, or from the requests that this kind of client makes. Any other error fails the run.
  */
-import type { ErrorCode } from "../../core/errors.ts";
+import { type ErrorCode, retryOf } from "../../core/errors.ts";
 import type { ErrorResult, Result } from "../../record/result.ts";
 import type { SimNode } from "../sim-node.ts";
 
@@ -20,7 +20,8 @@ const OF_FOUNDING: readonly ErrorCode[] = ["CROSS_SHARD", "CONFIG", "INVALID_ARG
 
 /** The codes that the requests of each kind of client can get from a healthy cluster. */
 const OF_REQUESTS = {
-  keys: ["BUCKET_EXISTS", "NO_BUCKET", "NO_KEY", "CONFLICT", "NOT_AN_INTEGER", "SESSION_GONE"],
+  // A request on an emptied bucket ends with FENCED if its time is up or its connection has ended.
+  keys: ["FENCED", "BUCKET_EXISTS", "NO_BUCKET", "NO_KEY", "CONFLICT", "NOT_AN_INTEGER", "SESSION_GONE"],
   bank: ["CONFLICT", "DEADLOCK", "ABORTED", "SESSION_GONE", "HISTORY_GONE"],
   branch: ["BUCKET_EXISTS"],
   expiries: ["CONFLICT", "DEADLOCK", "ABORTED", "HISTORY_GONE"],
@@ -69,6 +70,11 @@ export function unexplainedErrors(
   return errorsIn(result)
     .filter(({ code }) => !isExplained(code))
     .map(({ code, message }) => `no fault explains the error of a client (${kind}): ${code} ${message}`);
+}
+
+/** A damaged leader refuses a command that the other replicas execute. */
+export function isUnknown({ code }: ErrorResult): boolean {
+  return retryOf(code) === "unknown" || code === "CORRUPTION";
 }
 
 export function errorsIn(result: Result): ErrorResult[] {

@@ -3,8 +3,8 @@
  * was served (reach.ts) without a break for a margin, at some time before the request's timeout. That time may come
  * after the error, so a node that gives up early fails too.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { ErrorResult, Result } from "../../record/result.ts";
+import type { ErrorResult } from "../../record/result.ts";
+import { type Judge, JUDGES } from "../requests.ts";
 import { CLOCK_DRIFT_MAX, type NodeWorld, type SimNode } from "../sim-node.ts";
 import { errorsIn, OF_NETWORK } from "./client-errors.ts";
 import { Reach } from "./reach.ts";
@@ -18,16 +18,6 @@ interface Suspect {
   readonly node: SimNode;
   readonly fromMs: number;
   readonly description: string;
-}
-
-type Judge = (result: Result) => void;
-
-/** Clients know a node only by its coordinator. */
-const JUDGES = new WeakMap<Coordinator, (what: string) => Judge>();
-
-/** Call this when a request that the promise covers reaches its node. Pass its results to the returned function. */
-export function promiseOf(coordinator: Coordinator, what: string): Judge {
-  return JUDGES.get(coordinator)?.(what) ?? (() => undefined);
 }
 
 export class FailoverPromise {
@@ -71,7 +61,7 @@ export class FailoverPromise {
     const { scheduler, trace, wire } = this.#world;
     const sentMs = scheduler.nowMs;
     return (result) => {
-      const error = errorsIn(result).find(({ code }) => OF_NETWORK.includes(code));
+      const error = errorsIn(result).find(({ code }) => OF_NETWORK.includes(code) || code === "FENCED");
       if (error === undefined || node.isStopping) return;
       // A waiter or a commit makes several requests, and each has a timeout of its own.
       const fromMs = Math.max(sentMs, scheduler.nowMs - this.#timeoutMs);
@@ -85,7 +75,7 @@ export class FailoverPromise {
     };
   }
 
-  /** Missing receipts leave a write unknown, which its node must count, and fail the earlier commands of a connection. */
+  /** A gap in receipts leaves a write unknown, which its node must count. It also fails the commands before it. */
   #isOfGap(node: SimNode, { code, message }: ErrorResult, fromMs: number): boolean {
     const hasFewReceipts = this.#world.shape.receiptBytesMax !== undefined;
     if (!hasFewReceipts && !this.#reach.hasForgetfulLeader(node, fromMs, this.#marginMs)) return false;

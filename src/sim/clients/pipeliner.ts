@@ -11,8 +11,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
-import { errorsIn } from "../checks/client-errors.ts";
-import { isUnknown } from "../collections/calls.ts";
+import { errorsIn, isUnknown } from "../checks/client-errors.ts";
 import { i64Bytes, read, reading, type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 

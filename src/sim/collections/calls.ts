@@ -1,6 +1,6 @@
 /** Sends commands on collections in every way that a client has, and flattens their replies as the model does. */
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
-import { type ErrorCode, retryOf } from "../../core/errors.ts";
+import type { ErrorCode } from "../../core/errors.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { keyPositions } from "../../keys/collections/command.ts";
 import { COLLECTION_ROWS, isWrite } from "../../keys/collections/commands.ts";
@@ -10,10 +10,11 @@ import { finishQuery } from "../../keys/query.ts";
 import { encodeArgs } from "../../record/collections/call-format.ts";
 import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
-import type { ErrorResult, Result } from "../../record/result.ts";
+import type { Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
 import { pipeline, scriptError } from "../bank/script-requests.ts";
+import { isUnknown } from "../checks/client-errors.ts";
 import { promised, type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { type Command, REFUSED } from "./model.ts";
@@ -122,11 +123,6 @@ export class CommandSender {
       return result.kind === "reply" ? wordsOf(result.reply).join(" ").replaceAll(padding, "~") : REFUSED;
     });
   }
-}
-
-/** A damaged leader refuses a command that the other replicas execute. */
-export function isUnknown({ code }: ErrorResult): boolean {
-  return retryOf(code) === "unknown" || code === "CORRUPTION";
 }
 
 export function isRead([name]: Command): boolean {

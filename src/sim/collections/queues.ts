@@ -10,10 +10,10 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { TIMED_OUT, type WaitingCall } from "../../cluster/waits/waits.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import { promiseOf } from "../checks/failover-promise.ts";
-import type { Request } from "../requests.ts";
+import { isUnknown } from "../checks/client-errors.ts";
+import { promiseOf, type Request } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
-import { CommandSender, isUnknown, SKIPPED, wordsOf } from "./calls.ts";
+import { CommandSender, SKIPPED, wordsOf } from "./calls.ts";
 import type { Command } from "./model.ts";
 
 /** The time that a waiter has to take an element after the faults. */

@@ -1,7 +1,8 @@
 /** The simulator accepts an error of the network only from a node that could not reach the leaders in time. */
 import { expect, test } from "bun:test";
 import { errorResult } from "../../../src/record/result.ts";
-import { FailoverPromise, promiseOf } from "../../../src/sim/checks/failover-promise.ts";
+import { FailoverPromise } from "../../../src/sim/checks/failover-promise.ts";
+import { promiseOf } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../../cluster/integrity/simulated-cluster.ts";
 
 const TIMEOUT_MS = 2000;

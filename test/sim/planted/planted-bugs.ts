@@ -7,6 +7,7 @@ import { PLANTED_COLLECTION_BUGS } from "./planted-collection-bugs.ts";
 import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
 import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
 import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
+import { PLANTED_FAILOVER_BUGS } from "./planted-failover-bugs.ts";
 import { PLANTED_INDEX_BUGS } from "./planted-index-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 import { PLANTED_PROOF_BUGS } from "./planted-proof-bugs.ts";
@@ -34,6 +35,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_INDEX_BUGS,
   ...PLANTED_SCRIPT_BUGS,
   ...PLANTED_COLLECTION_BUGS,
+  ...PLANTED_FAILOVER_BUGS,
   "a returning node takes the master's name back": {
     changes: [
       {
