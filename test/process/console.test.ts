@@ -395,7 +395,8 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await page.getByLabel("Name", { exact: true }).fill("byRank");
     await page.getByLabel("Fields").fill('{"rank": "number"}');
     await click("Create");
-    await sees("ready", row("byRank"));
+    // The progress of a build also contains this word.
+    await sees(/^ready$/, row("byRank"));
     const find = async (where: string): Promise<void> => {
       await page.getByLabel("Where").fill(where);
       await click("Find", "form");
