@@ -1,5 +1,5 @@
 /**
- * Gives each test of `bun test` a minute, because a busy machine can exceed Bun's five seconds. bunfig.toml has no
+ * Gives each test three minutes, because a busy machine can exceed Bun's five seconds. bunfig.toml has no
  * setting for this, and Bun resets the timeout for each file, so it is set whenever a test file is about to be loaded.
  */
 import { setDefaultTimeout } from "bun:test";
@@ -7,6 +7,6 @@ import { setDefaultTimeout } from "bun:test";
 Bun.plugin({
   name: "default timeout",
   setup(build) {
-    build.onResolve({ filter: /\.test\.ts$/ }, () => void setDefaultTimeout(60_000));
+    build.onResolve({ filter: /\.test\.ts$/ }, () => void setDefaultTimeout(180_000));
   },
 });

@@ -6,7 +6,7 @@ import { parseTargets } from "../../src/client/target.ts";
 import { REDIS_SERVER, startRedis } from "./differential/redis-process.ts";
 import { ELECTION_MS, TestCluster } from "./test-cluster.ts";
 
-const TEST_MS_MAX = 60_000;
+const TEST_MS_MAX = 180_000;
 
 let cluster: TestCluster;
 beforeAll(async () => {

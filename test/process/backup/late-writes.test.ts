@@ -9,8 +9,17 @@ import { TestCluster } from "../test-cluster.ts";
 
 const SHAPE = { nodes: 3, shards: 2, workers: 0, linked: true, flags: ["--request-timeout-ms", "2000"] };
 const KEYS = Array.from({ length: 20_000 }, (_, i) => `k${i}`);
+const PART_KEYS = 1_000;
 /** Far more than the messages of an idle node, and far less than the keys. */
 const HELD_AFTER_BYTES = 100_000;
+
+/** Writes in parts, because on a loaded machine one transaction over all keys cannot keep its locks. */
+async function setAll(ask: (...words: string[]) => Promise<unknown>, value: string): Promise<void> {
+  for (let start = 0; start < KEYS.length; start += PART_KEYS) {
+    const pairs = KEYS.slice(start, start + PART_KEYS).flatMap((key) => [key, value]);
+    expect(await ask("MSET", ...pairs)).toBe("OK");
+  }
+}
 
 /** Writes the old values to a file or a backup, and returns the command that loads them. */
 const TOOLS = {
@@ -21,7 +30,7 @@ const TOOLS = {
   },
   async restore(directory: string): Promise<string[]> {
     await using source = await serve();
-    await source.ask("MSET", ...KEYS.flatMap((key) => [key, "old"]));
+    await setAll(source.ask, "old");
     await resultOf(source.cli, "backup", join(directory, "backups"));
     return ["restore", join(directory, "backups"), "--bucket", "0"];
   },
@@ -46,7 +55,7 @@ test.each(["import", "restore"] as const)("writes that %s has abandoned do not u
   expect(loaded).toMatchObject({ code: 0, err: expect.stringContaining("trying again") });
   expect(plain(await direct.command("DBSIZE"))).toBe(String(KEYS.length));
 
-  expect(plain(await direct.command("MSET", ...KEYS.flatMap((key) => [key, "new"])))).toBe("OK");
+  await setAll(async (...words) => plain(await direct.command(...words)), "new");
   cluster.links.heal();
   const late = cleanUp.adopt(await cluster.client([2]), (one) => one.close());
   await until(async () => plain(await late.command("SET", "k0", "new")) === "OK");

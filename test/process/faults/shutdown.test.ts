@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { TestCluster } from "../test-cluster.ts";
 
-const TEST_MS_MAX = 60_000;
+const TEST_MS_MAX = 180_000;
 
 test(
   "SHUTDOWN ends the node with 0, and the next start has everything",

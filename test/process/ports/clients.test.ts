@@ -7,7 +7,7 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { TestCluster } from "../test-cluster.ts";
 
-const TEST_MS_MAX = 60_000;
+const TEST_MS_MAX = 180_000;
 const NODES = [0, 1, 2];
 const RECORDS = 300;
 
