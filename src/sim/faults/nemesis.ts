@@ -7,8 +7,8 @@
  */
 import { LOCAL_DIRECTORY } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
-import { runCatching } from "../../core/waiting.ts";
 import { Calendar, DAY_MS } from "./calendar.ts";
+import { Failovers } from "./failovers.ts";
 import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
 import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
@@ -23,9 +23,6 @@ const EMPTYING_MS: Range = { min: 1, max: 15 };
 const UNFINISHED_MS: Range = { min: 20, max: 50 };
 
 const DOWN_MS: Range = { min: 20, max: 600 };
-/** A leader may be back before another one is elected. */
-const BRIEF_MS: Range = { min: 1, max: 200 };
-const DEAF_MS: Range = { min: 10, max: 80 };
 /** Longer than the fencing of an emptied bucket: the node does not know the name's new id but serves clients. */
 const SLOW_SYNC_MS: Range = { min: 50, max: 300 };
 const SLOW_LINK_MS: Range = { min: 20, max: 200 };
@@ -66,6 +63,7 @@ export class Nemesis {
   readonly #scenario: Scenario;
   readonly #terms: Terms;
   readonly #turnover: Turnover;
+  readonly #failovers: Failovers;
   #spoiled: SimNode | null = null;
   /** Only the local shard of that node is damaged. The node stays, because the other owners must restore it. */
   #isRestorable = false;
@@ -82,6 +80,11 @@ export class Nemesis {
       const node = this.#watched(recruit(name));
       if (scenario === "moves") this.calendar.set(node);
       return node;
+    });
+    this.#failovers = new Failovers(stage, {
+      isOver: () => this.isOver,
+      powerCut: (node, downMs) => this.powerCut(node, downMs),
+      restartAfter: (node, downMs) => this.#restartAfter(node, downMs),
     });
     for (const node of stage.nodes) this.#watched(node);
     if (isStruck(scenario)) this.#strikeLater(terms.calmMs);
@@ -208,16 +211,14 @@ export class Nemesis {
     wipe: (victim, random) => this.#wipe(victim, random),
     rot: (victim, random) => this.#rot(victim, random),
     localRot: (victim, random) => this.#rotLocalShard(victim, random),
-    restartLeader: (victim, random) => this.#interrupt(this.#someLeader(random) ?? victim, random),
-    restartOne: (victim, random) => this.#interrupt(victim, random),
-    restartOthers: (victim, random) => {
-      for (const node of this.#running()) if (node !== victim) this.#interrupt(node, random);
-    },
-    stopInOrder: (victim, random) => victim.leave(() => this.#restartAfter(victim, drawn(random, BRIEF_MS))),
-    handOver: (victim, random) => this.#handOver(victim, random),
-    deposeLeader: (victim, random) =>
-      (this.#someLeader(random) ?? victim).pause(this.#stage.shape.electionMs * drawn(random, FREEZE_ELECTIONS)),
-    loseAnswers: (victim, random) => this.#loseAnswers(victim, random),
+    restartLeader: (victim, random) => this.#failovers.restartLeader(victim, random),
+    restartOne: (victim, random) => this.#failovers.restart(victim, random),
+    restartOthers: (victim, random) => this.#failovers.restartOthers(victim, random),
+    stopInOrder: (victim, random) => this.#failovers.stopInOrder(victim, random),
+    handOver: (victim, random) => this.#failovers.handOver(victim, random.below(this.#stage.shape.shardCount)),
+    pauseLeader: (victim, random) => this.#failovers.pauseLeader(victim, random),
+    loseAnswers: (victim, random) => this.#failovers.loseAnswers(victim, random),
+    delayRequests: (victim, random) => this.#failovers.delayRequests(victim, random),
     join: (_, random) => this.#turnover.join(random),
     leave: (victim) => this.#turnover.leave(victim),
     replace: (victim, random) => this.#turnover.replace(victim, random),
@@ -294,13 +295,6 @@ export class Nemesis {
     this.#restartLater(node, random);
   }
 
-  /** The node dies, and is back soon. */
-  #interrupt(node: SimNode, random: Random): void {
-    if (random.chance(0.3)) node.crash({ sector: survival(random) });
-    else node.kill();
-    this.#restartAfter(node, drawn(random, BRIEF_MS));
-  }
-
   /** The node is switched off, suspended or cut off for some days. */
   #sendAway(node: SimNode, random: Random): void {
     const { scheduler, wire } = this.#stage;
@@ -337,21 +331,6 @@ export class Nemesis {
 
   #leaderOr(other: SimNode): SimNode {
     return this.#stage.nodes.find((node) => node.isLeader) ?? other;
-  }
-
-  /** A node that considers itself the leader of a random shard. */
-  #someLeader(random: Random): SimNode | undefined {
-    const shard = random.below(this.#stage.shape.shardCount);
-    return this.#stage.nodes.find((node) => node.lanes[shard]?.group.role === "leader");
-  }
-
-  /** An operator asks a node to lead a shard. The request may fail. */
-  #handOver({ name, process, coordinator }: SimNode, random: Random): void {
-    const shard = random.below(this.#stage.shape.shardCount);
-    if (coordinator === null) return;
-    this.#stage.scheduler.schedule(0, process, () =>
-      runCatching(coordinator.members.transferShard(shard, name), () => undefined),
-    );
   }
 
   /** Pauses a node until others lead. It may learn of them late, and so may a node that still follows it. */
@@ -413,20 +392,6 @@ export class Nemesis {
   #mute(leader: SimNode, random: Random): void {
     for (const { name } of this.#stage.nodes) if (name !== leader.name) this.#stage.wire.block(leader.name, name);
     this.#stage.scheduler.schedule(drawn(random, MUTE_MS), null, () => this.#stage.wire.healAll());
-  }
-
-  /** A node's requests still arrive, but it gets nothing. Then its streams break, or a leader dies. */
-  #loseAnswers(victim: SimNode, random: Random): void {
-    const { scheduler, wire, nodes } = this.#stage;
-    for (const { name } of nodes) wire.block(name, victim.name);
-    scheduler.schedule(drawn(random, DEAF_MS), null, () => {
-      const leader = random.chance(0.4) ? this.#someLeader(random) : undefined;
-      if (leader !== undefined && !this.isOver) this.#interrupt(leader, random);
-      wire.cutStreams(victim.name);
-      scheduler.schedule(wire.options.delayMs.max, null, () => {
-        for (const { name } of nodes) wire.heal(name, victim.name);
-      });
-    });
   }
 
   #healLater(random: Random): void {

@@ -14,7 +14,11 @@ const SETTLEMENT = "cluster/routing/settlement";
 const RECEIPTS = "shard/store/receipts";
 
 export const PLANTED_FAILOVER_BUGS = {
-  "a round continues after a reconnect": bug(50, [FORWARDER, "if (peer !== this.#round.leader) return;", "return;"]),
+  "a round continues after a reconnect": bug(
+    50,
+    [FORWARDER, "if (peer !== this.#round.leader) return;", "return;"],
+    [SERVER, "lose(): void {\n    this.#close(this.#head?.round ?? -1);", "lose(): void {"],
+  ),
   "a later term admits a write of an old round": bug(50, [SERVER, "term === this.#group.term);", "true);"]),
   "a parked write outlives its round": bug(50, [SERVER, "!this.#isOpen(parked.head)", "false"]),
   "a script outlives its round": bug(50, [SERVER, "isWaiting: () => this.#isOpen(head)", "isWaiting: () => true"]),
@@ -45,8 +49,8 @@ export const PLANTED_FAILOVER_BUGS = {
   ),
   "new work overtakes the work of a settled round": bug(50, [
     FORWARDER,
-    "this.putBack(repeated.filter((one) => !isJoint(one)).map(([, operation]) => operation));",
-    "for (const one of repeated) if (!isJoint(one)) this.hold(one[1]);",
+    "[...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence)",
+    "[...this.#held, ...operations.toSorted((a, b) => a.sequence - b.sequence)]",
   ]),
   "a read of a settled round sees a later write": bug(50, [SETTLEMENT, 'repeatsWrite ? "now" : readAt', '"now"']),
   "a follower's receipt stands for the result of a lock": bug(50, [
