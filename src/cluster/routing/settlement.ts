@@ -16,7 +16,7 @@ import type { FoundReceipts } from "../../record/receipt-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { RESULT } from "../../record/result-format.ts";
 import { encodeTransaction } from "../../record/transaction-format.ts";
-import { bucketOf, type Operation } from "../api/operation.ts";
+import { bucketOf, CallType, type Operation } from "../api/operation.ts";
 import { waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import { CLOSING_REQUESTS_MAX } from "./forward-format.ts";
@@ -134,9 +134,15 @@ function successorsOf(requests: readonly Request[]): Successors[] {
     all[place] = later;
     const isUnknown = request.isWrite && (request.state === "open" || request.state === "lost");
     if (isUnknown || request.mayHaveRun || request.past !== null)
-      later = { blockWrite: later.blockWrite || !isLock(request.operation), readAt: request.past ?? "gone" };
+      later = { blockWrite: later.blockWrite || blocksWrites(request), readAt: request.past ?? "gone" };
   }
   return all;
+}
+
+/** A hold reads only after the earlier writes on its keys are committed. Otherwise its answer reports a failure. */
+function blocksWrites({ operation }: Request): boolean {
+  const isHold = operation?.work.kind === "call" && operation.work.type === CallType.hold;
+  return !isHold && !isLock(operation);
 }
 
 function repeatedRead({ operation, state }: Request, at: Successors["readAt"]): Operation | Result {

@@ -1,6 +1,6 @@
 /** What a node does with the requests of a lost leader, for each answer that the next leader can give about them. */
 import { expect, test } from "bun:test";
-import { ConnectionOrdering } from "../../../src/cluster/api/operation.ts";
+import { CallType, ConnectionOrdering } from "../../../src/cluster/api/operation.ts";
 import {
   decodeForwarded,
   decodeFrameHead,
@@ -32,6 +32,7 @@ function readerOf(bytes: Uint8Array): ByteReader {
 
 function workOf(name: string) {
   const key = utf8(name);
+  if (name === "hold") return { kind: "call", type: CallType.hold, body: key };
   if (name.startsWith("write")) return put(rangeOf(key), rangeOf(key));
   return { kind: "read", read: { type: "get", bucket: 1, key, metadataOnly: false } };
 }
@@ -104,7 +105,7 @@ class Asker {
     decodeFrameHead(reader, true);
     while (reader.remaining > 0) {
       const { requestId, work, asked } = decodeForwarded(reader, new CommandReader());
-      const name = asked ? "closing" : text(work.read?.key ?? bytesIn(work.key));
+      const name = asked ? "closing" : text(work.read?.key ?? work.body ?? bytesIn(work.key));
       const nameOf = (number) => Object.keys(this.#numbers).find((one) => this.#numbers[one] === number);
       this.#sent.push(
         asked?.map(nameOf) ?? (work.read?.type === "before" ? `${name} at ${work.read.stamp.low}` : name),
@@ -114,6 +115,12 @@ class Asker {
     return true;
   }
 }
+
+test("a write that never ran is sent again although a later hold of its connection has been answered", () => {
+  const asker = new Asker("write 1", "hold");
+  asker.answer("hold", NIL);
+  expect(asker.failOver({})).toEqual(["write 1"]);
+});
 
 test("a write that ran gets its result, and the others are sent again before new ones", () => {
   const asker = new Asker("write 1", "write 2", "read 3");
