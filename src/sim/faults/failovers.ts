@@ -115,7 +115,8 @@ export class Failovers {
 
   /** An operator's request, which may fail. */
   #ask({ process, coordinator }: SimNode, work: (node: Coordinator) => Waiting): void {
-    if (coordinator !== null) this.#stage.scheduler.schedule(0, process, () => runCatching(work(coordinator), () => {}));
+    if (coordinator !== null)
+      this.#stage.scheduler.schedule(0, process, () => runCatching(work(coordinator), () => {}));
   }
 
   #after(delayMs: number, run: () => void): void {
