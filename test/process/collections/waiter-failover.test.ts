@@ -128,7 +128,7 @@ test("an element that arrives between a waiter's look and its joining wakes it",
   expect(waiter.result?.reply).toEqual(["k", "1"]);
 });
 
-test("a pop whose answer is lost has an unknown outcome, and is not repeated", () => {
+test("a pop whose answer is lost with its leader gets its element, and is not repeated", () => {
   const cluster = new Queues();
   const { leader } = cluster;
   const [name, other] = NAMES.filter((one) => one !== leader);
@@ -142,7 +142,7 @@ test("a pop whose answer is lost has an unknown outcome, and is not repeated", (
   cluster.wire.block(leader, name);
   cluster.nodes[leader].kill();
   cluster.until(() => waiter.result !== null);
-  expect([waiter.result.code, cluster.ask(other, "lrange k 0 -1")]).toEqual(["UNKNOWN_OUTCOME", ["2"]]);
+  expect([waiter.result.reply, cluster.ask(other, "lrange k 0 -1")]).toEqual([["k", "1"], ["2"]]);
 });
 
 const SEEDS = Number(process.env.WAIT_SEEDS ?? 2);
