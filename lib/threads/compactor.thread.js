@@ -3119,13 +3119,15 @@ var SystemCommand = {
   checkUnique: 47,
   dropPages: 49,
   changeSchema: 53,
+  noteAnswer: 55,
   changeSettings: 56,
   reportBackup: 59,
   prove: 60,
   hashPage: 61,
   judgePage: 63,
   changeKeyList: 62,
-  changeLayout: 57
+  changeLayout: 57,
+  nameMaster: 58
 };
 var SessionCommand = {
   openSession: 17,
@@ -3172,6 +3174,9 @@ var CommandType = {
 var KNOWN_TYPES = new Uint8Array(256).fill(1, ROW_NUMBERS.first, ROW_NUMBERS.last + 1);
 for (const type of Object.values(CommandType))
   KNOWN_TYPES[type] = 1;
+var FLAG_RUN = 8;
+var FLAG_IN_RUN = 16;
+var RECEIPT_FLAGS = FLAG_RUN | FLAG_IN_RUN;
 var SAFE_MAX = Number.MAX_SAFE_INTEGER;
 var VIEW_OF_NOTHING = viewOf(EMPTY_BYTES);
 
@@ -3199,6 +3204,8 @@ function hasPrefix(bytes, prefix, start = 0) {
 // src/record/system/commit-format.ts
 var PREFIX = utf8("commit/");
 var KEY_BYTES = PREFIX.length + 12;
+var STREAM_MARKS = 2 ** 8;
+var STREAMS_OF_MARK = 2 ** 45;
 var EPOCH_KEY = utf8("commit-epoch");
 function isCommitKey(key) {
   return key.length === KEY_BYTES && hasPrefix(key, PREFIX);

@@ -3444,6 +3444,9 @@ function isAbove(a, b) {
 function laterStamp(a, b) {
   return isAbove(a, b) ? a : b;
 }
+function stampBefore({ high, low }) {
+  return low === 0 ? { high: high - 1, low: MAX_STAMP.low } : { high, low: low - 1 };
+}
 function firstStampAt(timeMs) {
   const ms = Math.max(0, Math.floor(timeMs));
   return { high: Math.floor(ms / 65536), low: ms % 65536 * 65536 };
@@ -3538,6 +3541,7 @@ var KIND_TYPED = 16;
 var KIND_TYPED_ENTRIES = 17;
 var DEPTH_MAX2 = 3;
 var ENTRY_BYTES_MIN = 16;
+var RESULT = { write: encodeResult, read: decodeResult };
 function encodeResult(result, into) {
   switch (result.kind) {
     case "ok":
@@ -4094,6 +4098,15 @@ var READS = [
   }),
   kind("estimate", 8, { buckets: list(u32, 4) }),
   kind("pages", 9, { key: ownedBlob, id: ownedBlob, number: u64, aheadCount: u32, call: ownedBlob }),
+  kind("receipts", 10, { round: u64, numbers: list(u32, 4) }),
+  kind("before", 11, {
+    stamp: stampField,
+    key: ownedBlob,
+    metadataOnly: flag,
+    isStamped: flag,
+    isWatched: flag,
+    query: nullable(ownedBlob)
+  }, { outlivesFence: true, keyOf: ({ key }) => key }),
   kind("past", 20, { query: PAST_QUERY }, { outlivesFence: true, keyOf: ({ query }) => ("key" in query) ? query.key : null }),
   kind("feed", 30, { after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag }),
   kind("backup", 40, { stamp: stampField, since: nullable(stampField), place: ROW_PLACE, bytesMax: u32 }, { outlivesFence: true }),
@@ -4300,7 +4313,6 @@ function endChangeNotice(epoch, sequence, change, into) {
 }
 
 // src/bridge/shard-messages.ts
-var RESULT = { write: encodeResult, read: decodeResult };
 var ERROR_CODE = {
   write: words.write,
   read(from) {
@@ -4561,13 +4573,15 @@ var SystemCommand = {
   checkUnique: 47,
   dropPages: 49,
   changeSchema: 53,
+  noteAnswer: 55,
   changeSettings: 56,
   reportBackup: 59,
   prove: 60,
   hashPage: 61,
   judgePage: 63,
   changeKeyList: 62,
-  changeLayout: 57
+  changeLayout: 57,
+  nameMaster: 58
 };
 var SessionCommand = {
   openSession: 17,
@@ -4620,7 +4634,13 @@ for (const type of Object.values(CommandType))
 var FLAG_EXPIRY = 1;
 var FLAG_TRANSACTION = 2;
 var FLAG_SESSION = 4;
-var FLAGS_KNOWN = 7;
+var FLAG_RUN = 8;
+var FLAG_IN_RUN = 16;
+var FLAG_AFTER_READ = 32;
+var FLAG_VERSIONED = 64;
+var RECEIPT_FLAGS = FLAG_RUN | FLAG_IN_RUN;
+var FIELD_FLAGS = 15;
+var FLAGS_KNOWN = 127;
 var MODIFIER_NX = 1;
 var MODIFIER_XX = 2;
 var MODIFIER_GET = 4;
@@ -4632,9 +4652,10 @@ var SAFE_MAX = Number.MAX_SAFE_INTEGER;
 var BUCKET_OFFSET = 16;
 var KEY_WORD_OFFSET = 20;
 var VALUE_BYTES_OFFSET = 24;
-var OPTIONAL_BYTES = [0, 8, 8, 16, 12, 20, 20, 28];
+var SESSION_BYTES = 12;
+var OPTIONAL_BYTES = [0, 8, 8, 16, 12, 20, 20, 28, 16, 24, 24, 32, 28, 36, 36, 44];
 function commandBytes(flags, keyBytes, valueBytes) {
-  return COMMAND_HEADER_BYTES + OPTIONAL_BYTES[flags & FLAGS_KNOWN] + keyBytes + valueBytes;
+  return COMMAND_HEADER_BYTES + OPTIONAL_BYTES[flags & FIELD_FLAGS] + keyBytes + valueBytes;
 }
 function rangeOf(bytes) {
   return { bytes, start: 0, end: bytes.length };
@@ -4670,6 +4691,9 @@ class CommandReader {
   transactionId = 0;
   sessionId = 0;
   sequence = 0;
+  round = 0;
+  requestNumber = 0;
+  confirmedNumber = 0;
   over(bytes) {
     if (bytes === this.bytes)
       return this;
@@ -4699,7 +4723,7 @@ class CommandReader {
     if (end > limit)
       return -1;
     this.expiryMs = 0;
-    if (flags !== 0 && !this.#readOptional(offset + COMMAND_HEADER_BYTES, flags))
+    if ((flags & FIELD_FLAGS) !== 0 && !this.#readOptional(offset + COMMAND_HEADER_BYTES, flags))
       return -1;
     this.valueEnd = end;
     this.valueStart = end - valueBytes;
@@ -4729,6 +4753,14 @@ class CommandReader {
       if (this.sessionId > SAFE_MAX)
         return false;
       this.sequence = this.view.getUint32(cursor + 8, true);
+      cursor += SESSION_BYTES;
+    }
+    if ((flags & FLAG_RUN) !== 0) {
+      this.round = getU64(this.view, cursor);
+      if (this.round > SAFE_MAX)
+        return false;
+      this.requestNumber = this.view.getUint32(cursor + 8, true);
+      this.confirmedNumber = this.view.getUint32(cursor + 12, true);
     }
     return true;
   }
@@ -7343,10 +7375,11 @@ function excess(amount, limit) {
 
 // src/shard/store/keeping-rule.ts
 function keepingRule(store, atMs, fences) {
-  const { readPoints, pins, settings, tree } = store;
+  const { readPoints, pins, receipts, settings, tree } = store;
   pins.removeExpired(stampMs(store.lastStamp), stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
   const local = readPoints.keptStamps();
-  const { stamps, from } = pins;
+  const { from } = pins;
+  const stamps = [...pins.stamps, ...receipts.keptStamps()];
   return {
     fences: new Set([...fences].filter((bucket) => !pins.holdsFenced(bucket))),
     expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
@@ -10973,6 +11006,8 @@ function hasPrefix(bytes, prefix, start = 0) {
 // src/record/system/commit-format.ts
 var PREFIX = utf8("commit/");
 var KEY_BYTES = PREFIX.length + 12;
+var STREAM_MARKS = 2 ** 8;
+var STREAMS_OF_MARK = 2 ** 45;
 var EPOCH_KEY = utf8("commit-epoch");
 var MODIFIER_AT_LOCKS = 1;
 var KIND = { lock: 1, decision: 2, finish: 3, reference: 4 };
@@ -24332,20 +24367,12 @@ function commandKeys(type, key, value) {
   return [key, ...[target, ...sources].filter((other) => other !== own).map(bytesIn)];
 }
 
-// src/record/system/key-list-format.ts
-var KEY_LIST_KEY = "signing-keys";
-var KEY_LIST = mapOf({
-  number: whole(1),
-  sharedId: anyText,
-  cluster: anyText,
-  earlierClusters: arrayOf(anyText),
-  threshold: whole(1),
-  signers: arrayOf(mapOf({ id: whole(1), key: anyText })),
-  signedLists: arrayOf(anyText)
-});
-function decodeKeyList(bytes) {
-  const list = caught(() => KEY_LIST(decodePack(bytes, "a list of keys")));
-  return list instanceof EnvelopeError ? null : list ?? null;
+// src/record/system/master-format.ts
+var MASTER_KEY = "master";
+var MASTER = record({ epoch: u64, node: nodeField });
+var NO_MASTER = { epoch: 0, node: NO_NODE };
+function isNewerMaster(one, other) {
+  return one.epoch === other.epoch ? one.node > other.node : one.epoch > other.epoch;
 }
 
 // src/indexing/value-format.ts
@@ -25139,8 +25166,42 @@ function noBucket(name) {
   return errorResult("NO_BUCKET", `there is no bucket ${name}`);
 }
 
+// src/shard/apply/apply-master.ts
+var KEY2 = utf8(MASTER_KEY);
+function applyNameMaster(context) {
+  if (!context.hasCatalog)
+    return noCatalog();
+  const given = decodeWhole(MASTER, context.command.value());
+  if (given === null)
+    return errorResult("INVALID_ARGUMENT", "this is no record of a master");
+  const stored = context.systemValue(KEY2);
+  if (!isNewerMaster(given, (stored && decodeWhole(MASTER, stored)) ?? NO_MASTER))
+    return errorResult("CONFLICT", "a newer master is recorded");
+  const bytes = encodeWhole(MASTER, given);
+  if (!context.hasRoom(KEY2.length + bytes.length, 1))
+    return null;
+  context.setSystem(KEY2, bytes);
+  return OK;
+}
+
+// src/record/system/key-list-format.ts
+var KEY_LIST_KEY = "signing-keys";
+var KEY_LIST = mapOf({
+  number: whole(1),
+  sharedId: anyText,
+  cluster: anyText,
+  earlierClusters: arrayOf(anyText),
+  threshold: whole(1),
+  signers: arrayOf(mapOf({ id: whole(1), key: anyText })),
+  signedLists: arrayOf(anyText)
+});
+function decodeKeyList(bytes) {
+  const list = caught(() => KEY_LIST(decodePack(bytes, "a list of keys")));
+  return list instanceof EnvelopeError ? null : list ?? null;
+}
+
 // src/shard/apply/apply-key-list.ts
-var KEY2 = utf8(KEY_LIST_KEY);
+var KEY3 = utf8(KEY_LIST_KEY);
 function applyChangeKeyList(context) {
   if (!context.hasCatalog)
     return noCatalog();
@@ -25148,13 +25209,13 @@ function applyChangeKeyList(context) {
   const list = decodeKeyList(bytes);
   if (list === null)
     return errorResult("INVALID_ARGUMENT", "this is no list of keys");
-  const stored = context.systemValue(KEY2);
+  const stored = context.systemValue(KEY3);
   const number = (stored === null ? null : decodeKeyList(stored))?.number ?? 0;
   if (list.number !== number + 1)
     return errorResult("CONFLICT", `the list of keys has the number ${number} now`);
-  if (!context.hasRoom(KEY2.length + bytes.length, 1))
+  if (!context.hasRoom(KEY3.length + bytes.length, 1))
     return null;
-  context.setSystem(KEY2, bytes);
+  context.setSystem(KEY3, bytes);
   return OK;
 }
 
@@ -25182,14 +25243,14 @@ function isPair(pair) {
 }
 
 // src/shard/apply/apply-cluster-settings.ts
-var KEY3 = utf8(SETTINGS_KEY);
+var KEY4 = utf8(SETTINGS_KEY);
 function applyChangeSettings(context) {
   if (!context.hasCatalog)
     return noCatalog();
   const changes = decodeSettings(context.command.value());
   if (changes === null)
     return errorResult("INVALID_ARGUMENT", "these are no settings");
-  const stored = context.systemValue(KEY3);
+  const stored = context.systemValue(KEY4);
   const before = (stored === null ? null : decodeSettings(stored)) ?? NO_SETTINGS;
   const values = new Map(before.values);
   for (const [name, text] of changes.values) {
@@ -25201,9 +25262,9 @@ function applyChangeSettings(context) {
   const bytes = encodeSettings2({ revision: before.revision + 1, values });
   if (bytes.length > SETTINGS_BYTES_MAX)
     return errorResult("TOO_LARGE", "the changed settings are too long");
-  if (!context.hasRoom(KEY3.length + bytes.length, 1))
+  if (!context.hasRoom(KEY4.length + bytes.length, 1))
     return null;
-  context.setSystem(KEY3, bytes);
+  context.setSystem(KEY4, bytes);
   return { kind: "bytes", bytes };
 }
 
@@ -27558,12 +27619,15 @@ function call({ store, valueBytesMax }, bucket, query) {
   const found = versionAt(store, bucket, query.key, query);
   if (found === null || !isCollection(found.kind))
     return get(store, bucket, query.key, query, false);
+  const pages = pagesAt(store, bucket, query, valueBytesMax);
+  return readCollection(found, { metadataOnly: false, query: query.call }, pages);
+}
+function pagesAt(store, bucket, point, valueBytesMax) {
   const page = (_key, id, number) => {
-    const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), query);
+    const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), point);
     return stored && copiedValue(stored);
   };
-  const pages = { clockMs: stampMs(query.stamp), valueBytesMax, page };
-  return readCollection(found, { metadataOnly: false, query: query.call }, pages);
+  return { clockMs: stampMs(point.stamp), valueBytesMax, page };
 }
 function versionAt(store, bucket, key, { stamp, isPinned }) {
   if (isPinned) {
@@ -28383,12 +28447,12 @@ class NewVersion {
 }
 
 // src/shard/collection-versions.ts
-var KEY4 = new Uint8Array(PAGE_KEY_BYTES);
+var KEY5 = new Uint8Array(PAGE_KEY_BYTES);
 var PAGE3 = new NewVersion;
 function storedPage(store, bucket, id, number) {
   const space = pageSpaceOf(bucket);
-  writePageKey(id, number, KEY4);
-  if (!store.findKey(space, KEY4) || store.kind === VersionKind.tombstone)
+  writePageKey(id, number, KEY5);
+  if (!store.findKey(space, KEY5) || store.kind === VersionKind.tombstone)
     return null;
   return copiedValue(store);
 }
@@ -28404,8 +28468,8 @@ function writePatch(store, head, patch, expiryMs) {
     const [space, id] = [pageSpaceOf(head.bucket), idOf(value)];
     PAGE3.setStamp(head.stampHigh, head.stampLow, head.origin);
     for (const [number, page] of pages) {
-      writePageKey(id, number, KEY4);
-      setBytes(PAGE3.setKey(space, KEY4, 0, KEY4.length, murmur3(KEY4, 0, KEY4.length, space)), page, 0);
+      writePageKey(id, number, KEY5);
+      setBytes(PAGE3.setKey(space, KEY5, 0, KEY5.length, murmur3(KEY5, 0, KEY5.length, space)), page, 0);
       assert(store.write(PAGE3), "the caller has checked that there is room");
     }
     writeHead(store, head, patch, expiryMs);
@@ -30496,6 +30560,7 @@ function applyDropPages(context) {
 
 // src/shard/apply/apply.ts
 var YES = () => true;
+var NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the result of the lock was lost");
 
 class Applier {
   #context;
@@ -30516,6 +30581,7 @@ class Applier {
   #ordinal = 0;
   #commandCount = 0;
   #entryBytes = 0;
+  #result = OK;
   onDamage = () => false;
   onSessionLost = () => false;
   onUndecided = () => false;
@@ -30549,6 +30615,7 @@ class Applier {
     this.#ordinal = 0;
     this.#context.wantsResults = wantResults;
     this.#context.store.places?.beginEntry(this.index);
+    this.#context.store.receipts.beginEntry(this.index, stampMilliseconds(this.stampHigh, this.stampLow));
     const kind = entryKind(command.view);
     this.#commandCount = kind === EntryKind.commands ? entryCommandCount(command.view) : 0;
     if (kind === EntryKind.configuration)
@@ -30557,30 +30624,48 @@ class Applier {
   run() {
     const context = this.#context;
     const command = context.command;
-    const { store, fences } = context;
     while (this.#ordinal < this.#commandCount) {
       if (this.#ordinal % KEYS_AHEAD_MAX === 0)
         this.#lookAhead();
       const next = command.read(this.#offset, this.#entryBytes);
       assert(next > 0, "an entry in the log has been verified");
       if (!this.#isSplit || this.#isAheadOfTables()) {
-        const isPut = command.type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (command.flags & FLAG_SESSION) === 0;
-        const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX];
-        let isDone;
-        if (this.#companions.followsCommand)
-          isDone = this.#companions.apply(this.#applyStaged);
-        else
-          isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
-        if (!isDone)
+        if (command.type === CommandType.noteAnswer)
+          context.store.receipts.note(command, this.#result.kind !== "error");
+        else if (!this.#applyAndKeep(next - this.#offset))
           return false;
-        if (isPut)
-          store.places?.note(command, this.#offset, next - this.#offset);
         this.stampHigh = command.stampHigh;
         this.stampLow = command.stampLow;
-      }
+      } else
+        context.store.receipts.loseEntry();
       this.#offset = next;
       this.#ordinal += 1;
     }
+    return true;
+  }
+  #applyAndKeep(byteCount) {
+    const context = this.#context;
+    const { command, store, fences } = context;
+    const { type, flags } = command;
+    if ((flags & FLAG_AFTER_READ) !== 0) {
+      store.writeOpen();
+      store.receipts.keepPast(command);
+    }
+    const isPut = type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (flags & FLAG_SESSION) === 0;
+    const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX];
+    let isDone;
+    if (this.#companions.followsCommand)
+      isDone = this.#companions.apply(this.#applyStaged);
+    else
+      isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
+    if (!isDone)
+      return false;
+    if (isPut)
+      store.places?.note(command, this.#offset, byteCount);
+    if ((flags & RECEIPT_FLAGS) === 0)
+      return true;
+    const isComputed = type !== CommandType.lockPart || context.wantsResults;
+    store.receipts.keep(command, isPut ? OK : isComputed ? this.#result : NOT_COMPUTED);
     return true;
   }
   #lookAhead() {
@@ -30614,6 +30699,7 @@ class Applier {
     const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
     if (result === null)
       return false;
+    this.#result = result;
     if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
       this.results.push({ index: this.index, ordinal: this.#ordinal, result });
     }
@@ -30663,7 +30749,8 @@ class Applier {
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
       if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget())
         throw cause;
-      const { command } = this.#context;
+      const { command, store } = this.#context;
+      store.receipts.loseEntry();
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
       if ((isLedger || hasUnique) && !this.onUndecided(bucket, [command.key()]))
@@ -30696,6 +30783,7 @@ var FUNCTIONS2 = {
   changeSettings: applyChangeSettings,
   changeKeyList: applyChangeKeyList,
   changeLayout: applyChangeLayout,
+  nameMaster: applyNameMaster,
   setReplication: applySetReplication,
   changeAccess: applyChangeAccess,
   removeAccess: applyRemoveAccess,
@@ -32291,6 +32379,224 @@ function nameOf5(bucket, key) {
   return `${bucket}/${byteString(key)}`;
 }
 
+// src/record/receipt-format.ts
+var ROUNDS_PER_PROCESS = 2 ** 21;
+var MODIFIER_IF_WRITTEN = 1;
+var OUTCOME = record({
+  answers: list(blob, 4),
+  past: nullable(stampField)
+});
+var FOUND_RECEIPTS = record({
+  wholeFromIndex: u64,
+  outcomes: list(nullable(OUTCOME), 1)
+});
+
+// src/shard/store/receipts.ts
+var RECEIPT_BYTES_MAX = 32 * 1024 * 1024;
+var AGE_MS_MAX = 60000;
+var PAUSE_MS_MAX2 = 1000;
+var OBJECT_BYTES = 256;
+var PAGE_BYTES5 = 256 * 1024;
+var ENCODED_OK = encodeWhole(RESULT, OK);
+
+class ReceiptRun {
+  round;
+  first;
+  index;
+  bornMs;
+  count = 0;
+  results = EMPTY_BYTES;
+  pasts = null;
+  byteCount = OBJECT_BYTES;
+  constructor(round, first, index, bornMs) {
+    this.round = round;
+    this.first = first;
+    this.index = index;
+    this.bornMs = bornMs;
+  }
+}
+
+class Receipts {
+  newestPast = ZERO_STAMP;
+  byteCount = 0;
+  #bytesMax;
+  #changed;
+  #rounds = new Map;
+  #open = null;
+  #results = new ByteWriter;
+  #pastCount = 0;
+  #wholeFromIndex;
+  #lostStamp;
+  #index;
+  #ageMs = 0;
+  #stampMs = 0;
+  #sweptMs = 0;
+  constructor(index, stamp, bytesMax, changed) {
+    this.#index = index;
+    this.#wholeFromIndex = index + 1;
+    this.#lostStamp = stamp;
+    this.#bytesMax = bytesMax;
+    this.#changed = changed;
+  }
+  beginEntry(index, stampMs) {
+    this.#index = index;
+    if (this.#open !== null)
+      this.#endRun();
+    if (this.#pastCount === 0 && this.newestPast !== ZERO_STAMP) {
+      this.newestPast = ZERO_STAMP;
+      this.#changed();
+    }
+    this.#ageMs += Math.min(PAUSE_MS_MAX2, stampMs - this.#stampMs);
+    this.#stampMs = stampMs;
+    if (this.#ageMs - this.#sweptMs < PAUSE_MS_MAX2)
+      return;
+    this.#sweptMs = this.#ageMs;
+    for (const runs of this.#rounds.values())
+      while (runs.length > 0 && runs[0].bornMs < this.#ageMs - AGE_MS_MAX)
+        this.#evict(runs);
+  }
+  keepPast(command) {
+    this.newestPast = stampBefore(stampOf(command));
+    this.#changed();
+  }
+  keep(command, result) {
+    if (this.#index < this.#wholeFromIndex) {
+      this.#lostStamp = stampOf(command);
+      return;
+    }
+    const { flags } = command;
+    if ((flags & FLAG_RUN) !== 0)
+      this.#beginRun(command);
+    const run = this.#open;
+    const number = run.first + run.count++;
+    if ((flags & FLAG_AFTER_READ) !== 0) {
+      run.pasts ??= [];
+      run.pasts.push({ number, high: command.stampHigh, low: command.stampLow });
+      run.byteCount += OBJECT_BYTES + command.valueEnd - command.valueStart;
+      this.#pastCount += 1;
+    }
+    if (result === OK && (flags & FLAG_VERSIONED) === 0)
+      return;
+    const results = this.#results;
+    results.u32(number);
+    const lengthAt = results.reserve(4);
+    encodeResult(asAnswered(command, result), results);
+    results.patchU32(lengthAt, results.length - lengthAt - 4);
+    if (results.length >= PAGE_BYTES5)
+      this.#splitRun();
+  }
+  note(command, isWritten) {
+    const holds = isWritten || (command.modifiers & MODIFIER_IF_WRITTEN) === 0;
+    if (!holds || (command.flags & FLAG_RUN) === 0 || this.#index < this.#wholeFromIndex)
+      return;
+    this.#beginRun(command);
+    this.#open.count = 1;
+    this.#results.u32(command.requestNumber);
+    this.#results.blob(command.value());
+  }
+  loseEntry() {
+    this.#wholeFromIndex = this.#index + 1;
+  }
+  forgetAll(stamp) {
+    this.#endRun();
+    for (const runs of this.#rounds.values())
+      while (runs.length > 0)
+        this.#evict(runs);
+    this.#lostStamp = laterStamp(stamp, this.#lostStamp);
+    this.loseEntry();
+  }
+  keepsPast(stamp) {
+    return isAbove(stamp, this.#lostStamp);
+  }
+  keptStamps() {
+    if (this.#pastCount === 0)
+      return [];
+    const runs = [...this.#rounds.values(), this.#open ?? []].flat();
+    return runs.flatMap(({ pasts }) => pasts?.map(stampBefore) ?? []);
+  }
+  find(round, numbers) {
+    this.#splitRun();
+    const wanted = new Set(numbers);
+    const found = new Map;
+    for (const run of this.#rounds.get(round) ?? [])
+      for (const [number, { answers, past }] of outcomesOf(run, wanted))
+        found.set(number, { answers: [...found.get(number)?.answers ?? [], ...answers], past });
+    const outcomes = [];
+    for (let byteCount = 0;outcomes.length < numbers.length && byteCount < PAGE_BYTES5; ) {
+      const outcome = found.get(numbers[outcomes.length]) ?? null;
+      outcomes.push(outcome);
+      for (const answer of outcome?.answers ?? [])
+        byteCount += answer.length;
+    }
+    return { wholeFromIndex: this.#wholeFromIndex, outcomes };
+  }
+  #beginRun({ round, requestNumber, confirmedNumber }) {
+    this.#endRun();
+    const runs = this.#rounds.get(round);
+    while (runs !== undefined && runs.length > 0 && runs[0].first + runs[0].count <= confirmedNumber)
+      this.#drop(runs.shift());
+    this.#open = new ReceiptRun(round, requestNumber, this.#index, this.#ageMs);
+  }
+  #splitRun() {
+    const run = this.#open;
+    if (run === null || run.count === 0)
+      return;
+    this.#endRun();
+    this.#open = new ReceiptRun(run.round, run.first + run.count, this.#index, this.#ageMs);
+  }
+  #endRun() {
+    const run = this.#open;
+    if (run === null)
+      return;
+    this.#open = null;
+    if (this.#results.length > 0) {
+      run.results = slabCopy(this.#results.written());
+      run.byteCount += run.results.length;
+      this.#results.reset(2 * PAGE_BYTES5);
+    }
+    const runs = this.#rounds.get(run.round);
+    if (runs === undefined)
+      this.#rounds.set(run.round, [run]);
+    else
+      runs.push(run);
+    this.byteCount += run.byteCount;
+    while (this.byteCount > this.#bytesMax)
+      this.#evict(this.#oldestRound());
+  }
+  #oldestRound() {
+    return this.#rounds.values().reduce((oldest, runs) => runs[0].index < oldest[0].index ? runs : oldest);
+  }
+  #evict(runs) {
+    const run = runs.shift();
+    if (runs.length === 0)
+      this.#rounds.delete(run.round);
+    this.#wholeFromIndex = Math.max(this.#wholeFromIndex, run.index + 1);
+    this.#lostStamp = laterStamp(run.pasts?.at(-1) ?? ZERO_STAMP, this.#lostStamp);
+    this.#drop(run);
+  }
+  #drop({ byteCount, pasts }) {
+    this.byteCount -= byteCount;
+    this.#pastCount -= pasts?.length ?? 0;
+  }
+}
+function asAnswered(command, result) {
+  if ((command.flags & FLAG_VERSIONED) === 0)
+    return result.kind === "written" ? result.result : result;
+  return result.kind === "error" || result.kind === "written" ? result : writtenResult(stampOf(command), result);
+}
+function outcomesOf({ first, count, results, pasts }, wanted) {
+  const answers = new Map;
+  const reader = new ByteReader("CORRUPTION", "a kept result").over(results);
+  while (reader.remaining > 0)
+    answers.set(reader.u32(), reader.blob());
+  const stamps = new Map(pasts?.map((past) => [past.number, past]));
+  const outcomes = new Map;
+  for (let number = first;number < first + count; number++)
+    if (wanted.has(number))
+      outcomes.set(number, { answers: [answers.get(number) ?? ENCODED_OK], past: stamps.get(number) ?? null });
+  return outcomes;
+}
+
 // src/shard/store/undecided-keys.ts
 class UndecidedKeys {
   any = false;
@@ -32346,6 +32652,7 @@ class VersionStore {
   memtables;
   readPoints;
   pins;
+  receipts;
   pages;
   settings = new AppliedSettings;
   places;
@@ -32378,6 +32685,8 @@ class VersionStore {
     this.pages = new PageCounts(state, tree);
     this.readPoints = new ReadPoints(clock, limits, () => this.#keep());
     this.pins = new Pins(clock, limits, () => this.#keep());
+    const { receiptBytesMax = RECEIPT_BYTES_MAX } = limits;
+    this.receipts = new Receipts(tree.flushed.index, stampOf(tree.flushed), receiptBytesMax, () => this.#keep());
     this.settings.onChange(() => this.#keep());
     this.arenas = new ArenaPool(state, memory.arenas, firstArena);
     this.memtables = new MemtableSet(state, memory.arenas, firstArena);
@@ -32557,7 +32866,8 @@ class VersionStore {
     return true;
   }
   #keep() {
-    const newest = laterStamp(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    const held = laterStamp(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    const newest = laterStamp(held, this.receipts.newestPast);
     this.#active.keepThrough(this.pins.from === null ? newest : MAX_STAMP);
     this.#active.keepBuckets(this.settings.withHistory);
   }
@@ -32613,7 +32923,10 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
   const quarantine = new Quarantine(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
   const applier = new Applier(context);
   applier.onDamage = (cause) => cause instanceof LedgerGap || quarantine.note(cause) && quarantine.isDurable;
-  context.onReadDamage = (cause) => quarantine.note(cause);
+  context.onReadDamage = (cause) => {
+    store.receipts.loseEntry();
+    return quarantine.note(cause);
+  };
   applier.onSessionLost = () => quarantine.noteSessions();
   const isAlone = () => !options.hasPeers && applier.configuration.index === 0;
   applier.onUndecided = (bucket, keys, reason) => isAlone() || quarantine.noteUndecided(bucket, keys, reason);
@@ -34147,6 +34460,7 @@ class RangeRepair {
     const { quarantine, store } = parts;
     this.#repair = null;
     store.readPoints.forgetPast();
+    store.receipts.forgetAll(store.lastStamp);
     store.pins.keepOnlyDurable();
     store.pages.noteTables(store.tree);
     if (coversRange(ranges, SESSION_RANGE))
@@ -35364,6 +35678,8 @@ class ScanWalk {
 var SAMPLE_KEYS_MAX = 2048;
 var SAMPLE_BYTES_MAX = 1024 * 1024;
 var SAMPLE_DEPTH_MAX = 48;
+var PAST_GONE = errorResult("UNAVAILABLE", "the leader was lost before it answered the read; it is safe to retry");
+var VOID_MARK = integerResult(0);
 function answerRead(parts, read, nowMs) {
   const { store, context, applier } = parts;
   const { fences, valueBytesMax } = context;
@@ -35390,6 +35706,10 @@ function answerRead(parts, read, nowMs) {
       return beginScan(store, read, nowMs);
     case "past":
       return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
+    case "receipts":
+      return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.round, read.numbers)) };
+    case "before":
+      return getBefore(context, read);
     case "integrity":
       return applier.integrity.answer(read);
     case "garbage":
@@ -35404,13 +35724,28 @@ function answerRead(parts, read, nowMs) {
   }
 }
 function get2(store, read, nowMs, valueBytesMax) {
-  const { bucket, key, metadataOnly, query, isStamped } = read;
+  const { bucket, key } = read;
   if (!store.findKey(bucket, key))
     return NIL;
   if (!isVisible(store.kind, store.expiryMs, nowMs))
     return NIL;
   if (isCollection(store.kind))
     return readCollection(store, read, pageReader(store, bucket, nowMs, valueBytesMax));
+  return foundString(store, read);
+}
+function getBefore({ store, fences, valueBytesMax }, read) {
+  const { bucket, key } = read;
+  if (fences.has(bucket) || !store.receipts.keepsPast(read.stamp))
+    return PAST_GONE;
+  const stamp = stampBefore(read.stamp);
+  if (!store.findAsOf(bucket, key, stamp) || !isVisible(store.kind, store.expiryMs, stampMs(read.stamp)))
+    return read.isWatched ? VOID_MARK : NIL;
+  const request = { ...read, query: read.query ?? undefined };
+  if (!isCollection(store.kind))
+    return foundString(store, request);
+  return readCollection(store, request, pagesAt(store, bucket, { stamp, isPinned: true }, valueBytesMax));
+}
+function foundString(store, { metadataOnly, query, isStamped }) {
   const answer = query === undefined ? null : answerQuery(query, store);
   if (answer !== null)
     return answer;
@@ -36060,7 +36395,7 @@ var kernel_default = {
 };
 
 // src/vectors/kernel.ts
-var PAGE_BYTES5 = 65536;
+var PAGE_BYTES6 = 65536;
 var kernelModule = null;
 var exactKernel = null;
 var operands = new Float32Array(0);
@@ -36073,7 +36408,7 @@ function exactDistance(metric, a, b) {
   exactKernel ??= newKernel();
   const width = Math.ceil(a.byteLength / 8) * 2;
   if (operands.length < 2 * width) {
-    exactKernel.memory.grow(Math.ceil((2 * width - operands.length) * 4 / PAGE_BYTES5));
+    exactKernel.memory.grow(Math.ceil((2 * width - operands.length) * 4 / PAGE_BYTES6));
     operands = new Float32Array(exactKernel.memory.buffer);
     operandBytes = new Uint8Array(operands.buffer);
   }
@@ -36095,7 +36430,7 @@ var BATCH_SLOTS = 256;
 var DISTANCES_AT = BATCH_SLOTS * 4;
 var PROBE_AT = DISTANCES_AT + BATCH_SLOTS * 8;
 var HEADER_BYTES9 = 16;
-var MEMORY_BYTES_MAX = 2 ** 32 - PAGE_BYTES5;
+var MEMORY_BYTES_MAX = 2 ** 32 - PAGE_BYTES6;
 var SCALE_MIN = 2 ** -126;
 
 class QuantizedVectors {
@@ -36123,11 +36458,11 @@ class QuantizedVectors {
     return Math.floor((MEMORY_BYTES_MAX - this.#firstRow) / this.#rowBytes);
   }
   bytesFor(capacity) {
-    return Math.ceil(this.#rowAt(capacity) / PAGE_BYTES5) * PAGE_BYTES5;
+    return Math.ceil(this.#rowAt(capacity) / PAGE_BYTES6) * PAGE_BYTES6;
   }
   grow(capacity) {
     const { memory } = this.#kernel;
-    memory.grow((this.bytesFor(capacity) - memory.buffer.byteLength) / PAGE_BYTES5);
+    memory.grow((this.bytesFor(capacity) - memory.buffer.byteLength) / PAGE_BYTES6);
     const { buffer } = memory;
     this.slots = new Int32Array(buffer, 0, BATCH_SLOTS);
     this.distances = new Float64Array(buffer, DISTANCES_AT, BATCH_SLOTS);
