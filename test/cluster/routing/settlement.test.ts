@@ -20,10 +20,22 @@ import { bytesIn, CommandReader, rangeOf } from "../../../src/record/command-for
 import { FOUND_RECEIPTS, roundId } from "../../../src/record/receipt-format.ts";
 import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
+import { encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
 import { LeadingGroup, put } from "../leading-group.ts";
 
 const SESSION = 77;
 const COMMITTED = 10;
+const HOLD = {
+  sequence: 1,
+  stream: 1,
+  part: 0,
+  home: 0,
+  leaseMs: 1,
+  waitPolicy: WaitPolicy.sole,
+  keys: [],
+  ranges: [],
+  staged: [],
+};
 const STAMP = { high: 5, low: 6 };
 
 function readerOf(bytes: Uint8Array): ByteReader {
@@ -32,7 +44,7 @@ function readerOf(bytes: Uint8Array): ByteReader {
 
 function workOf(name: string) {
   const key = utf8(name);
-  if (name === "hold") return { kind: "call", type: CallType.hold, body: key };
+  if (name === "hold") return { kind: "call", type: CallType.hold, body: encodeLock(HOLD) };
   if (name.startsWith("write")) return put(rangeOf(key), rangeOf(key));
   return { kind: "read", read: { type: "get", bucket: 1, key, metadataOnly: false } };
 }
@@ -105,7 +117,7 @@ class Asker {
     decodeFrameHead(reader, true);
     while (reader.remaining > 0) {
       const { requestId, work, asked } = decodeForwarded(reader, new CommandReader());
-      const name = asked ? "closing" : text(work.read?.key ?? work.body ?? bytesIn(work.key));
+      const name = asked ? "closing" : work.kind === "call" ? "hold" : text(work.read?.key ?? bytesIn(work.key));
       const nameOf = (number) => Object.keys(this.#numbers).find((one) => this.#numbers[one] === number);
       this.#sent.push(
         asked?.map(nameOf) ?? (work.read?.type === "before" ? `${name} at ${work.read.stamp.low}` : name),
