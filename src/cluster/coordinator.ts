@@ -211,6 +211,8 @@ export interface Clients {
   setReadMode(ordering: Ordering, mode: ReadMode, staleMs: number): void;
   /** Applies to the operations that the connection submits from now on. */
   setQuorumTerms(ordering: Ordering, terms: QuorumTerms): void;
+  /** The operations of a connection that wait for its own earlier transactions across shards. */
+  queuedCount(ordering: Ordering): number;
   /** The connection has ended. Its operations that still wait for a leader are dropped, not executed later. */
   endOrdering(ordering: Ordering): void;
   /**

@@ -44,6 +44,10 @@ export class NodeClients implements Clients {
     ordering.fixedStamp = fixedStamp;
   }
 
+  queuedCount({ keyOrder }: ConnectionOrdering): number {
+    return keyOrder?.waitingCount ?? 0;
+  }
+
   endOrdering(ordering: ConnectionOrdering): void {
     ordering.hasEnded = true;
   }

@@ -147,6 +147,10 @@ export class FakeCoordinator implements Coordinator {
     this.choices.push(mode === "stale" ? `stale ${staleMs}` : mode);
   }
 
+  queuedCount(): number {
+    return 0;
+  }
+
   endOrdering(ordering: Ordering): void {
     this.ended.push(ordering);
   }

@@ -54,6 +54,8 @@ export function inHashOrder(
 }
 
 export class KeyOrder {
+  /** The entries that wait for earlier ones. */
+  waitingCount = 0;
   /** The last entry with each key, by its hash. */
   readonly #last = new HashTable<Entry>();
   /** The open entries since the last one with `followsAll`, that one included. */
@@ -87,13 +89,18 @@ export class KeyOrder {
     }
     this.#recent.add(entry);
     if (entry.awaitedCount === 0) this.#ready.push(entry);
+    else this.waitingCount += 1;
     this.#startReady();
   }
 
   #end(entry: Entry): void {
     this.#recent.delete(entry);
     for (const hash of entry.hashes) this.#last.delete(hash, entry);
-    for (const follower of entry.followers) if (--follower.awaitedCount === 0) this.#ready.push(follower);
+    for (const follower of entry.followers) {
+      if (--follower.awaitedCount > 0) continue;
+      this.waitingCount -= 1;
+      this.#ready.push(follower);
+    }
     if (--this.#openCount === 0) this.#emptied();
     this.#startReady();
   }

@@ -43,6 +43,8 @@ import { selectedName } from "../access/bucket-name.ts";
 
 /** Reads are gathered up to this expected size, so large values are read one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;
+/** Transactions on the same keys run one after the other, and a stopping node must finish all that it has taken. */
+const QUEUED_MAX = 64;
 
 /** The first byte of a TLS record: the client took this for a TLS port. */
 const TLS_HANDSHAKE = 0x16;
@@ -171,7 +173,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   protected get isHeldUp(): boolean {
-    return this.#intake.isHeldUp || this.transactions.expectedBytes > this.port.outputPauseBytes;
+    if (this.#intake.isHeldUp || this.transactions.expectedBytes > this.port.outputPauseBytes) return true;
+    return this.coordinator.clients.queuedCount(this.session.ordering) >= QUEUED_MAX;
   }
 
   protected get isInsideRequest(): boolean {

@@ -129,11 +129,19 @@ test("a connection says how its reads are answered", () => {
   const router = routerOver([leading]);
   const ordering = router.newOrdering();
   const read = (tag: number): void => router.read(ordering, router.bucket("0"), range("k"), false, waiter, tag);
-  read(1);
   router.setReadMode(ordering, "lease", 0);
+  read(1);
+  router.setReadMode(ordering, "linearizable", 0);
   read(2);
+  // This read must not pass the one before it, which waits for a majority.
+  router.setReadMode(ordering, "lease", 0);
+  read(3);
   router.executeReads();
-  expect(waiter.said).toEqual(["2:nil"]);
+  expect(waiter.said).toEqual(["1:nil"]);
+  leading.turn();
+  leading.confirm(leading.round);
+  leading.turn();
+  expect(waiter.said).toEqual(["1:nil", "2:nil", "3:nil"]);
 });
 
 test("26: a lease is shorter than the ticks of a voter's promise, whatever the settings", () => {

@@ -2,6 +2,8 @@
 import { afterEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";
+import { inKeyOrder } from "../../../src/cluster/api/key-order.ts";
+import { NodeClients } from "../../../src/cluster/node-clients.ts";
 import { RealNetwork } from "../../../src/env/network/real-network.ts";
 import { RealClock } from "../../../src/env/real-clock.ts";
 import { HttpPort } from "../../../src/server/http-port.ts";
@@ -49,6 +51,25 @@ test("commands that have arrived are answered, and later ones do not run", async
   await answered;
   expect(await client.untilClosed()).toBe(":1\r\n+OK\r\n:2\r\n");
   expect(clientPort.commandCount).toBe(3);
+});
+
+test("a long pipeline of transactions that wait for each other is not begun as a whole", async () => {
+  const { coordinator, clientPort, port, held } = start();
+  const connection = { keyOrder: null };
+  const ends = [];
+  const { write } = coordinator;
+  coordinator.write = (...args) => {
+    inKeyOrder(connection, [Uint8Array.of(1)], (done) => ends.push(done));
+    write.apply(coordinator, args);
+  };
+  coordinator.queuedCount = () => NodeClients.prototype.queuedCount(connection);
+  const client = await RawClient.open(port);
+  client.send("INCR n\r\n".repeat(200));
+  await held(65);
+  expect(clientPort.commandCount).toBe(65);
+  ends.shift()();
+  coordinator.deliverAll();
+  await until(() => clientPort.commandCount === 66);
 });
 
 test("a request of REST whose body is still arriving is executed, and the next one of its connection is not", async () => {
