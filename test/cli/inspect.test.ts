@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { copyFileSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { encodeIdentity } from "../../src/cluster/members/identity-format.ts";
@@ -9,8 +9,6 @@ import { type Damage, inspectFile } from "../../src/tools/inspect.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
 import { fillShard, filesOf, fingerprint, flipBit } from "./shard-directory.ts";
 import { longTest } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 function inspected(path: string, withEntries = false): { parts: FilePart[]; damage: Damage } {
   const parts: FilePart[] = [];

@@ -1,4 +1,4 @@
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { encodeIdentity, NO_FEATURES } from "../../src/cluster/members/identity-format.ts";
@@ -15,8 +15,6 @@ import { KIB, put, ShardHarness } from "../shard/shard-harness.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
 import { fillShard, filesOf, fingerprint, flipBit } from "./shard-directory.ts";
 import { longTest } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const CLUSTER_ID = "07".repeat(16);
 

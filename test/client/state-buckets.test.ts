@@ -1,12 +1,10 @@
 /** State buckets in a whole database: every way to write, emptying, the limit of memory, and the default. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { open, text } from "../../src/embedded.ts";
 import { verifyHead, verifyProof } from "../../src/proofs/verifier.ts";
 import { SLOT_BYTES } from "../../src/shard/integrity/trie-slots.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { StateModel } from "../shard/integrity/state-model.ts";
-
-setDefaultTimeout(60_000);
 
 async function stateIn(db, name: string, options = {}) {
   await db.buckets.create(name, { integrity: "state", ...options });

@@ -39,7 +39,7 @@ test("a backup shows one moment of every kind of bucket, and the command line re
   expect(await copy.bucket("plain").count()).toBe(1000);
   expect(await copy.bucket("ring").get("q")).toBe(1);
   expect((await copy.bucket("trail").ledger.info()).root).toBe(root);
-}, 30_000);
+});
 
 test("a second backup stores only what has changed, and mistakes are refused", async () => {
   const location = join(directory, "some");

@@ -27,7 +27,7 @@ test("a directory from before commits over shards keeps its keys, and takes the 
   expect(await cli("verify", path)).toMatchObject({ code: 0 });
   await using reopened = await serve({ path });
   expect(await contents(reopened.database, "0")).toEqual(["a=1", "b=2", "c=3", "d=4", ...WRITTEN]);
-}, 30_000);
+});
 
 // Release 102c98d wrote it with `--cores 4` and without `shards`, so it has three shards. Its process was killed.
 test("a directory from before placements keeps its databases spread, and its buckets' settings", async () => {
@@ -41,7 +41,7 @@ test("a directory from before placements keeps its databases spread, and its buc
   const kept = { name: "kept", quotaBytes: 2 ** 20, quotaKeys: 100, historyMs: 3_600_000, changesMs: 3_600_000 };
   expect(await database.buckets.list()).toContainEqual(expect.objectContaining(kept));
   expect(await server.ask("BUCKET", "CREATE", "one", "PLACEMENT", "single")).toBe("OK");
-}, 30_000);
+});
 
 // Its process was killed after two keys had reached tables and two the log. The values `a` look like heads.
 test("a directory from before collections keeps its strings, and takes collections into its tables", async () => {
@@ -57,7 +57,7 @@ test("a directory from before collections keeps its strings, and takes collectio
   const head = `\x01${"\0".repeat(40)}`;
   expect(await reopened.ask("MGET", "table:a", "table:b", "log:a", "log:b")).toEqual([head, "2", head, "2"]);
   expect(await reopened.ask("LINDEX", "list", "99")).toBe("e".repeat(100));
-}, 30_000);
+});
 
 // Its index `n` is on numbers. The keys a, b and c have n = 2, 1 and "x".
 test("an index from before stray entries keeps working, and gets them when it is created again", async () => {
@@ -72,4 +72,4 @@ test("an index from before stray entries keeps working, and gets them when it is
   await bucket.indexes.drop("n");
   await bucket.indexes.create("n", { fields: { n: "number" } });
   expect(await sorted(false)).toBe("bac");
-}, 30_000);
+});

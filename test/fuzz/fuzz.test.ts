@@ -1,12 +1,10 @@
 /** A short campaign against every target, and every input that was ever found. `run.ts` goes on for longer. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { memoryUsage } from "bun:jsc";
 import { outcomeOf, runCampaign } from "./campaign.ts";
 import { FOUND } from "./found.ts";
 import { TARGETS } from "./targets.ts";
 import { IS_FULL_SCALE, scaled } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const INPUTS = scaled(3_000);
 const SEED = 20_260;

@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,8 +22,6 @@ import {
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { scaled } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 describe("a log", () => {
   test("begins empty", () => {

@@ -1,12 +1,10 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
 import type { Log } from "../../src/log/log.ts";
 import { at, contents, entryOf, openLog } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { newSeed } from "../seed.ts";
 import { scaled } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const RUNS = Number(process.env["EDB_RUNS"] ?? scaled(60));
 const STEPS = 120;

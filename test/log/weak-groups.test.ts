@@ -1,5 +1,5 @@
 /** Groups without a sync: their places, what survives a power cut, and segments of the older format. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { crc32 } from "../../src/core/bytes/crc32.ts";
 import { viewOf } from "../../src/core/bytes/bytes.ts";
 import { logIndex } from "../../src/core/ids.ts";
@@ -12,8 +12,6 @@ import { decodeSegmentHeader, segmentChecksum } from "../../src/record/segment-f
 import { append, contents, DIRECTORY, entriesOf, entryOf, openLog, optionsOf, segmentFile } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { Check } from "../../src/tools/check.ts";
-
-setDefaultTimeout(60_000);
 
 const BLOCK = 4096;
 const SEGMENT = 16 * BLOCK;

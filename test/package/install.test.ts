@@ -23,7 +23,7 @@ beforeAll(() => {
   if (!HAS_HISTORY) return;
   repository = temporaryProject();
   succeed(["git", "clone", "--quiet", "--depth", "1", `file://${ROOT}`, join(repository, "clone")], repository);
-}, 60_000);
+});
 
 afterAll(removeProjects, 120_000);
 
@@ -86,7 +86,7 @@ test("what is built and committed is what the source gives", () => {
       remedy: "bun run build:lib",
     });
   }
-}, 120_000);
+});
 
 test("the console is served with the version of Preact that its types are checked against", () => {
   expect(manifest.dependencies["preact-for-console"]).toBe(`npm:preact@${manifest.devDependencies.preact}`);

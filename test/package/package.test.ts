@@ -57,7 +57,7 @@ beforeAll(() => {
   });
   unpack(pack(ROOT, temporaryProject()), project, "envelopedb");
   linkDependencies(project);
-}, 60_000);
+});
 
 afterAll(removeProjects, 120_000);
 
@@ -65,7 +65,7 @@ test("a program uses it by its name: open, serve and connect, with threads", () 
   const far = HAS_NODE ? ["far.mjs"] : [];
   const out = succeed([BUN, "program.ts", ...far], project);
   expect(JSON.parse(out)).toEqual({ name: "Ann", refused: true, node: HAS_NODE ? "Ann" : "" });
-}, 60_000);
+});
 
 test("the client is a package without the server and without dependencies", () => {
   succeed([BUN, "run", "build:client"], ROOT);
@@ -83,7 +83,7 @@ test("the client is a package without the server and without dependencies", () =
     /^@msgpack.*Permission.*^crc-32.*Apache License/ms,
   );
   if (HAS_NODE) expect(JSON.parse(succeed([BUN, "program.ts", "farther.mjs"], project)).node).toBe("Ann");
-}, 60_000);
+});
 
 test("the verifier is one file under 10 KB without imports, and checks a proof on Bun and Node", () => {
   const file = readFileSync(join(project, "node_modules/envelopedb/lib/verify.js"));
@@ -97,7 +97,7 @@ test("the verifier is one file under 10 KB without imports, and checks a proof o
   })`;
   for (const runtime of HAS_NODE ? [BUN, "node"] : [BUN])
     expect(succeed([runtime, "-e", program], project)).toBe("v1 true");
-}, 60_000);
+});
 
 test("the threads of a bundled application write the same log lines as pino", () => {
   const linesOf = (create) => {
@@ -121,14 +121,14 @@ test("open loads none of the libraries that only some commands need", () => {
   expect(loaded).not.toMatch(
     /node_modules\/(@bufbuild|@connectrpc|@peculiar|bloom|csv|hdr|ink|p?react|uplot)|lib\/threads/,
   );
-}, 60_000);
+});
 
 test("its commands run, and their hints can be typed there", async () => {
   const main = "node_modules/envelopedb/src/main.ts";
   expect(succeed([BUN, main, "--help"], project)).toContain("Usage: envelopedb");
   const made = succeed([BUN, main, "certs", "--nodes", "n1", "--out", "certs"], project);
   expect(made).toContain("bunx envelopedb node --id n1");
-}, 60_000);
+});
 
 test("on Node the server says that it needs Bun", () => {
   if (!HAS_NODE) return;
@@ -143,7 +143,7 @@ test("on Bun the default entry, which Vitest chooses, has the same exports", () 
     import * as fallback from "./node_modules/envelopedb/lib/needs-bun.js";
     console.log(Object.keys(usual).filter((name) => fallback[name] !== usual[name]), typeof fallback.open);`;
   expect(run([process.execPath, "-e", program], project)).toEqual({ code: 0, out: "[] function\n", errors: "" });
-}, 60_000);
+});
 
 test("nothing is in it that is not for its users", () => {
   const home = join(project, "node_modules/envelopedb");

@@ -16,7 +16,7 @@ beforeAll(() => {
   succeed([process.execPath, "run", "build"], ROOT);
   folder = temporaryProject();
   copyFileSync(join(ROOT, "dist/envelopedb"), join(folder, "envelopedb"));
-}, 60_000);
+});
 
 afterAll(async () => {
   for (const child of running) child.kill("SIGKILL");
@@ -62,7 +62,7 @@ test("a node has shards, compactors and graphs of vectors on threads of their ow
   expect(workerCount()).toBeGreaterThan(before);
   await db.close();
   await stopped(node);
-}, 60_000);
+});
 
 test("a cluster says how it is reached from there, and serves the examples", async () => {
   const base = await freeBasePort();
@@ -76,19 +76,19 @@ test("a cluster says how it is reached from there, and serves the examples", asy
   expectExamplesToRun(project, 2, `127.0.0.1:${base + 1}`);
   await stopped(cluster);
   expect(readdirSync(folder).sort()).toEqual(["envelopedb", "one", "package.json", "three"]);
-}, 120_000);
+});
 
 test("it has the libraries of all commands, and their licences are beside it", async () => {
   await expectCommandsToWork([join(folder, "envelopedb")], temporaryProject());
   const licences = readFileSync(join(ROOT, "dist/envelopedb.LICENSES"), "utf8");
   for (const name of ["ink", "pino", "preact", "uplot", "@connectrpc/connect"])
     expect(licences).toContain(`\n${name} `);
-}, 120_000);
+});
 
 test("simulations run on threads too", () => {
   const { code, out } = run(["./envelopedb", "sim", "cluster", "--seeds", "2", "--parallel"], folder);
   expect({ code, out }).toMatchObject({ code: 0 });
-}, 120_000);
+});
 
 test("it runs no preload of a bunfig.toml in the current directory, and reads .env there", () => {
   const other = temporaryProject();

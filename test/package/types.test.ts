@@ -150,7 +150,7 @@ function everyExport(entry, file) {
 
 beforeAll(() => {
   tarball = pack(ROOT, temporaryProject());
-}, 60_000);
+});
 
 afterAll(removeProjects, 120_000);
 

@@ -1,11 +1,9 @@
 /** Bad input at the client port: the table, and what belongs to a node alone. */
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { ANSWERED, CLOSED } from "./bad-input-table.ts";
 import { command, exchange, RawClient, startPort } from "./started-port.ts";
 import { longTest } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const server = startPort();
 const { port } = server;

@@ -1,5 +1,5 @@
 /** Writes that are answered before they are on disk: when they are, and what a power cut leaves. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { shardId } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import { durabilityText, OS_DECIDES, parseDurability, SYNC } from "../../src/core/durability.ts";
@@ -8,8 +8,6 @@ import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { command, KIB, put, ShardHarness } from "./shard-harness.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { scaled } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const NOTHING_UNSYNCED = { sector: 0 };
 

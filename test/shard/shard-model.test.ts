@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { addExtendedFloats, formatExtendedFloat, parseExtendedFloat } from "../../src/core/text/extended-float.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
@@ -23,8 +23,6 @@ import {
 } from "./shard-harness.ts";
 import { newSeed } from "../seed.ts";
 import { IS_FULL_SCALE, longTest, scaled } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 interface ModelValue {
   readonly text: string;

@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { fileNumber, logIndex, shardId } from "../../src/core/ids.ts";
 import { Manifest } from "../../src/storage/manifest.ts";
@@ -7,8 +7,6 @@ import { GOLDEN_CONFIGURED_MANIFEST, GOLDEN_MANIFEST } from "./support/golden.ts
 import { MemoryDisk } from "./support/memory-disk.ts";
 import { flipped, IDENTITY, position } from "./support/versions.ts";
 import { longTest } from "../scale.ts";
-
-setDefaultTimeout(60_000);
 
 function record(number: number, level = 0): TableRecord {
   return {

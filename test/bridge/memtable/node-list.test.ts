@@ -154,4 +154,4 @@ test("inserts link nodes themselves when too many wait", () => {
   const cursor = new MemtableReader(arena).cursor();
   cursor.seek(1, new Uint8Array(0));
   expect(cursor.valid).toBe(true);
-}, 60_000);
+});

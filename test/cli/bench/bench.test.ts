@@ -1,12 +1,10 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { keyDistribution } from "../../../src/cli/bench/key-distribution.ts";
 import { Random } from "../../../src/core/random.ts";
 import { FakeServer } from "../fake-server.ts";
 import { runMain } from "../run-main.ts";
 
 // Processes are started here, on machines that may be busy.
-setDefaultTimeout(30_000);
-
 interface Result {
   readonly ops: number;
   readonly opsPerSecond: number;

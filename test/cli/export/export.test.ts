@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "csv-parse/sync";
@@ -6,8 +6,6 @@ import { Random } from "../../../src/core/random.ts";
 import { temporaryDirectory } from "../run-main.ts";
 import { newSeed } from "../../seed.ts";
 import { contents, serve, type Served } from "../import/served-database.ts";
-
-setDefaultTimeout(30_000);
 
 const PIECES = [
   ...[

@@ -1,9 +1,7 @@
 /** Commands that come through a pipe reach the server as the bytes that were written, one a line. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { command, RawClient, startPort } from "../../server/started-port.ts";
 import { runMain } from "../run-main.ts";
-
-setDefaultTimeout(30_000);
 
 test("a line ends with LF, with or without CR, and nothing else ends it or is changed", async () => {
   const server = startPort();

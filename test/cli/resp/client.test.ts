@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { RespClient } from "../../../src/cli/resp/resp-client.ts";
@@ -7,8 +7,6 @@ import { FakeServer } from "../fake-server.ts";
 import { temporaryDirectory } from "../run-main.ts";
 
 // Processes are started here, on machines that may be busy.
-setDefaultTimeout(30_000);
-
 /** An address that refuses connections: the port was free a moment ago. */
 async function deadAddress(): Promise<string> {
   const server = await FakeServer.start();

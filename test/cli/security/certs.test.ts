@@ -1,11 +1,9 @@
 /** The files of `certs`: names and usages of each certificate, and that no file is overwritten. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { runMain, temporaryDirectory } from "../run-main.ts";
-
-setDefaultTimeout(30_000);
 
 const SERVER = "1.3.6.1.5.5.7.3.1";
 const CLIENT = "1.3.6.1.5.5.7.3.2";

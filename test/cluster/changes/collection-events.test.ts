@@ -1,9 +1,7 @@
 /** Keyspace notifications and tracking for collections, in a bucket over three shards. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer } from "./resp-peer.ts";
-
-setDefaultTimeout(30_000);
 
 const db = await open({ path: ":memory:", shards: 3 });
 await db.buckets.create("wide");

@@ -1,5 +1,5 @@
 /** The feed of one shard with memtables of 64 KiB: room, crashes, expiry, retention and damage. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { feedPageOf } from "../../../src/cluster/changes/feed-tail.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -14,8 +14,6 @@ import { SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { newSeed } from "../../seed.ts";
 import { Replicas, repair } from "../../shard/repair/replicas.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS, testOptions, u32 } from "../../shard/shard-harness.ts";
-
-setDefaultTimeout(30_000);
 
 const KEPT_MS = 60_000;
 const SWITCH_ON = command(CommandType.setBucket, "", {

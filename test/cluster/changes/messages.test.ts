@@ -1,11 +1,9 @@
 /** Pub/sub, keyspace notifications and tracking on a node of three shards. */
-import { afterAll, afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, afterEach, expect, test } from "bun:test";
 import { createClient } from "redis";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer, until } from "./resp-peer.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(30_000);
 
 const db = await open({ path: ":memory:", shards: 3 });
 const served = await db.serve({ client: "127.0.0.1:0" });

@@ -31,4 +31,4 @@ test("watches, channels, notifications and broadcasts keep to a user's prefix", 
   await root.ask("USER SET ann NOGRANTS", "SET eu:3 1");
   await expect(watch.next()).rejects.toMatchObject({ code: "FORBIDDEN" });
   expect(await ann.ask("PING")).toBe("PONG");
-}, 30_000);
+});

@@ -1,10 +1,8 @@
 /** `bucket.watch` on a node of three shards, inside the process and over a socket. */
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(30_000);
 
 const inside = await open({ path: ":memory:", shards: 3 });
 const served = await inside.serve({ client: "127.0.0.1:0", requestsInflightMax: 16 });

@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { encode } from "@msgpack/msgpack";
 import { FailureDetector } from "../../../src/cluster/health/failure-detector.ts";
 import { Gossip, GOSSIP_MS, type OwnReport } from "../../../src/cluster/health/gossip.ts";
@@ -8,8 +8,6 @@ import { type NodeId, nodeId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 import type { MemberRecord } from "../../../src/record/system/member-format.ts";
-
-setDefaultTimeout(60_000);
 
 class HandClock implements Clock {
   nowMs = 1000;

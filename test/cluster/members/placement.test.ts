@@ -2,7 +2,7 @@
  * Where replicas go, for members drawn at random: as many as there should be, spread over racks and evenly over members, the
  * same wherever it is computed, and little of it moved by a member that comes or goes.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { placement } from "../../../src/cluster/members/placement.ts";
 import { type NodeId, nodeId } from "../../../src/core/ids.ts";
@@ -11,8 +11,6 @@ import { FIRST_SEED } from "../../seed.ts";
 import { scaled } from "../../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
-
-setDefaultTimeout(60_000);
 
 function member(id: number, rack = "", state: MemberRecord["state"] = "member"): MemberRecord {
   return { id: nodeId(id), name: `n${id}`, incarnation: "", peerAddress: "", rack, state };

@@ -2,13 +2,11 @@
  * Every state of a group of up to five nodes, and every step from it: no step takes more than Raft allows or leaves the group
  * without a majority that is heard of, and the steps come to the placement.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { nextStep, type Standing, type Step } from "../../../src/cluster/members/reconciler.ts";
 import { type NodeId, nodeId } from "../../../src/core/ids.ts";
 import { type Configuration, isSingleChange } from "../../../src/raft/configuration.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 interface State {
   readonly self: NodeId;

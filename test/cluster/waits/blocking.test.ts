@@ -1,10 +1,8 @@
 /** Blocking commands over RESP, on a node with three shards. The database 0 lies in one shard, `wide` in all. */
-import { afterAll, afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer, until } from "../changes/resp-peer.ts";
-
-setDefaultTimeout(30_000);
 
 const db = await open({ path: ":memory:", shards: 3 });
 await db.buckets.create("wide");

@@ -1,13 +1,11 @@
 /** An emptied bucket has a new id. Its unique index must hold even if the settings of that id are lost on their way. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { readAtOnce, resolveWith, submit, transact, write, writing } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
-
-setDefaultTimeout(30_000);
 
 const put = (key) => writing(CommandType.put, utf8(key), utf8('{"email":"ann"}'));
 const WAYS = {

@@ -1,5 +1,5 @@
 /** The guarantees of real sockets on which protocols rely, with and without TLS. */
-import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { createAuthority } from "../../../src/cli/security/certificate-authority.ts";
 import type { Connection, ConnectionHandler, Network } from "../../../src/env/network.ts";
@@ -8,8 +8,6 @@ import { RealClock } from "../../../src/env/real-clock.ts";
 import { fixedCredentials } from "../../../src/env/credentials.ts";
 import { RealNetwork } from "../../../src/env/network/real-network.ts";
 import { TlsNetwork } from "../../../src/env/network/tls-network.ts";
-
-setDefaultTimeout(60_000);
 
 const TICKS_PER_SECOND = 100;
 

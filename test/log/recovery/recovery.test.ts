@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
 import { shardId } from "../../../src/core/ids.ts";
@@ -21,8 +21,6 @@ import {
 import { MemoryDisk } from "../memory-disk.ts";
 import { newSeed } from "../../seed.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const BLOCK = 4096;
 

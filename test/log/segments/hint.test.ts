@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { decodeHintHeader, decodeHintKeys, HINT_HEADER_BYTES } from "../../../src/log/segments/hint-format.ts";
 import { text } from "../../../src/core/bytes/bytes.ts";
@@ -18,8 +18,6 @@ import {
 } from "../log-kit.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const BLOCK = 4096;
 

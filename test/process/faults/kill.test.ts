@@ -105,7 +105,7 @@ test("each node in turn, leaders first, and all three at once are killed under l
   const total = writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0);
   expect(total).toBeGreaterThan(100);
   await checkEveryNode(running, writers);
-}, 180_000);
+});
 
 test("one node by itself keeps what it acknowledged, on its main thread as in a worker", async () => {
   for (const workers of [0, 1]) {

@@ -74,4 +74,4 @@ test(`a failover during ${TRANSFERS} transfers: each is done once, every sum is 
   expect(await db.bucket("0").getMany(ACCOUNTS)).toEqual([...expected.values()]);
   using survivor = textClient(nodes[(killed + 1) % nodes.length]!);
   await until(async () => (await survivor.locks()).length === 0);
-}, 180_000);
+});

@@ -108,4 +108,4 @@ test("counters and chains of versions are exact through the death and the stands
   expect(await db.bucket<number>("counting").getMany(counters)).toEqual(counting.expected);
   expect(await bucket.getMany(lengths.map((_, i) => `{${i}}a`))).toEqual(lengths);
   await db.close();
-}, 180_000);
+});

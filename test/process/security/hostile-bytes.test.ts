@@ -2,7 +2,7 @@
  * A live cluster under the inputs of the fuzzer, over sockets: at the client port, at the peer port by a stranger, and by one
  * who has stolen the identity of a member. Nodes keep running, and well-behaved clients are answered all the while.
  */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -21,8 +21,6 @@ import { PEER_FRAMES } from "../../fuzz/targets/peers.ts";
 import { RESP_REQUESTS } from "../../fuzz/targets/requests.ts";
 import { nearly } from "../../fuzz/target.ts";
 import { TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(180_000);
 
 const SEED = 4_711;
 const INPUTS = 600;

@@ -1,10 +1,8 @@
 /** The bucket of a user on real nodes: on all of them, after a restart, when it has been dropped, and beside nodes that lack it. */
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
-
-setDefaultTimeout(180_000);
 
 /** The first release that promises rolling upgrades. */
 const RELEASE = "eb7339e";

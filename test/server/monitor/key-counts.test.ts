@@ -1,8 +1,6 @@
 /** Plain INFO and the metrics show the keys of buckets without a walk, and INFO keyspace counts them exactly. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { serveNode, total, until } from "./served-node.ts";
-
-setDefaultTimeout(30_000);
 
 test("keys and expiries of all shards appear, and vanish with FLUSHDB", async () => {
   await using node = await serveNode({ shards: 3 });

@@ -1,5 +1,5 @@
 /** The metrics count what clients do, exactly, in bounded memory, and name only what the reader may see. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { Histogram } from "../../../src/core/reports/histogram.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -12,8 +12,6 @@ import { codeIn, rowsUnder } from "../../docs/pages.ts";
 import { newSeed } from "../../seed.ts";
 import { type ServedNode, serveNode, total, until } from "./served-node.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(30_000);
 
 const seed = newSeed();
 let node: ServedNode;

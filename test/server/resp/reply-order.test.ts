@@ -1,10 +1,8 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { RespConnection } from "../../../src/server/resp/resp-connection.ts";
 import { command, RawClient, startPort } from "../started-port.ts";
 import { newSeed } from "../../seed.ts";
-
-setDefaultTimeout(60_000);
 
 /** What a single-threaded database with one Map says to these requests. */
 class Model {

@@ -1,5 +1,5 @@
 /** The lane of a bucket in one shard, on one node whose older keys lie in tables. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +12,6 @@ import { guestJobs } from "../../../src/server/scripts/guests.ts";
 import { termsOf } from "../../../src/server/scripts/remote-lane.ts";
 import { SCRIPT_CALL } from "../../../src/server/scripts/script-call-format.ts";
 
-setDefaultTimeout(60_000);
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
 const path = mkdtempSync(join(tmpdir(), "edb-lanes-"));
 

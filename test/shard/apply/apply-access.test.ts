@@ -1,5 +1,5 @@
 /** Users, roles, keys and revocations in the catalog: each change replaces what it says it replaces, and the last user stays. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { shardId } from "../../../src/core/ids.ts";
 import {
@@ -12,8 +12,6 @@ import {
 import { CommandType } from "../../../src/record/command-format.ts";
 import type { Result } from "../../../src/record/result.ts";
 import { command, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const USER = { id: 0, hash: "h", enabled: true, roles: ["reader"], grants: [], revision: 0 };
 const ROLE = { grants: [{ bucket: "*", prefix: utf8("a:"), rights: 1 }], revision: 0 };

@@ -1,5 +1,5 @@
 /** The members of the cluster in the catalog: ids once each, names to one data directory at a time, every change counted. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { nodeId } from "../../../src/core/ids.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
@@ -14,8 +14,6 @@ import {
 } from "../../../src/record/system/member-format.ts";
 import type { Result } from "../../../src/record/result.ts";
 import { command, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 function said(result: Result | undefined): string {
   if (result?.kind === "integer") return String(result.value);

@@ -2,7 +2,7 @@
  * Commands that no member would send, and that are whole all the same: every type with values that are none of its own, in
  * every bucket. Once in the log they are applied by every replica, and again at every start: each has to come to something.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { logIndex } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandReader, CommandType } from "../../../src/record/command-format.ts";
@@ -10,8 +10,6 @@ import { decodeLimits } from "../../../src/record/system/limits-format.ts";
 import { anyCommand, entryOf } from "../../fuzz/targets/record-samples.ts";
 import { KIB, ShardHarness, START_MS } from "../shard-harness.ts";
 import { scaled } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const SEEDS = scaled(6);
 const ENTRIES = 150;

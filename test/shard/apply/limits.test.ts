@@ -1,12 +1,10 @@
 /** The longest value is a part of the log: whatever a node's settings say, a log replays to the same values. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeLimits, LIMITS_KEY } from "../../../src/record/system/limits-format.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { command, KIB, put, ShardHarness, type TestCommand } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const limits = (valueBytesMax: number): TestCommand =>
   command(CommandType.setLimits, LIMITS_KEY, { bucket: 0, value: encodeLimits(valueBytesMax) });

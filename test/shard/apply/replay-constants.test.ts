@@ -4,7 +4,7 @@
  * log, as `limits` are, or a feature (src/cluster/api/features.ts); the old number stays for what is in logs. The number of open
  * sessions, 4,096, is in sessions.test.ts, and what users and roles may have in apply-access.test.ts.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { encode } from "@msgpack/msgpack";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { SESSION_BUCKET } from "../../../src/core/ids.ts";
@@ -12,8 +12,6 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { encodeTransaction, type TransactionOperation } from "../../../src/record/transaction-format.ts";
 import { command, KIB, put, ShardHarness, type TestCommand } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const VALUE_BYTES_MAX = 16 * KIB;
 

@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { resolveSettings } from "../../../src/node/config.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../../src/core/ids.ts";
@@ -10,8 +10,6 @@ import { encodeLimits, LIMITS_KEY } from "../../../src/record/system/limits-form
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { VersionStore } from "../../../src/shard/store/version-store.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 const SESSION = 0x1f_ffff_ffff_fffe;
 const TTL_MS = 10_000;

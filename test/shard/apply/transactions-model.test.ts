@@ -1,5 +1,5 @@
 /** Random transactions among plain commands, flushes, compactions and restarts, against a map. The seed is in the name of a failure. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { concatBytes, text, utf8, viewOf } from "../../../src/core/bytes/bytes.ts";
 import { logIndex } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -14,8 +14,6 @@ import {
 import { type ModelEntry, type ModelBucket, modelTransaction } from "./transaction-model.ts";
 import { BUCKET, command, i64, ShardHarness } from "../shard-harness.ts";
 import { scaled } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const KEYS = ["a", "b", "c", "d"];
 const STEPS = 400;

@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, SESSION_BUCKET } from "../../../src/core/ids.ts";
 import { MemtableWriter } from "../../../src/bridge/memtable/memtable.ts";
@@ -12,8 +12,6 @@ import {
   type TransactionOperation,
 } from "../../../src/record/transaction-format.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, START_MS, type TestCommand } from "../shard-harness.ts";
-
-setDefaultTimeout(60_000);
 
 function said(result: Result | undefined): string {
   if (result === undefined) return "nothing";

@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import {
   compactionRatio,
   flushRatio,
@@ -6,8 +6,6 @@ import {
   type Pressure,
   writeDelayMicros,
 } from "../../../src/shard/maintenance/pace.ts";
-
-setDefaultTimeout(60_000);
 
 const MIB = 1024 * 1024;
 const STEP = 128 * 1024;

@@ -1,5 +1,5 @@
 /** Pins and histories of one shard against a model, through flushes, compactions, restarts and repairs. */
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { PAST_PAGE, type PastPage, type PastQuery } from "../../../src/bridge/past-read-format.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -14,8 +14,6 @@ import { repair, Replicas } from "../repair/replicas.ts";
 import { COLLECTED, separated } from "../store/separation-kit.ts";
 import { BUCKET, command, put, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const GONE = "HISTORY_GONE";
 const [VOLATILE, DURABLE] = [2, 3];

@@ -1,12 +1,10 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { ReadRequest } from "../../../src/bridge/shard-protocol.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { PageResult } from "../../../src/record/result.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { BUCKET, command, put, ShardHarness, START_MS } from "../shard-harness.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 /** Keys in a table, in a second table and in memory, with some deleted, overwritten, expired. */
 function filled(): ShardHarness {

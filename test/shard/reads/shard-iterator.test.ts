@@ -143,7 +143,7 @@ test("an iterator shows what was visible at its moment, in its range, both ways,
     }),
     { numRuns: scaled(150) },
   );
-}, 60_000);
+});
 
 test("an iterator turns round anywhere, and writes, flushes and compactions between its steps change nothing", () => {
   const step = fc.oneof(fc.constantFrom("next" as const, "previous" as const), action);
@@ -178,7 +178,7 @@ test("an iterator turns round anywhere, and writes, flushes and compactions betw
     }),
     { numRuns: scaled(150) },
   );
-}, 60_000);
+});
 
 test("a disposed iterator lets go of its tables and its snapshot", () => {
   const disk = new MemoryDisk();

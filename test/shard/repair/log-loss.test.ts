@@ -1,13 +1,11 @@
 /** A start that finds the log damaged, where there are others who have what it held: what goes on, what is said, and until when. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { LostEnd } from "../../../src/bridge/shard-protocol.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { encodeEntry, KIB, put, testOptions } from "../shard-harness.ts";
 import { Replica, ROOT } from "./replicas.ts";
 import { longTest } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const { log } = testOptions("");
 const OPTIONS = { hasPeers: true, log: { ...log, segmentBytes: 64 * KIB } };

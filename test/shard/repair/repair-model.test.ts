@@ -3,7 +3,7 @@
  * also in the midst of repairs, by which they help each other where the third does not. What they show of a key is what
  * the third one shows, or an error; and when the repairs are through there is no error any more.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { SESSION_BUCKET } from "../../../src/core/ids.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -13,8 +13,6 @@ import { SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { BUCKET, command, i64, KIB, put, type TestCommand, testOptions } from "../shard-harness.ts";
 import { repair, type Replica, Replicas } from "./replicas.ts";
 import { IS_FULL_SCALE, scaled } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
 const COUNTERS = ["n0", "n1", "n2", "n3"];

@@ -1,9 +1,7 @@
 /** Each of these mistakes, planted into production text as it is loaded, makes a test of repairs fail. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { PLANTED_REPAIR_BUGS } from "./repair-planted-bugs.ts";
-
-setDefaultTimeout(180_000);
 
 const ROOT = join(import.meta.dir, "../../..");
 

@@ -3,7 +3,7 @@
  * power. The model is what a replica without damage would hold. The shard may refuse to say what a key is; whatever it
  * says is what the model says.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
@@ -13,8 +13,6 @@ import { readTableFile } from "../../../src/storage/table/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
 import { IS_FULL_SCALE, scaled } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const KEYS = Array.from({ length: 150 }, (_, i) => `k${String(i).padStart(3, "0")}`);
 const STEPS = 500;
@@ -154,4 +152,4 @@ test("with bits flipping in tables, whatever is said is true", () => {
   if (!IS_FULL_SCALE) return;
   expect(flipCount).toBeGreaterThan(0);
   expect(refusedCount).toBeGreaterThan(0);
-}, 60_000);
+});

@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { SharedState } from "../../../src/bridge/shared-state.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
@@ -9,8 +9,6 @@ import { MemoryDisk } from "../../storage/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
 import { scaled } from "../../scale.ts";
-
-setDefaultTimeout(60_000);
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key-${i}`);
 
@@ -61,7 +59,7 @@ function checkHistory(seed: number): void {
 test("a snapshot goes on seeing what was visible when it was taken", () => {
   const first = newSeed();
   for (let seed = first; seed < first + scaled(15); seed++) checkHistory(seed);
-}, 60_000);
+});
 
 test("a snapshot sees what a fresh one of the same moment saw, expiry and deletion included", () => {
   using harness = new ShardHarness({ disk: new MemoryDisk() });

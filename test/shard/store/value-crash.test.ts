@@ -1,5 +1,5 @@
 /** Power cuts, kills, failing calls and a full disk at any call of the disk, while values move from memtables to files and on. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { text } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
@@ -10,8 +10,6 @@ import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from ".
 import { command, KIB, put, ShardHarness, type TestCommand } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
 import { IS_FULL_SCALE, scaled } from "../../scale.ts";
-
-setDefaultTimeout(120_000);
 
 const KEY_COUNT = 25;
 const LIVES = 6;
