@@ -2,12 +2,13 @@
 import { appendFileSync } from "node:fs";
 import { Queue, Worker } from "bullmq";
 
-const { REDIS_URL, RUNS_FILE, PAUSE_SECONDS, FINISH_SECONDS } = process.env;
+const { REDIS_URL, RUNS_FILE, PAUSE_SECONDS, FINISH_SECONDS, PATIENCE_SECONDS } = process.env;
 const connection = { url: REDIS_URL };
+const patience = PATIENCE_SECONDS === undefined ? {} : { lockDuration: 2_000 * Number(PATIENCE_SECONDS) };
 
 if (process.argv[2] === "produce") await produce();
 else
-  new Worker("jobs", async ({ data }) => appendFileSync(RUNS_FILE, `${data}\n`), { connection }).on(
+  new Worker("jobs", async ({ data }) => appendFileSync(RUNS_FILE, `${data}\n`), { connection, ...patience }).on(
     "error",
     console.error,
   );

@@ -119,7 +119,7 @@ function startLibrary(name: string, database: number) {
     const url = `redis://127.0.0.1:${node === OTHER ? linkToOther.port : nodes.ports[node]}/${database}`;
     const env = {
       ...process.env,
-      ...(values.patient ? { NETWORK_TIMEOUT: "70" } : {}),
+      ...(values.patient ? { PATIENCE_SECONDS: "70" } : {}),
       ...{ REDIS_URL: url, RQ_REDIS_URL: url, PYTHONPATH: import.meta.dir, PYTHONDONTWRITEBYTECODE: "1" },
       ...{ RUNS_FILE: runsFile, PAUSE_SECONDS: String(pauseSeconds), FINISH_SECONDS: String(FINISH_SECONDS) },
     };

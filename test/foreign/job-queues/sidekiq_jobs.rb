@@ -2,8 +2,8 @@
 require "sidekiq"
 require "sidekiq/api"
 
-if ENV["NETWORK_TIMEOUT"]
-  settings = { network_timeout: ENV["NETWORK_TIMEOUT"].to_i }
+if ENV["PATIENCE_SECONDS"]
+  settings = { network_timeout: ENV["PATIENCE_SECONDS"].to_i }
   Sidekiq.configure_server { |config| config.redis = settings }
   Sidekiq.configure_client { |config| config.redis = settings }
 end
