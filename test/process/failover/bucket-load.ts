@@ -1,6 +1,7 @@
 /**
- * The clients of one bucket during one fault, on keys of their own. Each node has a pipelining client and a consumer that
- * waits in BRPOP. One node also gets increments through REST and gRPC.
+ * The clients of one bucket during one fault, on keys of their own. Each node has a pipelining writer, a consumer that
+ * waits in BRPOP, and a contender whose scripts use a key that all writers change. One node also gets increments through
+ * REST and gRPC.
  */
 import { mayPass } from "../../../src/cli/resp/resp-client.ts";
 import { type Reply, replyText, textsOf } from "../../../src/cli/resp/reply.ts";
@@ -10,7 +11,7 @@ import { grpcClient } from "../ports/grpc-client.ts";
 import type { TestCluster } from "../test-cluster.ts";
 import { type Access, counterProblems, listProblems, type Outcome, type Problem, type Push } from "./history.ts";
 import { longest, NO_PAUSE, type Pause, PipelinedConnection } from "./pipelined-connection.ts";
-import { type Keys, pop, randomSteps, type Step } from "./steps.ts";
+import { contendedSteps, type Keys, pop, randomSteps, type Step } from "./steps.ts";
 
 const COUNTERS_OF_CLIENT = 4;
 const BATCHES_IN_FLIGHT = 2;
@@ -46,6 +47,7 @@ export class BucketLoad {
   readonly #shape: LoadShape;
   readonly #random: Random;
   readonly #writers: Client[] = [];
+  readonly #contenders: Client[] = [];
   readonly #consumers: Client[] = [];
   readonly #loops: Promise<void>[] = [];
   readonly #problems: Problem[] = [];
@@ -77,11 +79,11 @@ export class BucketLoad {
     return () => writers.every(({ batchCount, connection }, i) => batchCount >= wanted[i]! || !connection.isOpen);
   }
 
-  /** The longest time since the last call for which a writer of these nodes waited without any reply. */
-  takePause(nodes: readonly number[]): Pause {
-    const writers = this.#writers.filter(({ node }) => nodes.includes(node));
-    const pause = longest(writers.map(({ connection }) => connection.longestPause));
-    for (const { connection } of writers) connection.longestPause = NO_PAUSE;
+  /** The longest time since the last call for which such a client of these nodes waited without any reply. */
+  takePause(nodes: readonly number[], role: "writer" | "contender"): Pause {
+    const clients = (role === "writer" ? this.#writers : this.#contenders).filter(({ node }) => nodes.includes(node));
+    const pause = longest(clients.map(({ connection }) => connection.longestPause));
+    for (const { connection } of clients) connection.longestPause = NO_PAUSE;
     return pause;
   }
 
@@ -89,7 +91,7 @@ export class BucketLoad {
   async finish(waitMsMax: number): Promise<void> {
     this.#isOver = true;
     const closeAll = (): void => {
-      for (const { connection } of [...this.#writers, ...this.#consumers]) connection.close();
+      for (const { connection } of [...this.#writers, ...this.#contenders, ...this.#consumers]) connection.close();
     };
     using _timer = setTimeout(closeAll, waitMsMax);
     await Promise.all(this.#loops).finally(closeAll);
@@ -133,6 +135,9 @@ export class BucketLoad {
     const writer = await this.#connect("writer", node);
     this.#writers.push(writer);
     for (let i = 0; i < BATCHES_IN_FLIGHT; i++) this.#loops.push(this.#write(writer, keys, mayPop));
+    const contender = await this.#connect("contender", node);
+    this.#contenders.push(contender);
+    this.#loops.push(this.#contend(contender, contendedSteps(`${own}contender`, keys.sharedCounter)));
     if (!mayPop) return;
     const consumer = await this.#connect("consumer", node);
     this.#consumers.push(consumer);
@@ -155,12 +160,19 @@ export class BucketLoad {
     }
   }
 
+  async #contend(client: Client, steps: readonly Step[]): Promise<void> {
+    while (!this.#isOver && client.connection.isOpen) {
+      await this.#exchange(client, steps);
+      await this.#think(4 * THINK_MS_MAX);
+    }
+  }
+
   async #consume(client: Client, queue: string): Promise<void> {
     while (!this.#isOver && client.connection.isOpen) await this.#exchange(client, [pop(queue)]);
   }
 
-  async #think(): Promise<void> {
-    const untilMs = performance.now() + (this.#random.u32() % THINK_MS_MAX);
+  async #think(msMax = THINK_MS_MAX): Promise<void> {
+    const untilMs = performance.now() + (this.#random.u32() % msMax);
     while (!this.isHurried && performance.now() < untilMs) await Bun.sleep(10);
   }
 

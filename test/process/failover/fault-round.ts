@@ -43,9 +43,11 @@ export type FaultName = keyof typeof FAULTS;
 export interface RoundResult {
   readonly victim: number;
   readonly answeredCount: number;
-  /** The longest time without a reply for a client of an unaffected node, during the fault and after its end. */
+  /** The longest time without a reply for a writer of an unaffected node, during the fault and after its end. */
   readonly pause: Pause;
   readonly pauseAfter: Pause;
+  /** The longest wait of a script on a contended key in the whole round. Such a script is repeated after conflicts. */
+  readonly contendedMs: number;
   readonly problems: readonly Problem[];
 }
 
@@ -81,7 +83,8 @@ export async function playRound(cluster: TestCluster, name: FaultName, random: R
     const deadlineMs = performance.now() + REPLY_MS_MAX;
     while (!checks.every((check) => check()) && performance.now() < deadlineMs) await Bun.sleep(10);
   };
-  const takePause = (): Pause => longest(loads.map((load) => load.takePause(unaffected)));
+  const takePause = (role: "writer" | "contender" = "writer"): Pause =>
+    longest(loads.map((load) => load.takePause(unaffected, role)));
   const pauses = { pause: NO_PAUSE, pauseAfter: NO_PAUSE };
   try {
     await progress();
@@ -103,7 +106,8 @@ export async function playRound(cluster: TestCluster, name: FaultName, random: R
     await Promise.all(loads.map((load) => load.finish(REPLY_MS_MAX)));
   }
   const problems = (await Promise.all(loads.map((load) => load.problems()))).flat();
-  return { victim, answeredCount: loads.reduce((sum, load) => sum + load.answeredCount, 0), ...pauses, problems };
+  const answeredCount = loads.reduce((sum, load) => sum + load.answeredCount, 0);
+  return { victim, answeredCount, ...pauses, contendedMs: takePause("contender").ms, problems };
 }
 
 /** Waits until each node is connected to all others, and knows a leader of every shard. */

@@ -51,9 +51,14 @@ export function randomSteps(random: Random, keys: Keys, element: string): Step[]
     [multi("MULTI of one key", [increment(counter), get(counter), increment(counter)])],
     [multi("MULTI of many keys", [...counters.map(increment), push("append", journal)])],
     [get(counter), script([counter])],
-    [script([counter, sharedCounter])],
+    [script(counters.slice(0, 2))],
   ];
   return choices[random.u32() % choices.length]!;
+}
+
+/** A script that conflicts with the writes of all other clients, between commands that must keep their order. */
+export function contendedSteps(counter: string, sharedCounter: string): Step[] {
+  return [get(counter), script([counter, sharedCounter]), increment(counter), get(sharedCounter)];
 }
 
 export function pop(key: string): Step {
