@@ -4,7 +4,6 @@ import { Random } from "../../../src/core/random.ts";
 import { FakeServer } from "../fake-server.ts";
 import { runMain } from "../run-main.ts";
 
-// Processes are started here, on machines that may be busy.
 interface Result {
   readonly ops: number;
   readonly opsPerSecond: number;

@@ -6,7 +6,6 @@ import { parseTargets } from "../../../src/client/target.ts";
 import { FakeServer } from "../fake-server.ts";
 import { temporaryDirectory } from "../run-main.ts";
 
-// Processes are started here, on machines that may be busy.
 /** An address that refuses connections: the port was free a moment ago. */
 async function deadAddress(): Promise<string> {
   const server = await FakeServer.start();
