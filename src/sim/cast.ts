@@ -62,7 +62,7 @@ function failoverCastOf(seed: number): Cast {
   const turn = seed % 8;
   return {
     pipelinerCount: 4,
-    tellerCount: turn === 1 || turn === 6 ? 4 : 0,
+    tellerCount: turn === 1 || turn === 6 ? 8 : 0,
     branchTellerCount: turn === 2 || turn === 4 ? 6 : 0,
     quorumClientCount: 0,
     hasDoubter: false,

@@ -66,14 +66,15 @@ export class Failovers {
   }
 
   /**
-   * The victim's requests still arrive, but it gets nothing until its streams break. Meanwhile the leader may die, all
+   * The victim gets nothing until its streams break. Meanwhile its own frames may be lost too, the leader may die, all
    * disks may be slow, or the other nodes may restart from tables that already contain the victim's writes.
    */
   loseAnswers(victim: SimNode, random: Random): void {
     const { wire, nodes } = this.#stage;
-    const meanwhile = random.pick(["nothing", "nothing", "new leader", "new leader", "slow disks", "flush"] as const);
+    const meanwhile = random.pick(["nothing", "mute", "new leader", "new leader", "slow disks", "flush"] as const);
     const deafMs = drawn(random, DEAF_MS);
     for (const { name } of nodes) wire.block(name, victim.name);
+    if (meanwhile === "mute") for (const { name } of nodes) wire.block(victim.name, name);
     if (meanwhile === "slow disks") for (const { disk } of nodes) disk.slowSyncs(SLOW_SYNC_MS);
     if (meanwhile === "flush")
       this.#after(deafMs, () => {
@@ -85,7 +86,10 @@ export class Failovers {
       if (meanwhile === "slow disks") for (const { disk } of nodes) disk.slowSyncs(null);
       wire.cutStreams(victim.name);
       this.#after(wire.options.delayMs.max, () => {
-        for (const { name } of nodes) wire.heal(name, victim.name);
+        for (const { name } of nodes) {
+          wire.heal(name, victim.name);
+          if (meanwhile === "mute") wire.heal(victim.name, name);
+        }
       });
     });
   }

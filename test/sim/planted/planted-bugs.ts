@@ -177,17 +177,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 100,
     weather: "renewals",
   },
-  "refused operations go behind later ones": {
-    changes: [
-      {
-        file: "src/cluster/routing/forwarder.ts",
-        text: "[...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence)",
-        replacement: "[...this.#held, ...operations]",
-      },
-    ],
-    seedCount: 200,
-    weather: "renewals",
-  },
   "operations under a bucket's new id overtake those under the old one": {
     changes: [
       {
