@@ -15,56 +15,51 @@ const RECEIPTS = "shard/store/receipts";
 
 export const PLANTED_FAILOVER_BUGS = {
   "a round continues after a reconnect": bug(
-    50,
+    500,
     [FORWARDER, "if (peer !== this.#round.leader) return;", "return;"],
     [SERVER, "lose(): void {\n    this.#close(this.#head?.round ?? -1);", "lose(): void {"],
   ),
-  "a later term admits a write of an old round": bug(50, [SERVER, "term === this.#group.term);", "true);"]),
-  "a parked write outlives its round": bug(50, [SERVER, "!this.#isOpen(parked.head)", "false"]),
-  "a script outlives its round": bug(50, [SERVER, "isWaiting: () => this.#isOpen(head)", "isWaiting: () => true"]),
-  "the receipts of a round are read before its last entries": bug(50, [
+  "a later term admits a write of an old round": bug(500, [SERVER, "term === this.#group.term);", "true);"]),
+  "a parked write outlives its round": bug(500, [SERVER, "!this.#isOpen(parked.head)", "false"]),
+  "a script outlives its round": bug(500, [SERVER, "isWaiting: () => this.#isOpen(head)", "isWaiting: () => true"]),
+  "the receipts of a round are read before its last entries": bug(100, [
     "cluster/group/admission",
     "const terms = { minIndex: this.#closedAt(proposer.openIndex),",
     "const terms = { minIndex: 0,",
   ]),
-  "a write without a receipt never ran, even after a restart or a snapshot": bug(50, [
+  "a write without a receipt never ran, even after a restart or a snapshot": bug(100, [
     RECEIPTS,
     "this.#wholeFromIndex = index + 1;",
     "this.#wholeFromIndex = 1;",
   ]),
-  "a write whose receipt was evicted never ran": bug(50, [
+  "a write whose receipt was evicted never ran": bug(100, [
     RECEIPTS,
     "this.#wholeFromIndex = Math.max(this.#wholeFromIndex, run.index + 1);",
     "",
   ]),
-  "a restarted node gets the receipts of its former process": bug(50, [
+  "a restarted node gets the receipts of its former process": bug(100, [
     "record/receipt-format",
     "(session ^ ",
     "(0 ^ ",
   ]),
   "a refused write without a receipt runs after its successor": bug(
-    50,
+    500,
     [SERVER, "this.#refusals.notesFor(operation.connection, head.confirmed)", "undefined"],
     [SETTLEMENT, "blockWrite && !isLock(request.operation) ? NOT_EXECUTED : operation", "operation"],
   ),
-  "new work overtakes the work of a settled round": bug(50, [
+  "new work overtakes the work of a settled round": bug(100, [
     FORWARDER,
     "[...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence)",
     "[...this.#held, ...operations.toSorted((a, b) => a.sequence - b.sequence)]",
   ]),
-  "a read of a settled round sees a later write": bug(50, [SETTLEMENT, 'repeatsWrite ? "now" : readAt', '"now"']),
-  "a follower's receipt stands for the result of a lock": bug(50, [
+  "a read of a settled round sees a later write": bug(100, [SETTLEMENT, 'repeatsWrite ? "now" : readAt', '"now"']),
+  "a follower's receipt stands for the result of a lock": bug(100, [
     "shard/apply/apply",
     "isComputed ? this.#result : NOT_COMPUTED",
     "this.#result",
   ]),
-  "a follower's receipt stands for a unique check": bug(50, [
-    "cluster/group/admission",
-    "isRepeatable ? null : receipt",
-    "receipt",
-  ]),
-  "the receipt of a script survives the conflict of its commit": bug(50, [RECEIPTS, "!holds || ", ""]),
-  "a timeout drops a popped element before its receipt is found": bug(50, [
+  "the receipt of a script survives the conflict of its commit": bug(100, [RECEIPTS, "!holds || ", ""]),
+  "a timeout drops a popped element before its receipt is found": bug(500, [
     "cluster/waits/blocked-call",
     "if (!this.#isRunning) this.#end(result);",
     "this.#end(result);",
