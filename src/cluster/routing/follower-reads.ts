@@ -12,7 +12,9 @@
  *
  * The commands of a connection keep their order. A read after a write of the same connection that is still on its way
  * takes the same way. All later operations of a connection wait for its reads that wait here, because they might
- * otherwise be applied before these are executed. Batches are read in the order of their questions.
+ * otherwise be applied before these are executed. Batches are read in the order of their questions. If a question is
+ * answered before an earlier read that a connection has sent to the leader, the reads go there too: that one may be
+ * repeated after a failover, and would then see a newer state than they.
  *
  * If a replica does not apply a known index within an election timeout, its reads go to the leader until it has caught
  * up. Main thread only.
@@ -44,6 +46,8 @@ export type FollowingGroup = Pick<
 export interface FollowerReadEvents {
   /** Sends an operation to the leader, or executes it here if this node leads. */
   forward(operation: Operation): void;
+  /** The connections with unanswered reads that are on their way to the leader. */
+  forwardingReaders(): ReadonlySet<ConnectionOrdering | null>;
   /** Releases operations that have waited for reads of their connection. */
   resume(operation: Operation): void;
   answered(operation: Operation, result: Result): void;
@@ -215,6 +219,8 @@ export class FollowerReads {
   #answered(batch: Batch, result: Result): void {
     if (batch.isOver) return;
     if (result.kind === "integer") {
+      const readers = this.#events.forwardingReaders();
+      if (batch.reads.some(({ ordering }) => readers.has(ordering))) return this.#giveToLeader();
       batch.index = Number(result.value);
       batch.knownMs = this.#clock.monotonicMs();
       this.#events.wake();

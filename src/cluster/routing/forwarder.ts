@@ -143,6 +143,13 @@ export class Forwarder implements OwnResults {
     return this.#held.length === 0 && this.#round.count === 0;
   }
 
+  /** The connections that have unanswered reads here. */
+  readers(): ReadonlySet<Operation["ordering"]> {
+    const sent = this.#round.chains.filter(({ firstRead }) => firstRead !== null);
+    const held = this.#held.filter(({ work }) => work.kind === "read");
+    return new Set([...sent, ...held].map(({ ordering }) => ordering));
+  }
+
   hold(operation: Operation): void {
     if (this.#heldBytes > HELD_BYTES_MAX) return this.#host.answered(operation, OVERLOADED);
     this.#held.push(operation);

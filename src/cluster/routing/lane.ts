@@ -84,6 +84,7 @@ export class Lane {
     });
     this.followerReads = new FollowerReads(group, clock, settings.requestTimeoutMs, {
       forward: (operation) => this.forwarder.hold(operation),
+      forwardingReaders: () => this.forwarder.readers(),
       resume: (operation) => this.#dispatch(operation),
       answered: (operation, result) => this.#answer(operation, result),
       wake,

@@ -44,8 +44,10 @@ function setUp() {
   const said: string[] = [];
   const forwarded: Operation[] = [];
   const resumed: Operation[] = [];
+  const readers = new Set();
   const reads = new FollowerReads(replica, clock, TIMEOUT_MS, {
     forward: (operation) => forwarded.push(operation),
+    forwardingReaders: () => readers,
     resume: (operation) => resumed.push(operation),
     answered: (operation, result) => operation.waiter.resolve(operation.tag, result),
     wake: () => undefined,
@@ -75,7 +77,7 @@ function setUp() {
     const key = utf8("s");
     return reads.readStale({ bucket: 1, key: rangeOf(key), metadataOnly: false }, staleMs, { resolve }, 0);
   };
-  return { replica, clock, said, forwarded, resumed, reads, get, write, learn, stale };
+  return { replica, clock, said, forwarded, resumed, readers, reads, get, write, learn, stale };
 }
 
 test("the reads of a turn share one question, and are read once its index is applied", () => {
@@ -138,6 +140,18 @@ test("questions answered out of order do not let a later read come first", () =>
   learn(0, 9);
   reads.pump();
   expect(replica.read).toEqual(["a@10", "b@10"]);
+});
+
+test("a read follows an earlier read of its connection to the leader, if that one is still unanswered", () => {
+  const { replica, forwarded, readers, reads, get, learn } = setUp();
+  const ordering = new ConnectionOrdering(1, 1);
+  const later = get(ordering, "a");
+  reads.take(later);
+  reads.pump();
+  readers.add(ordering);
+  learn(0, 10);
+  reads.pump();
+  expect([replica.read, forwarded.slice(1), reads.busy]).toEqual([[], [later], false]);
 });
 
 test("what a connection sends behind such a read waits for it, and other connections do not", () => {
