@@ -4,6 +4,7 @@
  * after the error, so a node that gives up early fails too.
  */
 import type { ErrorResult } from "../../record/result.ts";
+import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { type Judge, JUDGES } from "../requests.ts";
 import { CLOCK_DRIFT_MAX, type NodeWorld, type SimNode } from "../sim-node.ts";
 import { errorsIn, OF_NETWORK } from "./client-errors.ts";
@@ -63,6 +64,8 @@ export class FailoverPromise {
     return (result) => {
       const error = errorsIn(result).find(({ code }) => OF_NETWORK.includes(code) || code === "FENCED");
       if (error === undefined || node.isStopping) return;
+      // The client has repeated a command of its session, which keeps no long results.
+      if (error.message === NOT_KEPT_TEXT) return;
       // A waiter or a commit makes several requests, and each has a timeout of its own.
       const fromMs = Math.max(sentMs, scheduler.nowMs - this.#timeoutMs);
       const times = `from ${sentMs.toFixed(3)} to ${scheduler.nowMs.toFixed(3)} ms`;
