@@ -18,7 +18,7 @@ import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { FOUND_RECEIPTS, type Receipt, roundId } from "../../record/receipt-format.ts";
-import { type Done, errorResult, type Result } from "../../record/result.ts";
+import { type Done, errorResult, NIL, type Result } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { ABANDONED, bucketOf, isAbandoned, mayWrite, type Operation, workBytes } from "../api/operation.ts";
 import { Write } from "../api/write.ts";
@@ -441,7 +441,9 @@ export class Forwarder implements OwnResults {
     const round = this.#round;
     const { chain, operation, waiter, tag } = request;
     const isFirst = chain === null || chain.first === request;
-    request.mayHaveRun = result.kind !== "error" || result.code === "UNKNOWN_OUTCOME";
+    // A lock that may not wait is refused with nil.
+    const isRefused = result.kind === "error" ? result.code !== "UNKNOWN_OUTCOME" : result === NIL && isLock(operation);
+    request.mayHaveRun = !isRefused;
     round.remove(request);
     if (!round.isOwn) this.#sent.delete(request.number);
     if (operation === null && request.isWrite) chain!.ordering.underway(this.#host.shard, -1);

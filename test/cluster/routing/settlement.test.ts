@@ -16,7 +16,7 @@ import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
-import { bytesIn, CommandReader, rangeOf } from "../../../src/record/command-format.ts";
+import { bytesIn, CommandReader, CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { FOUND_RECEIPTS, roundId } from "../../../src/record/receipt-format.ts";
 import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
@@ -54,6 +54,7 @@ class Asker {
   leader = { node: 2, term: 1, isSelf: false };
   nowMs = 1000;
   readonly results = {};
+  readonly operations = {};
   /** What the leaders have got since the last `take`. */
   #sent = [];
   readonly #numbers = {};
@@ -78,6 +79,7 @@ class Asker {
   submit(...names: string[]): void {
     for (const tag of names) {
       const operation = { sequence: ++this.#sequence, work: workOf(tag), bucket: null, ordering: this.#ordering };
+      this.operations[tag] = operation;
       this.forwarder.hold({ ...operation, readMode: "linearizable", tag, deadlineMs: 5000 });
     }
   }
@@ -154,6 +156,13 @@ test("a read is repeated before the write that has passed it, also if that write
   asker.answer("write 2", OK);
   expect(asker.failOver({ "write 2": { result: OK, past: STAMP } })).toEqual(["read 1 at 6", "read 3"]);
   expect(asker.failOver({})).toEqual(["read 1 at 6", "read 3"]);
+});
+
+test("a lock that was refused has not passed the read before it", () => {
+  const asker = new Asker("read 1", "write 2");
+  asker.operations["write 2"].work.type = CommandType.lockPart;
+  asker.answer("write 2", NIL);
+  expect(asker.failOver({})).toEqual(["read 1"]);
 });
 
 test("a read fails if a write may have passed it and the state before is not kept", () => {
