@@ -28,7 +28,7 @@ export const SENTINEL_COMMANDS: readonly CommandEntry[] = [
   ]),
 ];
 
-/** The members as one client is told of them. */
+/** The members, with the addresses that one client gets for them. */
 interface View {
   readonly master: Place;
   readonly replicas: readonly Place[];
