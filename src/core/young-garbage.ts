@@ -50,4 +50,9 @@ export class YoungGarbage {
     this.#workBytes = 0;
     this.#collect();
   }
+
+  /** A collection has been asked for in another way. */
+  reset(): void {
+    this.#workBytes = 0;
+  }
 }

@@ -4,6 +4,7 @@
  * Formats with fixed offsets write through a DataView instead. Any thread, one at a time.
  */
 import { assert } from "../assert.ts";
+import { noteAllocated } from "./allocation.ts";
 import { copyWithRoom, setU64, utf8, writeLatin1 } from "./bytes.ts";
 
 export class ByteWriter {
@@ -115,6 +116,7 @@ export class ByteWriter {
   }
 
   copy(): Uint8Array {
+    noteAllocated(this.length);
     return this.bytes.slice(0, this.length);
   }
 

@@ -1,6 +1,7 @@
 /**
  * Helpers for codecs. Bytes on disk and wire are little-endian. Any thread.
  */
+import { noteAllocated } from "./allocation.ts";
 
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();
@@ -91,6 +92,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 export function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   let byteCount = 0;
   for (const piece of pieces) byteCount += piece.length;
+  noteAllocated(byteCount);
   const whole = new Uint8Array(byteCount);
   let offset = 0;
   for (const piece of pieces) {
@@ -135,6 +137,7 @@ export function grown(numbers: Uint32Array, length = 2 * numbers.length): Uint32
 
 /** New memory of `byteCount` bytes that begins with a copy of `bytes`. */
 export function copyWithRoom(bytes: Uint8Array, byteCount: number): Uint8Array<ArrayBuffer> {
+  noteAllocated(byteCount);
   const larger = new Uint8Array(byteCount);
   larger.set(bytes);
   return larger;

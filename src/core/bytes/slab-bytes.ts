@@ -1,4 +1,5 @@
 /** Byte arrays whose memory is managed by hand, to spare the garbage collector. Any thread. */
+import { noteAllocated } from "./allocation.ts";
 
 // Short-lived byte arrays, cut from shared slabs. A small array gets its own ArrayBuffer at its first DataView or
 // subarray, which costs far more than a view of an existing one. A slab lives as long as any array that was cut from
@@ -11,8 +12,12 @@ let usedBytes = 0;
 
 /** The array is filled with zeros. */
 export function slabBytes(byteCount: number): Uint8Array {
-  if (byteCount > SLAB_BYTES / 4) return new Uint8Array(byteCount);
+  if (byteCount > SLAB_BYTES / 4) {
+    noteAllocated(byteCount);
+    return new Uint8Array(byteCount);
+  }
   if (usedBytes + byteCount > slab.byteLength) {
+    noteAllocated(SLAB_BYTES);
     slab = new ArrayBuffer(SLAB_BYTES);
     usedBytes = 0;
   }
@@ -23,6 +28,7 @@ export function slabBytes(byteCount: number): Uint8Array {
 /** The array has arbitrary content. The caller must overwrite every byte that it will read. */
 export function unclearedBytes(byteCount: number): Uint8Array {
   if (byteCount <= SLAB_BYTES / 4) return slabBytes(byteCount);
+  noteAllocated(byteCount);
   const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
   return new Uint8Array(buffer, byteOffset, byteCount);
 }

@@ -6,6 +6,7 @@
  * module.
  */
 import { fullGC } from "bun:jsc";
+import { collectGarbage, setCollector } from "../../core/bytes/allocation.ts";
 import { YoungGarbage } from "../../core/young-garbage.ts";
 
 /**
@@ -17,7 +18,10 @@ const GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
 /** The smallest heap since the last full collection, plus the files mapped since. */
 let liveBytes = Number.POSITIVE_INFINITY;
 
-export const THREAD_GARBAGE = new YoungGarbage(() => {
+export const THREAD_GARBAGE = new YoungGarbage(collectGarbage);
+
+setCollector(() => {
+  THREAD_GARBAGE.reset();
   if (hasGrown()) liveBytes = fullGC();
   else Bun.gc(false);
 });
