@@ -4,9 +4,9 @@
  */
 import { isQuorum, kindRefusal } from "./bucket-kinds.ts";
 import { durabilityText, parseDurability, SYNC } from "./durability.ts";
-import { DEFAULT_REPLICAS, LEVELS, type Level, parseLevel, QUORUM_FEATURE, REPLICAS_MAX } from "./levels.ts";
-import { showBytes, showCount, showMs, showRate } from "./text/quantities.ts";
+import { DEFAULT_REPLICAS, type Level, LEVELS, parseLevel, QUORUM_FEATURE, REPLICAS_MAX } from "./levels.ts";
 import { parseByteSize, parseDuration } from "./text/units.ts";
+import { showBytes, showCount, showMs, showRate } from "./text/quantities.ts";
 
 /** The values of a setting. The catalog stores a `Value`, replies contain a `Shown`, and programs pass a `Given`. */
 interface SettingType<Value, Shown = Value, Given = Shown> {

@@ -5,8 +5,8 @@
  * were lost. Any thread.
  */
 import { writeSync } from "node:fs";
-import { LOG_WARN } from "../core/text/log-line.ts";
 import { errnoOf } from "./system-error.ts";
+import { LOG_WARN } from "../core/text/log-line.ts";
 
 const STANDARD_ERROR = 2;
 const QUEUE_BYTES_MAX = 256 * 1024;

@@ -2,11 +2,10 @@
  * Gives each module of a node its own log, and passes lines of level info and above to the list of recent events. Any
  * thread.
  */
-
-import type { NodeEvent } from "../core/reports/node-figures.ts";
 import type { LogModule } from "../core/text/log-line.ts";
-import type { Logger } from "./environment.ts";
+import type { NodeEvent } from "../core/reports/node-figures.ts";
 import { PinoLog } from "./pino-log.ts";
+import type { Logger } from "./environment.ts";
 
 const FIELD_LENGTH_MAX = 500;
 

@@ -1,9 +1,8 @@
 /** The environment of a real node. Its caller makes the logger (`pino-log.ts`). */
-
-import { RealDisk } from "./disk/real-disk.ts";
 import type { Environment, Logger } from "./environment.ts";
-import { RealNetwork } from "./network/real-network.ts";
 import { RealClock } from "./real-clock.ts";
+import { RealDisk } from "./disk/real-disk.ts";
+import { RealNetwork } from "./network/real-network.ts";
 import { THREAD_GARBAGE } from "./threads/thread-garbage.ts";
 
 export function realEnvironment(log: Logger): Environment {

@@ -1,8 +1,8 @@
 /** What the operating system reports about this process, its memory limit and its disk. Null where it does not. */
 import { readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
+import { nullOn } from "./system-error.ts";
 import { totalmem } from "node:os";
 import { join } from "node:path";
-import { nullOn } from "./system-error.ts";
 
 const DESCRIPTORS = "/proc/self/fd";
 

@@ -4,8 +4,8 @@
  * catches that one error. A reader is reused over many messages (`over`). Any thread, one at a time.
  */
 import { assert } from "../assert.ts";
-import { EnvelopeError, type ErrorCode } from "../errors.ts";
 import { EMPTY_BYTES, getU64, text, viewOf } from "./bytes.ts";
+import { EnvelopeError, type ErrorCode } from "../errors.ts";
 
 const LENGTH_BYTES = 4;
 

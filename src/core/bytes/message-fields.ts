@@ -7,10 +7,10 @@
  *   variants("kind", { id: u64 }, { open: [0, { … }], … })           common fields, u8 code, fields of the variant
  */
 import { assert } from "../assert.ts";
-import { EnvelopeError } from "../errors.ts";
-import { type LogIndex, logIndex, type NodeId, nodeId, type Term, term } from "../ids.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
+import { type LogIndex, logIndex, type NodeId, nodeId, type Term, term } from "../ids.ts";
+import { EnvelopeError } from "../errors.ts";
 
 export interface Field<Value> {
   write(value: Value, into: ByteWriter): void;

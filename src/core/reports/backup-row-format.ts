@@ -7,10 +7,9 @@
  *   page   rows as a blob, then a flag and, if it is 1, the place of the next page
  *   place  blob key, u64 time: the versions of this key before that time come next; 0: the following key
  */
-
+import { blob, type Field, nullable, record, u64 } from "../bytes/message-fields.ts";
 import { ByteReader } from "../bytes/byte-reader.ts";
 import { ByteWriter } from "../bytes/byte-writer.ts";
-import { blob, type Field, nullable, record, u64 } from "../bytes/message-fields.ts";
 import { type CollectionType, keyTypeIn, typeBits, withKeyType } from "../key-types.ts";
 
 const Flag = { value: 1, deletion: 2, expiry: 4, time: 8 } as const;

@@ -3,9 +3,9 @@
  * zod, because loading it would take every process longer than opening a small database.
  */
 import { isAddress } from "../address.ts";
-import { parseDurability } from "../durability.ts";
-import { LOG_MODULES, parseModuleLevels } from "../text/log-line.ts";
 import { parseByteSize } from "../text/units.ts";
+import { LOG_MODULES, parseModuleLevels } from "../text/log-line.ts";
+import { parseDurability } from "../durability.ts";
 
 export type Parsed<Value> = { readonly value: Value } | { readonly problem: string };
 

@@ -1,7 +1,6 @@
 /** The levels of log lines, and their readable form. */
-
-import { parseIfJson } from "./exact-json.ts";
 import { visibleLines } from "./visible-text.ts";
+import { parseIfJson } from "./exact-json.ts";
 
 // The least severity that each module logs. It lies in shared memory, so a change reaches all threads at once.
 

@@ -5,8 +5,8 @@
  */
 import { closeSync, constants, openSync, readSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { nullOn, reasonOf } from "../system-error.ts";
 import { alignedMemory, DIRECT_ALIGNMENT_BYTES } from "./aligned-memory.ts";
+import { nullOn, reasonOf } from "../system-error.ts";
 
 /** Bytes of one read; a longer range takes several. */
 const BUFFER_BYTES = 512 * 1024;

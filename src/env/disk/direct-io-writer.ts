@@ -7,8 +7,8 @@
 import { closeSync, constants, openSync, unlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
-import { reasonOf } from "../system-error.ts";
 import { alignedMemory, DIRECT_ALIGNMENT_BYTES } from "./aligned-memory.ts";
+import { reasonOf } from "../system-error.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
 const FLAGS = constants.O_RDWR | constants.O_DIRECT | constants.O_DSYNC;

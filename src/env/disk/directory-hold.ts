@@ -29,10 +29,10 @@ import {
   writeSync,
 } from "node:fs";
 import { hostname } from "node:os";
-import { parseIfJson } from "../../core/text/exact-json.ts";
 import { openBootTime } from "../boot-time.ts";
 import { errnoOf, nullIfMissing, nullOn } from "../system-error.ts";
 import { isRunning, ownThread, type SystemThread } from "../threads/system-thread.ts";
+import { parseIfJson } from "../../core/text/exact-json.ts";
 
 const BEAT_MS = 1_000;
 const VALID_MS = 3_000;

@@ -23,12 +23,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
+import { findOwner, type FoundOwner, readText, recordIn, takeHold } from "./directory-hold.ts";
 import type { DirectoryLock } from "../disk.ts";
-import { nullOn } from "../system-error.ts";
-import { isRunning, ownThread, probeProcess, type SystemThread } from "../threads/system-thread.ts";
-import { type FoundOwner, findOwner, readText, recordIn, takeHold } from "./directory-hold.ts";
 import { isOpenForWriting, LOCK_EXCLUSIVE, LOCK_SHARED, lockFile } from "./file-locks.ts";
 import { modeOfNewFile } from "./private-files.ts";
+import { nullOn } from "../system-error.ts";
+import { isRunning, ownThread, probeProcess, type SystemThread } from "../threads/system-thread.ts";
 
 const LOCK_FILE = "LOCK";
 const OWNER_FILE = "LOCK.owner";

@@ -4,10 +4,10 @@
  * again afterwards: only then is it certain that the synced data was durable before a next owner started. Any thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import type { DataKey, Disk, DiskFile, OpenMode } from "../disk.ts";
-import { withDataKey } from "../encryption/encrypted-disk.ts";
 import { DirectoryHold, type HoldShare } from "./directory-hold.ts";
+import type { DataKey, Disk, DiskFile, OpenMode } from "../disk.ts";
 import { RealDisk } from "./real-disk.ts";
+import { withDataKey } from "../encryption/encrypted-disk.ts";
 
 /** The disk for a thread of the process that owns the directory. `hold` is undefined if the kernel's lock guards it. */
 export function diskUnder(hold: HoldShare | undefined, dataKey?: DataKey): Disk {

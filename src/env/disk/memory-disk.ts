@@ -2,11 +2,10 @@
  * A disk in the memory of the process, for databases that end with it. It never fails, and a sync does nothing. Each
  * instance has its own files; releasing the lock frees their memory. One thread only.
  */
-
-import { copyWithRoom } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { AppendFile } from "../append-file.ts";
 import type { DirectoryLock, Disk, DiskFile, OpenMode } from "../disk.ts";
+import type { AppendFile } from "../append-file.ts";
+import { copyWithRoom } from "../../core/bytes/bytes.ts";
 
 const OBSTACLE = "the files are in memory";
 

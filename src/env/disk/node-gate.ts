@@ -9,8 +9,8 @@
  * A closed gate passes no events to the node and no output from it. Main thread.
  */
 import type { Clock } from "../clock.ts";
-import type { Accept, Connection, ConnectionHandler, Network } from "../network.ts";
 import type { DirectoryHold } from "./directory-hold.ts";
+import type { Accept, Connection, ConnectionHandler, Network } from "../network.ts";
 
 const CLOSED = -1;
 /** For a connection that was accepted after the gate had closed for good. */

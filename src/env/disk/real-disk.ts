@@ -28,14 +28,14 @@ import {
 import { dirname, resolve } from "node:path";
 import { assert } from "../../core/assert.ts";
 import { caught, EnvelopeError, isDiskFull } from "../../core/errors.ts";
-import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
-import { reasonOf } from "../system-error.ts";
-import { noteMapped } from "../threads/thread-garbage.ts";
 import { DirectIoReader } from "./direct-io-reader.ts";
 import { DirectIoWriter } from "./direct-io-writer.ts";
+import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import { adviseNeeded, adviseScattered, allocate, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
+import { reasonOf } from "../system-error.ts";
+import { noteMapped } from "../threads/thread-garbage.ts";
 
 /** Writeback is started for whole units of this size. */
 const WRITEBACK_BYTES = 512 * 1024;

@@ -7,9 +7,9 @@
  */
 import { concatBytes, equalBytes } from "../../core/bytes/bytes.ts";
 import type { DataKey } from "../disk.ts";
-import { KEY_ID_BYTES } from "./encrypted-file-format.ts";
 import { randomBytes } from "./master-key.ts";
-import { type SealProblem, seal, unseal } from "./sealed-format.ts";
+import { KEY_ID_BYTES } from "./encrypted-file-format.ts";
+import { seal, type SealProblem, unseal } from "./sealed-format.ts";
 
 export const KEYRING_FILE = "keys.meta";
 const ENTRY_BYTES = KEY_ID_BYTES + 32;

@@ -2,11 +2,10 @@
  * Dials a host by the addresses that its name has now. Bun.connect keeps the answers of the resolver for 30 seconds, so
  * it would not reach a peer that has come back at another address until then. Main thread only.
  */
-
-import { splitAddress } from "../../core/address.ts";
 import type { Clock } from "../clock.ts";
 import type { Accept, ConnectionHandler } from "../network.ts";
 import { reasonOf } from "../system-error.ts";
+import { splitAddress } from "../../core/address.ts";
 
 /** The next address is tried when the one before has failed or has been silent this long, as in RFC 8305. */
 const NEXT_ADDRESS_MS = 250;

@@ -4,13 +4,12 @@
  *
  * Main thread only.
  */
-
+import type { Clock } from "../clock.ts";
+import { dialHost } from "./dial-host.ts";
+import type { Accept, Listener, Network } from "../network.ts";
+import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
 import { splitAddress } from "../../core/address.ts";
 import { messageOf } from "../../core/errors.ts";
-import type { Clock } from "../clock.ts";
-import type { Accept, Listener, Network } from "../network.ts";
-import { dialHost } from "./dial-host.ts";
-import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
 
 const DIAL_TIMEOUT_MS = 3000;
 

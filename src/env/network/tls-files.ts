@@ -9,9 +9,9 @@ import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Clock, Timer } from "../clock.ts";
+import { certificatesIn, hostsOf, isCutOff, isForBothSides, isSignedBy, untimeliness } from "./certificate-check.ts";
 import type { CertificateNames, CertificateStatus, Credentials, TlsMaterial } from "../credentials.ts";
 import type { Logger } from "../environment.ts";
-import { certificatesIn, hostsOf, isCutOff, isForBothSides, isSignedBy, untimeliness } from "./certificate-check.ts";
 
 const LOOK_MS = 5_000;
 const DAY_MS = 86_400_000;

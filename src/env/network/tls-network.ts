@@ -14,15 +14,15 @@
 import { constants } from "node:crypto";
 import { checkServerIdentity, Server } from "node:tls";
 import type { SocketListener, TLSOptions } from "bun";
-import { splitAddress } from "../../core/address.ts";
-import { messageOf } from "../../core/errors.ts";
+import { hostsOf } from "./certificate-check.ts";
 import type { Clock, Timer } from "../clock.ts";
 import type { CertificateNames, Credentials, TlsMaterial } from "../credentials.ts";
-import type { Accept, Listener, Network } from "../network.ts";
-import { errnoOf } from "../system-error.ts";
-import { hostsOf } from "./certificate-check.ts";
 import { dialHost } from "./dial-host.ts";
+import type { Accept, Listener, Network } from "../network.ts";
 import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
+import { errnoOf } from "../system-error.ts";
+import { splitAddress } from "../../core/address.ts";
+import { messageOf } from "../../core/errors.ts";
 
 const HANDSHAKE_MS_MAX = 5000;
 /** The number of TLS 1.3 in the protocol; node:tls calls it TLSv1.3. */

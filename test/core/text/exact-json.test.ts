@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { parseExact } from "../../../src/core/text/exact-json.ts";
-import { scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { Random } from "../../../src/core/random.ts";
 import { globMatches, globPrefix } from "../../../src/core/text/glob.ts";
+import { Random } from "../../../src/core/random.ts";
 import { newSeed } from "../../seed.ts";
 
 const CASES: readonly [pattern: string, text: string, expected: boolean][] = [

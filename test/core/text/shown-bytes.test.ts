@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { indentJson, showKey, showValue, typedKey } from "../../../src/core/text/shown-bytes.ts";
-import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
+import { scaled } from "../../scale.ts";
 
 const PIECES = fc.constantFrom(
   "\\",
