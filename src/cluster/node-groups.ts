@@ -82,7 +82,7 @@ export function groupsSubsystem(node: NodeParts, dispatcher: Dispatcher): Subsys
 }
 
 function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => void {
-  const { lanes, settings, times, founding, features } = node;
+  const { lanes, settings, times, founding } = node;
   const aims = new GroupAims(node.members, settings.replicationFactor, lanes.length);
   const isWell = (id: NodeId): boolean => node.health.isWell(id);
   const neighbours: Neighbours = {
@@ -106,7 +106,7 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
         // All groups beat at the same ticks, so that their heartbeats share frames.
         if (number % times.heartbeatTicks === 0) group.beat();
       }
-      if (group.accepting) recoverCommits(group, dispatcher, features, nowMs, absent);
+      if (group.accepting) recoverCommits(group, dispatcher, node, nowMs, absent);
       if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);
     }
     endAnswers();

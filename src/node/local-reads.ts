@@ -6,9 +6,10 @@
  * large turn or while it waits for a flush. A read of such a shard, or of a locked key, returns NOT_NOW. The catalog is
  * never behind, because a change of a bucket is acknowledged after this node has applied it. Main thread.
  */
+
+import type { BucketRef } from "../cluster/api/request.ts";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { recoverCommits } from "../cluster/commit/recovery.ts";
-import type { BucketRef } from "../cluster/api/request.ts";
 import { expiryBy } from "../cluster/routing/own-times.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import { TokenTable } from "../core/token-table.ts";
@@ -55,9 +56,9 @@ export class LocalReads {
 
   /** Runs one turn and one background step of every shard, for a caller that cannot wait for the event loop. */
   workNow(): void {
-    const { lanes, turns, time, coordinator, features } = this.#node;
+    const { lanes, turns, time, coordinator } = this.#node;
     for (const { group } of lanes) {
-      if (group.accepting) recoverCommits(group, coordinator.dispatcher, features, time.monotonicMs());
+      if (group.accepting) recoverCommits(group, coordinator.dispatcher, this.#node, time.monotonicMs());
       group.steps?.stir();
       turns.touched.touch(group.shard);
     }

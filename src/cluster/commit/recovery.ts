@@ -12,37 +12,45 @@
 import type { NodeId } from "../../core/ids.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { decodeDecision, encodeReference, mayCoordinate } from "../../record/system/commit-format.ts";
-import type { Dispatcher } from "../routing/dispatcher.ts";
+import { decidedStream, decodeDecision, encodeReference, mayCoordinate } from "../../record/system/commit-format.ts";
 import type { Features } from "../api/features.ts";
 import type { GroupState } from "../group/group-state.ts";
 import type { Aging, HeldLock, KeptDecision } from "../locks/commit-locks.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
 import { abortOf, askShards, deliver, finishesOf, resolve, type Shards, stepCommand } from "./steps.ts";
 
-/** A decision is repeated after this time: a finish never does harm. */
-const DECISION_MS = 500;
+/** A finish never does harm, so a decision is repeated early: after this share of `requestTimeoutMs`, or this time. */
+const DECISION_SHARE = 0.1;
+const DECISION_MS_MAX = 500;
 /** The pause after a recovery that did not succeed. */
 const RETRY_MS = 250;
+
+interface RecoveringNode {
+  readonly features: Features;
+  readonly settings: { readonly requestTimeoutMs: number };
+}
 
 /** `absent` are the members to which this node has no connection. */
 export function recoverCommits(
   { shard, locks }: GroupState,
   dispatcher: Dispatcher,
-  features: Features,
+  { features, settings }: RecoveringNode,
   nowMs: number,
   absent: readonly NodeId[] = [],
 ): void {
   const table = locks.current();
+  const isOrphan = (stream: number): boolean => absent.some((member) => mayCoordinate(member, stream));
   for (const held of table.held.owners) {
-    const isOrphan = absent.some((member) => mayCoordinate(member, held.lock.stream));
-    if (!takeIfDue(held, isOrphan ? 0 : held.lock.leaseMs, nowMs)) continue;
+    if (!takeIfDue(held, isOrphan(held.lock.stream) ? 0 : held.lock.leaseMs, nowMs)) continue;
     if (held.state === "hold") {
       table.release(held);
       locks.changed();
     } else run(recoverLock(dispatcher, shard, held));
   }
+  const decisionMs = Math.min(DECISION_MS_MAX, DECISION_SHARE * settings.requestTimeoutMs);
   for (const kept of table.decisions.values()) {
-    if (takeIfDue(kept, DECISION_MS, nowMs)) run(completeDecision(dispatcher, shard, kept, features));
+    if (takeIfDue(kept, isOrphan(decidedStream(kept.record)) ? 0 : decisionMs, nowMs))
+      run(completeDecision(dispatcher, shard, kept, features));
   }
 }
 

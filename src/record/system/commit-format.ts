@@ -275,6 +275,11 @@ export function encodeDecision({ sequence, stream, stamp, parts }: Decision, out
   return taken();
 }
 
+export function decidedStream(value: Uint8Array): number {
+  open(value, KIND.decision);
+  return READER.u64();
+}
+
 export function decodeDecision(value: Uint8Array): Decision<EncodedList> & { readonly outcome: Result | null } {
   return {
     sequence: open(value, KIND.decision),

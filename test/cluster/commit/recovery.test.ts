@@ -3,8 +3,16 @@ import { expect, test } from "bun:test";
 import { recoverCommits } from "../../../src/cluster/commit/recovery.ts";
 import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
 import { Random } from "../../../src/core/random.ts";
-import { commitKey, encodeLock, newStream, WaitPolicy } from "../../../src/record/system/commit-format.ts";
+import {
+  commitKey,
+  encodeDecision,
+  encodeLock,
+  newStream,
+  WaitPolicy,
+} from "../../../src/record/system/commit-format.ts";
 import { ALL_FEATURES } from "../all-features.ts";
+
+const NODE = { features: ALL_FEATURES, settings: { requestTimeoutMs: 1_000 } };
 
 test("the lock of a disconnected coordinator is taken up at once, and any other after its lease", () => {
   const locks = new LockGate({ term: 1 });
@@ -20,11 +28,31 @@ test("the lock of a disconnected coordinator is taken up at once, and any other 
   const asked: number[] = [];
   const dispatcher = { submit: (_: unknown, home: number) => asked.push(coordinators[home]) };
   const takenUpAt = (nowMs: number, absent: number[]): number[] => {
-    recoverCommits({ shard: 0, locks }, dispatcher, ALL_FEATURES, nowMs, absent);
+    recoverCommits({ shard: 0, locks }, dispatcher, NODE, nowMs, absent);
     return asked.splice(0);
   };
   expect(takenUpAt(0, [3])).toEqual([]);
   expect(takenUpAt(1, [2, 65_535])).toEqual([2, 65_535]);
   expect(takenUpAt(1_999, [])).toEqual([]);
   expect(takenUpAt(2_000, [])).toEqual([1]);
+});
+
+test("the decision of a disconnected coordinator is completed at once, and any other early in the timeout", () => {
+  const locks = new LockGate({ term: 1 });
+  const random = new Random(1);
+  for (const coordinator of [1, 2]) {
+    const stream = newStream(coordinator, random);
+    const parts = [0, coordinator].map((shard) => ({ shard, writes: [] }));
+    const value = encodeDecision({ sequence: 1, stream, stamp: { high: 1, low: 0 }, parts }, null);
+    locks.learn([{ key: commitKey(stream, 0), value }], false);
+  }
+  const finishedShards: number[] = [];
+  const dispatcher = { submit: (_: unknown, shard: number) => finishedShards.push(shard) };
+  const finishedAt = (nowMs: number, absent: number[]): number[] => {
+    recoverCommits({ shard: 0, locks }, dispatcher, NODE, nowMs, absent);
+    return finishedShards.splice(0);
+  };
+  expect(finishedAt(0, [2])).toEqual([2]);
+  expect(finishedAt(99, [])).toEqual([]);
+  expect(finishedAt(100, [])).toEqual([1]);
 });
