@@ -2,11 +2,12 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { lowerPriority } from "../src/env/threads/system-thread.ts";
 import { diskUnder } from "../src/env/disk/held-disk.ts";
-import { THREAD_GARBAGE } from "../src/env/threads/thread-garbage.ts";
+import { startCollecting } from "../src/env/threads/thread-garbage.ts";
 import { closeCompactor, runCompactor } from "../src/shard/maintenance/compactor-loop.ts";
 import type { CompactorData } from "../src/shard/maintenance/compactor-protocol.ts";
 
+startCollecting();
 const data = workerData as CompactorData;
 lowerPriority();
-runCompactor(diskUnder(data.hold, data.dataKey), data, THREAD_GARBAGE);
+runCompactor(diskUnder(data.hold, data.dataKey), data);
 parentPort?.once("message", () => closeCompactor(data));

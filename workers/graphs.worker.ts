@@ -2,14 +2,14 @@
 import { workerData } from "node:worker_threads";
 import { diskUnder } from "../src/env/disk/held-disk.ts";
 import { RealClock } from "../src/env/real-clock.ts";
-import { THREAD_GARBAGE } from "../src/env/threads/thread-garbage.ts";
+import { startCollecting } from "../src/env/threads/thread-garbage.ts";
 import type { GraphThreadData } from "../src/shard/vectors/graph-protocol.ts";
 import { runGraphs } from "../src/shard/vectors/graph-thread.ts";
 
+startCollecting();
 const data = workerData as GraphThreadData;
 const env = {
   disk: diskUnder(data.options.hold, data.options.dataKey),
   clock: new RealClock(),
-  garbage: THREAD_GARBAGE,
 };
 runGraphs(env, data, () => Bun.gc(true));

@@ -8,13 +8,14 @@ import { pinoLog } from "../src/env/pino-log.ts";
 import { RealClock } from "../src/env/real-clock.ts";
 import { diskUnder } from "../src/env/disk/held-disk.ts";
 import { MemoryDisk } from "../src/env/disk/memory-disk.ts";
-import { THREAD_GARBAGE } from "../src/env/threads/thread-garbage.ts";
+import { startCollecting } from "../src/env/threads/thread-garbage.ts";
 import { moduleLogs } from "../src/env/module-log.ts";
 import { Compactors } from "../src/shard/maintenance/compactors.ts";
 import type { ShardOptions } from "../src/shard/shard-options.ts";
 import { BlockCache } from "../src/storage/table/block-cache.ts";
 import { runWorker } from "../src/shard/worker-loop.ts";
 
+startCollecting();
 parentPort?.once("message", host);
 
 function host(data: WorkerData<ShardOptions>): void {
@@ -23,7 +24,7 @@ function host(data: WorkerData<ShardOptions>): void {
   const compactors = new Compactors(data.compactors);
   const blockCache = new BlockCache(data.blockCacheBytes);
   const disk = data.isScratch === true ? new MemoryDisk() : diskUnder(data.hold, data.dataKey);
-  runWorker({ disk, clock: new RealClock(), log, compactors, blockCache, garbage: THREAD_GARBAGE }, data);
+  runWorker({ disk, clock: new RealClock(), log, compactors, blockCache }, data);
   if (data.isScratch !== true) return;
   Bun.gc(true);
   parentPort?.once("message", host);

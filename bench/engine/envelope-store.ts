@@ -3,6 +3,7 @@
  * proposal batch; the shard writes, syncs and applies them. Its background work runs in steps in between, or in compactors if
  * there is a free core. Reads here use the shard's messages; envelope-reader.ts reads without them.
  */
+import { noteWork } from "../../src/core/bytes/allocation.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import type { ShardBoot, ShardReply, ShardStats } from "../../src/bridge/shard-protocol.ts";
 import { OS_DECIDES, SYNC } from "../../src/core/durability.ts";
@@ -13,7 +14,7 @@ import { EnvelopeError } from "../../src/core/errors.ts";
 import { type LogIndex, logIndex, type Term, term } from "../../src/core/ids.ts";
 import { HybridClock } from "../../src/core/stamp.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
-import { THREAD_GARBAGE } from "../../src/env/threads/thread-garbage.ts";
+import { startCollecting } from "../../src/env/threads/thread-garbage.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { compactorThreads } from "../../src/node/compactor-threads.ts";
 import { CompactorState } from "../../src/shard/maintenance/compactor-protocol.ts";
@@ -65,13 +66,13 @@ export class EnvelopeStore implements BenchStore {
     threads.start();
     this.#compactorStates = ends.map(({ state }) => new Int32Array(state));
     const compactors = new Compactors(ends);
+    startCollecting();
     const env = {
       disk: benchDisk(options.isSynced),
       clock: new RealClock(),
       log: LOG,
       blockCache,
       compactors,
-      garbage: THREAD_GARBAGE,
     };
     const opened: { boot: ShardBoot | null } = { boot: null };
     this.#shard = Shard.open(env, benchOptions(settings), memory, (reply) => {
@@ -117,7 +118,7 @@ export class EnvelopeStore implements BenchStore {
     });
     this.#shard.turn();
     this.#bytesSinceStep += entry.length;
-    THREAD_GARBAGE.note(entry.length);
+    noteWork(entry.length);
     if (this.#bytesSinceStep >= ENTRY_BYTES_PER_STEP) {
       this.#bytesSinceStep = 0;
       this.step();
@@ -156,7 +157,7 @@ export class EnvelopeStore implements BenchStore {
     this.#shard.handle({ type: "read", requestId: 1, minIndex: this.#lastIndex, read });
     this.#shard.takeAndWrite();
     const found = this.#found as Uint8Array | null;
-    THREAD_GARBAGE.note(key.length + (found?.length ?? 0));
+    noteWork(key.length + (found?.length ?? 0));
     return found;
   }
 

@@ -3,6 +3,7 @@
  * turns (turns.ts), at ticks and for frames of peers (subsystem-list.ts), and for clients (node-coordinator.ts).
  * Main thread only.
  */
+import { collectIfDue, noteWork } from "../core/bytes/allocation.ts";
 import type { EnvelopeError, ErrorCode } from "../core/errors.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
@@ -167,9 +168,9 @@ export class ClusterNode implements NodeParts {
   }
 
   later(run: () => void): void {
-    this.environment.garbage?.note(STEP_WORK_BYTES);
+    noteWork(STEP_WORK_BYTES);
     this.coordinator.clients.onRelief(() => {
-      this.environment.garbage?.collectIfDue();
+      collectIfDue();
       run();
     });
   }

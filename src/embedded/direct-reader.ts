@@ -6,6 +6,7 @@
  * a closed or failed database. An asynchronous call then sends an ordinary request, which waits or gets the error. A
  * synchronous call uses `insist`, which does the same by blocking.
  */
+import { collectIfDue, noteAllocated } from "../core/bytes/allocation.ts";
 import { isQuorum, kindRefusal } from "../core/bucket-kinds.ts";
 import type { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import {
@@ -140,9 +141,8 @@ export class DirectReader {
   #countRead(keyCount: number, byteCount: number): void {
     this.#burstBytes += keyCount * KEY_COST_BYTES + byteCount;
     // A loop of reads has no turns, in which the copies would be collected.
-    const { garbage } = this.#core.environment;
-    garbage?.noteStored(keyCount * KEY_GARBAGE_BYTES + byteCount);
-    garbage?.collectIfDue();
+    noteAllocated(keyCount * KEY_GARBAGE_BYTES + byteCount);
+    collectIfDue();
   }
 
   #isReadable(bucket: BucketRef): boolean {

@@ -1,7 +1,6 @@
 /**
  * All access of a node to the world outside its memory. The real node and the simulator implement the same interface.
  */
-import type { YoungGarbage } from "../core/young-garbage.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
 import type { Network } from "./network.ts";
@@ -23,8 +22,6 @@ export interface Environment {
   readonly log: Logger;
   /** The log of the Raft groups, if they have a level of their own. */
   readonly raftLog?: Logger;
-  /** Absent in simulations, which leave collections to the runtime. */
-  readonly garbage?: YoungGarbage;
   /** Seed of all other randomness: from the system in a real node, from the run's seed in a simulation. */
   readonly seed: number;
   /** Random bytes for keys. The 32 bits of `seed` could be guessed. */

@@ -3,11 +3,12 @@ import type { Environment, Logger } from "./environment.ts";
 import { RealClock } from "./real-clock.ts";
 import { RealDisk } from "./disk/real-disk.ts";
 import { RealNetwork } from "./network/real-network.ts";
-import { THREAD_GARBAGE } from "./threads/thread-garbage.ts";
+import { startCollecting } from "./threads/thread-garbage.ts";
 
 export function realEnvironment(log: Logger): Environment {
+  startCollecting();
   const clock = new RealClock();
   const seed = crypto.getRandomValues(new Uint32Array(1))[0] ?? 0;
   const secret = (byteCount: number): Uint8Array => crypto.getRandomValues(new Uint8Array(byteCount));
-  return { disk: new RealDisk(), network: new RealNetwork(clock), clock, log, seed, secret, garbage: THREAD_GARBAGE };
+  return { disk: new RealDisk(), network: new RealNetwork(clock), clock, log, seed, secret };
 }

@@ -88,8 +88,7 @@ export async function openPorts(
     control,
   );
   node.onTurnEnd(() => clients.turnEnded());
-  clients.scripts.attach(node.questions, environment.garbage);
-  clients.memory.garbage = environment.garbage;
+  clients.scripts.attach(node.questions);
   let listener: Listener | null = null;
   let http: HttpPort | undefined;
   let status: () => NodeStatus;

@@ -3,6 +3,7 @@
  * which segments the log may release, and publishes room and damage to main. An installed snapshot replaces the whole
  * object (storage/shard-directories.ts). Shard thread.
  */
+import { noteWork } from "../core/bytes/allocation.ts";
 import { at } from "../core/assert.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
@@ -24,8 +25,6 @@ import { Scrubber } from "./repair/scrubber.ts";
 import { StateMachine } from "./apply/state-machine.ts";
 import type { ReadRequests } from "./reads/read-requests.ts";
 
-/** This part of a long value leaves no garbage when it is stored. */
-const LONG_VALUE_DISCOUNT = 7 / 8;
 /** Time without a write after which a burst of writes has ended. */
 const PAUSE_MS = 1000;
 /**
@@ -114,8 +113,7 @@ export class Generation {
 
   append({ entries, commitIndex, applyThrough, wantResults }: Extract<ShardRequest, { type: "append" }>): void {
     if (entries.length > 0) {
-      for (const entry of entries)
-        this.#host.env.garbage?.noteStored(entry.length - longValueBytes(entry) * LONG_VALUE_DISCOUNT);
+      for (const entry of entries) noteWork(entry.length - longValueBytes(entry));
       this.commit.stage(entries);
       this.parts.pending.append(entryIndex(at(entries, 0)), entries, wantResults);
     }

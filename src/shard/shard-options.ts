@@ -2,7 +2,6 @@
 import type { ShardId } from "../core/ids.ts";
 import type { LogOptions } from "../log/log-options.ts";
 import type { TreeOptions } from "../storage/tree-options.ts";
-import type { YoungGarbage } from "../core/young-garbage.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";
@@ -55,7 +54,6 @@ export interface ShardEnvironment {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly garbage?: YoungGarbage;
   /** All shards of this thread share it. */
   readonly blockCache: BlockCache;
   /** Without any, flushes and compactions run on the shard's own thread, in steps. */

@@ -12,6 +12,7 @@
  * segment is only quarantined (quarantine.ts). An installed snapshot (member-exchange.ts) replaces log, tables and
  * memtables at once (generation.ts); the hard state stays.
  */
+import { collectIfDue, noteStored } from "../core/bytes/allocation.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
@@ -168,9 +169,8 @@ export class Shard {
     this.#owesSteps = false;
     this.#guarded(this.#stepEverything);
     if (this.#isTurnAsked) this.turn();
-    const { env } = this.#host;
-    if (this.#owesSteps) env.garbage?.noteStored(this.#data.stepBytes);
-    env.garbage?.collectIfDue();
+    if (this.#owesSteps) noteStored(this.#data.stepBytes);
+    collectIfDue();
     return this.#owesSteps && !this.#isStopped;
   }
 

@@ -3,13 +3,13 @@
  * remaining time for background steps, and sleeps when there is nothing to do. It blocks the thread, so nothing else
  * can run there. It returns when all shards have stopped or failed.
  */
+import { noteWork } from "../core/bytes/allocation.ts";
 import { WorkerRingPort } from "../bridge/ring-port.ts";
 import { decodeRequest, decodeShard, encodeReply } from "../bridge/shard-codec.ts";
 import type { WorkerData } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
-import { longValueBytes } from "../record/entry-format.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
@@ -31,7 +31,7 @@ export function runWorker(given: ShardEnvironment, data: WorkerData<ShardOptions
       const start = port.writer.length;
       encodeReply(shard, reply, port.writer, port.attach);
       const byteCount = port.writer.length - start;
-      env.garbage?.note(reply.type === "values" ? VALUES_WORK_BYTES : byteCount);
+      noteWork(reply.type === "values" ? VALUES_WORK_BYTES : byteCount);
       port.close();
       // Main sends these answers while this thread searches the next keys or waits for a sync.
       if (reply.type === "values" || reply.type === "readResult") port.flush();
@@ -44,11 +44,11 @@ export function runWorker(given: ShardEnvironment, data: WorkerData<ShardOptions
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
-      env.garbage?.note(end - start);
       const shard = shards.get(decodeShard(reader));
       assert(shard !== undefined, "main speaks to the shards of this worker only");
       const request = decodeRequest(reader);
-      if (request.type === "append") for (const entry of request.entries) env.garbage?.discount(longValueBytes(entry));
+      // The shard counts the work of entries.
+      if (request.type !== "append") noteWork(end - start);
       shard.handle(request);
     });
     graphs?.drain();

@@ -3,6 +3,7 @@
  * compactions of any other shard, and is driven by the same turns. It has no lane, so gossip, placement, moments and
  * forwarding do not see it. A node opens it when it first sees a ring. Main thread only.
  */
+import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
@@ -47,11 +48,9 @@ export class LocalShard {
   lackingIds: ReadonlySet<number> = new Set();
   readonly #write = new Write();
   readonly #clock: Clock;
-  readonly #garbage: Environment["garbage"];
 
-  constructor({ clock, garbage }: Environment) {
+  constructor({ clock }: Environment) {
     this.#clock = clock;
-    this.#garbage = garbage;
   }
 
   /** Whether it is about to accept operations. */
@@ -85,9 +84,8 @@ export class LocalShard {
     const read = { type: "scan", asOf: null, ...WHOLE_BUCKET, ...scan } as const;
     const waiter = waiterOf((result) => {
       // A sweep has no client whose traffic would make the thread collect its garbage.
-      for (const { value } of result.kind === "entries" ? result.entries : [])
-        this.#garbage?.note(value.length + ENTRY_WORK_BYTES);
-      this.#garbage?.collectIfDue();
+      if (result.kind === "entries") noteWork(result.entries.length * ENTRY_WORK_BYTES);
+      collectIfDue();
       done(result as EntriesResult | ErrorResult);
     });
     const refusal = admission.read({ kind: "read", read }, this.#terms(this.group!.openIndex), waiter, 0);

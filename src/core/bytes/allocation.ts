@@ -1,35 +1,77 @@
 /**
- * Counts the bytes that this thread allocates, and asks for a garbage collection after each `COLLECTION_BYTES` of them,
- * also in the middle of a command. JavaScriptCore would wait until as much has been allocated as the heap is large, and
- * it counts memtables and mapped tables as heap. Each thread has its own instance of this module.
+ * Decides when this thread asks for a garbage collection. JavaScriptCore would wait until as much has been allocated as
+ * the heap is large, and it counts memtables and mapped tables as heap. With 1 GB of tables mapped, 1.4 GB of dead
+ * objects gathered between two collections. A collection of young objects takes 0.1 to 0.4 ms, and the freed memory is
+ * still in the caches when it is used again. Each thread has its own instance of this module.
  *
  * The functions of slab-bytes.ts, the growth of a ByteWriter, `concatBytes` and `copyWithRoom` note what they allocate.
  * Other code calls `noteAllocated` where it makes buffers, strings or objects in proportion to its input.
  */
 
-const COLLECTION_BYTES = 8 * 1024 * 1024;
+/** From here on a thread collects when it has answered its clients, because few objects are alive then. */
+const DUE_BYTES = 12 * 1024 * 1024;
+/** From here on it collects at once, also in the middle of a command. */
+const OVERDUE_BYTES = 16 * 1024 * 1024;
+/**
+ * The small objects of ordinary requests are not counted one by one, so a byte of messages counts as this many. With
+ * twice as many collections, deep pipelines take 4 to 8 % more processor time, and a node 20 MB less memory.
+ */
+const BYTES_PER_WORK_BYTE = 2;
+/** A long value leaves no objects, so this part of its work is taken back. The rest is the buffer of its socket. */
+const LONG_VALUE_DISCOUNT = 3 / 4;
+/** A long write to a socket is mostly values that were copied to a reused buffer, so only this part of it is work. */
+export const LONG_WRITE_SHARE = 1 / 4;
 
 /** Fields of an object hold large numbers without allocating, which variables of a module do not. */
-const counts = { notedBytes: 0, dueBytes: COLLECTION_BYTES };
+const counts = { allocatedBytes: 0, uncollectedBytes: 0 };
 let collector: (() => void) | null = null;
 
 /** May pause the thread for a collection, which changes nothing that the caller can see. */
 export function noteAllocated(byteCount: number): void {
-  counts.notedBytes += byteCount;
-  if (counts.notedBytes >= counts.dueBytes) collectGarbage();
+  counts.allocatedBytes += byteCount;
+  counts.uncollectedBytes += byteCount;
+  if (counts.uncollectedBytes >= OVERDUE_BYTES) collect();
 }
 
-/** All bytes that this thread has noted. */
+/** The sum of all calls of `noteAllocated` on this thread. */
 export function allocatedBytes(): number {
-  return counts.notedBytes;
+  return counts.allocatedBytes;
 }
 
-export function collectGarbage(): void {
-  counts.dueBytes = counts.notedBytes + COLLECTION_BYTES;
+/** Counts the objects that processing so many bytes of messages leaves behind. */
+export function noteWork(byteCount: number): void {
+  counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
+  if (counts.uncollectedBytes >= OVERDUE_BYTES) collect();
+}
+
+/** Counts the objects that flushing or compacting so many bytes leaves behind. */
+export function noteStored(byteCount: number): void {
+  noteWork(byteCount / 2);
+}
+
+/** These bytes, which were noted as work, have turned out to be long values. */
+export function discountWork(byteCount: number): void {
+  const discount = byteCount * BYTES_PER_WORK_BYTE * LONG_VALUE_DISCOUNT;
+  counts.uncollectedBytes = Math.max(0, counts.uncollectedBytes - discount);
+}
+
+export function isCollectionDue(): boolean {
+  return counts.uncollectedBytes >= DUE_BYTES;
+}
+
+/** Call this after waiting clients have been answered. */
+export function collectIfDue(): void {
+  if (isCollectionDue()) collect();
+}
+
+/** Sets the function that collects (env/threads/thread-garbage.ts), and returns the one before. Clients have none. */
+export function setCollector(next: (() => void) | null): (() => void) | null {
+  const previous = collector;
+  collector = next;
+  return previous;
+}
+
+function collect(): void {
+  counts.uncollectedBytes = 0;
   collector?.();
-}
-
-/** The real environment sets the collector (env/threads/thread-garbage.ts). The simulator and the client have none. */
-export function setCollector(collect: (() => void) | null): void {
-  collector = collect;
 }

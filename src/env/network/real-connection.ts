@@ -11,12 +11,11 @@
  * Main thread only.
  */
 import type { Socket } from "bun";
+import { collectIfDue, isCollectionDue, LONG_WRITE_SHARE, noteWork } from "../../core/bytes/allocation.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { LONG_WRITE_SHARE } from "../../core/young-garbage.ts";
 import type { Clock, Timer } from "../clock.ts";
 import type { Connection, ConnectionHandler } from "../network.ts";
 import { reasonOf } from "../system-error.ts";
-import { THREAD_GARBAGE } from "../threads/thread-garbage.ts";
 import { realQueueMicrotask, realSetImmediate } from "../unfaked-timer.ts";
 
 const LINGER_MS = 5000;
@@ -31,11 +30,12 @@ let isCollecting = false;
 
 /** Counts the bytes of all connections. After enough of them it collects garbage, once this turn's answers are sent. */
 function noteTraffic(byteCount: number): void {
-  if (!THREAD_GARBAGE.note(byteCount) || isCollecting) return;
+  noteWork(byteCount);
+  if (!isCollectionDue() || isCollecting) return;
   isCollecting = true;
   realSetImmediate(() => {
     isCollecting = false;
-    THREAD_GARBAGE.collectIfDue();
+    collectIfDue();
   });
 }
 

@@ -1,13 +1,12 @@
 /**
- * The garbage collections of this thread. core/young-garbage.ts decides when one is due. A buffer that survives a young
- * collection is freed only by a full one, and JavaScriptCore begins that when the heap has grown by a large part of its
- * size, mapped tables and memtables included. So a full collection is requested here when the heap has grown by the
- * size of its objects alone, which determines the cost of the collection. Each thread has its own instance of this
+ * The garbage collections of this thread. core/bytes/allocation.ts decides when one is due. A buffer that survives a
+ * young collection is freed only by a full one, and JavaScriptCore begins that when the heap has grown by a large part
+ * of its size, mapped tables and memtables included. So a full collection is requested here when the heap has grown by
+ * the size of its objects alone, which determines the cost of the collection. Each thread has its own instance of this
  * module.
  */
 import { fullGC } from "bun:jsc";
-import { collectGarbage, setCollector } from "../../core/bytes/allocation.ts";
-import { YoungGarbage } from "../../core/young-garbage.ts";
+import { setCollector } from "../../core/bytes/allocation.ts";
 
 /**
  * The least growth that is worth a full collection. That takes 10 to 20 ms on a node's main thread; other threads have
@@ -18,13 +17,15 @@ const GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
 /** The smallest heap since the last full collection, plus the files mapped since. */
 let liveBytes = Number.POSITIVE_INFINITY;
 
-export const THREAD_GARBAGE = new YoungGarbage(collectGarbage);
+/** Each thread of a node calls this. The simulator does not, and leaves collections to the runtime. */
+export function startCollecting(): void {
+  setCollector(collect);
+}
 
-setCollector(() => {
-  THREAD_GARBAGE.reset();
+function collect(): void {
   if (hasGrown()) liveBytes = fullGC();
   else Bun.gc(false);
-});
+}
 
 /** A new mapping makes the heap larger, but is no garbage. */
 export function noteMapped(byteCount: number): void {

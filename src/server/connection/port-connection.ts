@@ -12,7 +12,7 @@
  * A client that has closed its sending side may still read. Its requests are executed and answered, then the connection
  * closes. A node that stops ends the input of its connections in the same way (port/drain.ts). Main thread only.
  */
-import { LONG_WRITE_SHARE } from "../../core/young-garbage.ts";
+import { discountWork, LONG_WRITE_SHARE } from "../../core/bytes/allocation.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
@@ -280,7 +280,7 @@ export abstract class PortConnection
   protected touchAfter(valueBytes: number): void {
     this.touch();
     if (valueBytes < SENT_AT_ONCE_BYTES || this.#isSocketFull) return;
-    if (this.#send() === 0) this.port.memory.garbage?.discount(valueBytes * LONG_WRITE_SHARE);
+    if (this.#send() === 0) discountWork(valueBytes * LONG_WRITE_SHARE);
   }
 
   /**

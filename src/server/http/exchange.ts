@@ -5,6 +5,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
+import { noteAllocated } from "../../core/bytes/allocation.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
 import { CallTimer } from "./call-timer.ts";
@@ -220,7 +221,7 @@ export class Exchange {
     this.connection.changed();
     for (const bytes of pieces) {
       for (let at = 0; at < bytes.length && !this.isGone; at += PIECE_BYTES) {
-        this.connection.port.memory.noteCopied(Math.min(PIECE_BYTES, bytes.length - at));
+        noteAllocated(Math.min(PIECE_BYTES, bytes.length - at));
         await this.#written((output, done) => output.write(bytes.subarray(at, at + PIECE_BYTES), done));
       }
     }

@@ -3,14 +3,11 @@
  * replies. Each connection has its own limits; this one is for thousands of connections that respect them. Beyond it,
  * the connections that hold most are closed until the rest fits. Main thread only.
  */
-import type { YoungGarbage } from "../../core/young-garbage.ts";
+import { noteAllocated } from "../../core/bytes/allocation.ts";
 import type { Clock } from "../../env/clock.ts";
 
 /** A longer reply is counted before it is copied, and refused while the memory is over its limit. */
 export const LONG_REPLY_BYTES = 64 * 1024;
-
-/** Dead copies of long replies that may gather until the runtime is asked to collect them. */
-const GARBAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface MemoryHolder {
   /** Bytes held now. */
@@ -30,8 +27,6 @@ export class ClientMemory {
   bytesMax: number;
   /** Connections of the HTTP port. */
   readonly others = new Set<MemoryHolder>();
-  garbage: YoungGarbage | undefined;
-  #garbageBytes = 0;
   readonly #holders: () => Iterable<MemoryHolder>;
   readonly #clock: Clock;
   #isRelieving = false;
@@ -68,15 +63,6 @@ export class ClientMemory {
     });
   }
 
-  /** Long replies leave dead copies much faster than the runtime collects them by itself. */
-  noteCopied(byteCount: number): void {
-    this.#garbageBytes += byteCount;
-    if (this.#garbageBytes < GARBAGE_BYTES_MAX) return;
-    this.garbage?.note(this.#garbageBytes);
-    this.#garbageBytes = 0;
-    this.garbage?.collectIfDue();
-  }
-
   forget(holder: MemoryHolder): void {
     this.bytes -= holder.countedBytes;
     holder.countedBytes = 0;
@@ -92,7 +78,7 @@ export class ClientMemory {
       this.cutOffCount += 1;
       const before = this.bytes;
       holder.abort(`clients hold ${this.bytes} bytes, the limit is ${this.bytesMax}, and this one most`);
-      this.noteCopied(before - this.bytes);
+      noteAllocated(before - this.bytes);
     }
   }
 }

@@ -8,8 +8,8 @@
  * A command waits while an act is recorded, and before and after an exclusive command. port-connection.ts lists the
  * other reasons for a stall. Received bytes stay in the parser meanwhile. Main thread only.
  */
+import { discountWork } from "../../core/bytes/allocation.ts";
 import { isQuorum } from "../../core/bucket-kinds.ts";
-import { LONG_VALUE_BYTES_MIN } from "../../core/young-garbage.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
@@ -43,6 +43,7 @@ import { hasArity } from "../../keys/command.ts";
 
 /** The bytes of an argument that count as work that leaves garbage, however long it is. */
 const ARGUMENT_WORK_BYTES = 128;
+const LONG_VALUE_BYTES_MIN = 2048;
 const SCRIPT_ARGUMENTS_MAX = 65_536;
 
 /** The connection whose commands these are. */
@@ -138,7 +139,7 @@ export class CommandIntake {
     const { count } = request;
     const byteCount = request.ends[count - 1]! - request.starts[0]!;
     if (byteCount >= LONG_VALUE_BYTES_MIN + count * ARGUMENT_WORK_BYTES)
-      this.#client.port.memory.garbage?.discount(byteCount - count * ARGUMENT_WORK_BYTES);
+      discountWork(byteCount - count * ARGUMENT_WORK_BYTES);
     const isWithinRate = this.#client.share.command(Math.min(count, ARGUMENTS_AT_ONCE), byteCount);
     if (repeatable !== null && isWithinRate && this.#isRepetition(repeatable, request, byteCount))
       this.#repeat(repeatable, request);

@@ -3,10 +3,10 @@
  * and one slow script gets another, so the delay of other clients does not grow with the number of scripts. Main thread
  * only.
  */
+import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { Wait } from "../../core/waiting.ts";
-import type { YoungGarbage } from "../../core/young-garbage.ts";
 import { RESULT_VALUES_MAX } from "../../keys/key-context.ts";
 import type { Principal } from "../access/principal.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
@@ -54,7 +54,6 @@ export class ScriptScheduler {
   readonly random: Random;
   readonly logged: RepeatedLine;
   readonly slowJobs = new Set<SlowJob>();
-  garbage: YoungGarbage | undefined;
   /** The memory of paused and waiting scripts, in total and by user. */
   #heldBytes = 0;
   readonly #heldBy = new Map<string, number>();
@@ -100,7 +99,7 @@ export class ScriptScheduler {
     const bytesMax = Math.max(MEMORY_SHARES * scriptMemoryBytes, RESULT_VALUES_MAX * valueBytesMax);
     if (byteCount > 0 && this.#fetchedBytes + byteCount > bytesMax) return false;
     this.#fetchedBytes += byteCount;
-    if (byteCount < 0) this.garbage?.note(-byteCount);
+    if (byteCount < 0) noteWork(-byteCount);
     return true;
   }
 
@@ -118,7 +117,7 @@ export class ScriptScheduler {
   stop(): number {
     const durationMs = this.host.clock.monotonicMs() - this.#sinceMs;
     this.#spentMs += durationMs;
-    if (durationMs > UNCOUNTED_MS) this.garbage?.note(durationMs * TRAFFIC_BYTES_PER_MS);
+    if (durationMs > UNCOUNTED_MS) noteWork(durationMs * TRAFFIC_BYTES_PER_MS);
     return durationMs;
   }
 
@@ -149,7 +148,7 @@ export class ScriptScheduler {
 
   #turn(): void {
     this.#isTurnDue = false;
-    this.garbage?.collectIfDue();
+    collectIfDue();
     this.#spentMs = 0;
     this.#slow.shift()?.();
     this.#spentMs = 0;

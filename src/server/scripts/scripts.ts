@@ -4,7 +4,6 @@
  */
 import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
-import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
 import { ScriptCache, Topics } from "./cache.ts";
 import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
@@ -48,10 +47,9 @@ export class Scripts implements Scripting, LaneOwner {
     });
   }
 
-  /** Connects it to the other nodes, and to the collections of its thread. */
-  attach(questions: NodeQuestions, garbage: YoungGarbage | undefined): void {
+  /** Connects it to the other nodes. */
+  attach(questions: NodeQuestions): void {
     this.#topics.join(questions);
-    this.#scheduler.garbage = garbage;
     this.receiveGuests();
   }
 

@@ -4,9 +4,9 @@
  * Compactor thread.
  */
 import type { MessagePort } from "node:worker_threads";
+import { collectIfDue, noteStored } from "../../core/bytes/allocation.ts";
 import { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Disk } from "../../env/disk.ts";
 import type { VersionCursor } from "../../record/version.ts";
 import { DirectFiles } from "../../storage/table/direct-files.ts";
@@ -29,11 +29,11 @@ import {
 const STEP_BYTES = 1024 * 1024;
 
 /** Accepts orders from all ports. The thread lives until `closeCompactor`. */
-export function runCompactor(disk: Disk, data: CompactorData, garbage: YoungGarbage): void {
+export function runCompactor(disk: Disk, data: CompactorData): void {
   const state = new Int32Array(data.state);
   for (const port of data.ports) {
     port.on("message", (order: CompactorOrder) => {
-      answer(disk, order, port, garbage);
+      answer(disk, order, port);
       Atomics.store(state, 0, CompactorState.idle);
     });
   }
@@ -44,12 +44,12 @@ export function closeCompactor(data: CompactorData): void {
   for (const port of data.ports) port.close();
 }
 
-function answer(disk: Disk, order: CompactorOrder, port: MessagePort, garbage: YoungGarbage): void {
+function answer(disk: Disk, order: CompactorOrder, port: MessagePort): void {
   const control = new Int32Array(order.control);
   const reply = carryOut(disk, order, () => {
     // Called after each step.
-    garbage.noteStored(STEP_BYTES);
-    garbage.collectIfDue();
+    noteStored(STEP_BYTES);
+    collectIfDue();
     return Atomics.load(control, 0) === JobControl.cancelled;
   });
   if (reply !== null) port.postMessage(reply);

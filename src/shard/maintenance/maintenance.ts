@@ -9,6 +9,7 @@
  * A full disk aborts a job, which is tried again later. Only a flush without room stops writes. A damaged table aborts
  * the compaction that reads it, and later ones skip it. Any other failure ends the shard. Shard thread.
  */
+import { noteStored } from "../../core/bytes/allocation.ts";
 import { isDiskFull } from "../../core/errors.ts";
 import type { LogPosition } from "../../core/ids.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
@@ -79,7 +80,6 @@ export class Maintenance {
   readonly #fences: Fences;
   readonly #clock: Clock;
   readonly #log: Logger;
-  readonly #garbage: ShardEnvironment["garbage"];
   #compactors: Compactors | null;
   readonly #events: MaintenanceEvents;
   readonly #ageMs: number;
@@ -127,7 +127,6 @@ export class Maintenance {
     this.#fences = fences;
     this.#clock = env.clock;
     this.#log = env.log;
-    this.#garbage = env.garbage;
     this.#compactors = env.compactors ?? null;
     this.#compactions = new Compactions(store.tree, env);
     this.#ageMs = limits.memtableAgeMs;
@@ -283,7 +282,7 @@ export class Maintenance {
       if (this.#answer((waiting) => !waiting.isCompaction && this.#isFlushed(waiting), OK)) return true;
       const isFree = flushing === "idle" || flushing === "waiting";
       const paced = this.#compactionWork.next(this.#compactionRatio);
-      this.#garbage?.noteStored(pacedFlush + paced);
+      noteStored(pacedFlush + paced);
       const compaction = isFree ? Math.max(stepBytes, paced) : paced;
       return this.#stepCompaction(compaction) || !isFree;
     });

@@ -2,6 +2,7 @@
  * The two ways from shards to their graphs. Normally each thread with shards starts one thread for graphs, at its first
  * vector index, and talks to it through a pair of rings. In the simulator, the graphs work between the shard's steps.
  */
+import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import { NOT_KEPT, RingProducer } from "../../bridge/ring.ts";
 import { createRingPair, MainRingPort, WorkerRingPort } from "../../bridge/ring-port.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -162,7 +163,7 @@ export class GraphThread implements GraphLink {
  * stored vectors.
  */
 export function runGraphs(
-  { disk, clock, garbage }: Pick<ShardEnvironment, "disk" | "clock" | "garbage">,
+  { disk, clock }: Pick<ShardEnvironment, "disk" | "clock">,
   { options, rings, sleepsOn }: GraphThreadData,
   collect: () => void,
 ): void {
@@ -184,7 +185,7 @@ export function runGraphs(
   const host = new GraphHost(disk, options, reply);
   const take = (bytes: Uint8Array, start: number, end: number): typeof NOT_KEPT => {
     const order = GRAPH_ORDER.read(reader.over(bytes, start, end));
-    garbage?.noteStored(end - start);
+    noteWork(end - start);
     if (order.graph === ALL_GRAPHS) isStopped = true;
     else host.take(order);
     return NOT_KEPT;
@@ -198,7 +199,7 @@ export function runGraphs(
       }
       if (hasClosed) collect();
       hasClosed = false;
-      garbage?.collectIfDue();
+      collectIfDue();
       const hasWorked = !isStopped && host.step();
       if (host.hasFigures && clock.monotonicMs() >= reportMs) {
         host.reportAll();

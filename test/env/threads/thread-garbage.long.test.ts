@@ -2,13 +2,18 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 
+const source = (path: string): string => JSON.stringify(join(import.meta.dir, "../../../src", path));
+
 test.each([
-  ["short-lived buffers", 0],
-  ["long values, which count less,", 2 ** 20],
-])("400 MiB of %s take less than 150 MiB beside 1 GiB of memtables", async (_, longBytes) => {
+  ["messages", "noteWork(2 ** 20); collectIfDue()"],
+  ["long values, which count less,", "noteWork(2 ** 20); discountWork(2 ** 20); collectIfDue()"],
+  ["buffers within one command", "noteAllocated(2 ** 20)"],
+])("400 MiB of %s take less than 150 MiB beside 1 GiB of memtables", async (_, notes) => {
   const script = `
     import { edenGC } from "bun:jsc";
-    import { THREAD_GARBAGE } from ${JSON.stringify(join(import.meta.dir, "../../../src/env/threads/thread-garbage.ts"))};
+    import { collectIfDue, discountWork, noteAllocated, noteWork } from ${source("core/bytes/allocation.ts")};
+    import { startCollecting } from ${source("env/threads/thread-garbage.ts")};
+    startCollecting();
     globalThis.arena = new SharedArrayBuffer(2 ** 30);
     Bun.gc(true);
     const before = process.memoryUsage.rss();
@@ -16,9 +21,7 @@ test.each([
     for (let i = 0; i < 400; i++) {
       globalThis.held = new Uint8Array(2 ** 20).fill(1);
       edenGC();
-      THREAD_GARBAGE.note(2 ** 20);
-      THREAD_GARBAGE.discount(${longBytes});
-      THREAD_GARBAGE.collectIfDue();
+      ${notes};
       peak = Math.max(peak, process.memoryUsage.rss() - before);
     }
     console.log(String(peak / 2 ** 20));`;

@@ -3,6 +3,7 @@
  * and until its tenant has a share of the turn. The session runs in events of the node's clock and never within a
  * promise, so a defect there stops the node as anywhere else. Main thread only.
  */
+import { noteAllocated } from "../../../core/bytes/allocation.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import { NO_REQUEST } from "../../../wire/binary-format.ts";
 import type { ErrorReply } from "../../../wire/binary-messages.ts";
@@ -163,7 +164,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     if (byteCount > LONG_REPLY_BYTES) {
       connection.commons.readRoom.noteLongReply(byteCount);
       // Watches share what the node has read.
-      if (reply.type !== "changes") memory.noteCopied(byteCount);
+      if (reply.type !== "changes") noteAllocated(byteCount);
     }
     this.#unreserve?.();
     this.#unreserve = null;
