@@ -1,4 +1,6 @@
 /** Compares the entries of an index with the values, and finds duplicates in a unique one. Any thread. */
+import { noteAllocated } from "../core/bytes/allocation.ts";
+import { EntryOwners, OWNED_ENTRIES_MAX } from "./entry-owners.ts";
 import { bytesOfString, byteString, equalBytes } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { type IndexDefinition, quoted } from "./definition.ts";
@@ -19,6 +21,9 @@ import {
 import { documentAt } from "./hash-document.ts";
 import type { Document } from "./json-document.ts";
 import { Budget, detached, type Rows, rangeOfPrefix, type Version, walkStep } from "./rows.ts";
+
+/** The cursors of one walk over the store. */
+const WALK_GARBAGE_BYTES = 2048;
 
 export interface AuditStep {
   /** `count` reads the values. `values` also looks for their entries, and `entries` looks for the value of each. */
@@ -97,28 +102,56 @@ export interface Violation {
 /**
  * Judges writes that replace the values of their keys together; a removal has no document. Values that lack a field do
  * not collide. Entries of the written keys are ignored, so the verdict is the same if some were written before a crash.
+ *
+ * The writes are taken in blocks of about `blockEntries` entries, and each block is compared with the writes before it.
  */
-export function violationIn(rows: Rows, index: IndexDefinition, writes: readonly KeyedDocument[]): Violation | null {
+export function violationIn(
+  rows: Rows,
+  index: IndexDefinition,
+  writes: readonly KeyedDocument[],
+  blockEntries = OWNED_ENTRIES_MAX,
+): Violation | null {
   const part = partsOf(index)[0]!;
   const written = new Set(writes.map(({ key }) => key));
-  const owners = new Map<string, string>();
-  for (const write of writes) {
-    const { key, document } = write;
-    if (document === null || !hasAllFields(index, document)) continue;
-    for (const entry of entriesOf(part, write)) {
-      if (isWide(entry)) return { error: tooWide(index), keys: [key] };
-      if (entry.key[HEAD_BYTES] === STRAY) continue;
-      const start = entry.key.slice(0, keyStartOf(entry.value));
-      const other = owners.get(start) ?? storedOwner(rows, part, start, written);
+  const startsAt = (place: number): readonly string[] | null => uniqueStarts(part, writes[place]!);
+  const judge = (place: number, owners: EntryOwners | null): Violation | null => {
+    const { key } = writes[place]!;
+    const starts = startsAt(place);
+    if (starts === null) return { error: tooWide(index), keys: [key] };
+    for (const start of starts) {
+      const other = writes[owners?.find(start) ?? -1]?.key ?? storedOwner(rows, part, start, written);
       if (other !== null) return { error: duplicate(index), keys: [other, key] };
-      owners.set(start, key);
+      owners?.add(start, place);
     }
+    return null;
+  };
+  if (writes.length === 1) return judge(0, null);
+  for (let next = 0; next < writes.length; ) {
+    const owners = new EntryOwners((place, start) => startsAt(place)!.includes(start));
+    const blockStart = next;
+    let violation: Violation | null = null;
+    while (violation === null && next < writes.length && owners.count < blockEntries) violation = judge(next++, owners);
+    for (let earlier = 0; earlier < blockStart; earlier++) {
+      for (const start of startsAt(earlier)!) {
+        const later = owners.find(start);
+        if (later >= 0) return { error: duplicate(index), keys: [writes[earlier]!.key, writes[later]!.key] };
+      }
+    }
+    if (violation !== null) return violation;
   }
   return null;
 }
 
+/** The entries of a write that no other key may have, without its key. Null if the document is wide. */
+function uniqueStarts(part: Part, write: KeyedDocument): readonly string[] | null {
+  if (write.document === null || !hasAllFields(part.index, write.document)) return [];
+  const entries = entriesOf(part, write).filter(({ key }) => key[HEAD_BYTES] !== STRAY);
+  return entries.some(isWide) ? null : entries.map(({ key, value }) => key.slice(0, keyStartOf(value)));
+}
+
 /** A key, apart from the ignored ones, whose value has an entry that begins with `start`. */
 function storedOwner(rows: Rows, part: Part, start: string, ignored: ReadonlySet<string>): string | null {
+  noteAllocated(WALK_GARBAGE_BYTES);
   let owner: string | null = null;
   rows.walk("entries", rangeOfPrefix(start), false, (entryKey, version) => {
     const key = byteString(entryKey, start.length);

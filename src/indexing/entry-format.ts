@@ -15,6 +15,7 @@
  * The values (value-format.ts) are one of each field, and a document has an entry for each combination. It has none
  * without the first field. An entry expires with its key. Its stamp is that of the version that added it. Any thread.
  */
+import { noteAllocated } from "../core/bytes/allocation.ts";
 import { covers, type Field, type IndexDefinition, type IndexField, isOrdered } from "./definition.ts";
 import type { Document } from "./json-document.ts";
 import { cutValue, MISSING, TAGS } from "./value-format.ts";
@@ -31,6 +32,8 @@ export const ENTRY_BOUNDS = [Uint8Array.of(0), new Uint8Array(HEAD_BYTES).fill(0
 export const ENTRIES_MAX = 256;
 /** Each entry repeats the key of its document. */
 const REPEATED_KEY_BYTES_MAX = 64 * 1024;
+/** The objects that are made for an entry until it is stored, besides two copies of its key. */
+const ENTRY_GARBAGE_BYTES = 384;
 
 export interface Part {
   readonly index: IndexDefinition;
@@ -84,6 +87,7 @@ export function entriesOf({ index, head, fields, read }: Part, { key, document }
   if (document === null || !covers(index.prefixes, key)) return NO_ENTRIES;
   if (fields[0]!.type === "vector") {
     const floats = document.vectorOf(fields[0]!);
+    noteAllocated(ENTRY_GARBAGE_BYTES + 8 * (floats?.byteLength ?? 0));
     return floats === null ? NO_ENTRIES : [{ key: head + VECTOR + key, value: new Uint8Array(floats.buffer) }];
   }
   let rows = [""];
@@ -106,6 +110,7 @@ export function entriesOf({ index, head, fields, read }: Part, { key, document }
     if (count > ENTRIES_MAX || (count - 1) * key.length > REPEATED_KEY_BYTES_MAX) return [wideEntry(head, key)];
     rows = rows.flatMap((row) => values.map((value) => row + cutValue(value)));
   }
+  noteAllocated(rows.length * (ENTRY_GARBAGE_BYTES + 2 * (rows[0]!.length + key.length)));
   const isOnly = rows.length + strays.length === 1;
   const entries = rows.map((row) => ({ key: head + row + key, value: shapeOf(row.length, isOnly) }));
   return strays.length === 0 ? entries : [...entries, ...strays];

@@ -3,6 +3,7 @@
  * fields that are asked for are looked up, so the size of the hash hardly matters. Any thread.
  */
 import { decode, encode } from "@msgpack/msgpack";
+import { noteAllocated } from "../core/bytes/allocation.ts";
 import { bytesOfString, byteString, EMPTY_BYTES, text, utf8, viewOf } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Field, IndexDefinition, IndexField } from "./definition.ts";
@@ -69,6 +70,8 @@ export function hashFieldOf({ path }: Pick<Field, "path">): string {
 
 function valuesIn(stored: string | null, { type, folds, separator }: Field, countMax: number): string[] | null {
   if (stored === null) return [];
+  // The value is copied, decoded, and usually folded or split.
+  noteAllocated(4 * stored.length);
   if (type === "number") {
     const [, sign, whole, fraction, exponent = ""] = NUMBER.exec(stored) ?? [];
     const value =

@@ -5,6 +5,7 @@
  * A path enters arrays by itself: `items.sku` gives the `sku` of every item, and `tags` gives every tag. Of two members
  * with one name the last counts, as in JSON.parse.
  */
+import { noteAllocated } from "../core/bytes/allocation.ts";
 import { byteString, text } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { parseIfJson } from "../core/text/exact-json.ts";
@@ -21,6 +22,7 @@ import {
   QUOTE,
   skipSpace,
   valueEnd,
+  visitChildren,
 } from "../core/bytes/json-text.ts";
 import type { Field, IndexField } from "./definition.ts";
 import { FALSE, foldCase, numberValue, OBJECT, plainStringValue, stringValue, TRUE, wordsOf } from "./value-format.ts";
@@ -31,6 +33,14 @@ const TESTED_VALUES_MAX = 10_000_000;
 export const LISTED_VALUES_MAX = 100_000;
 const LONG_BYTES = 4096;
 const FIRST_PATH_ELEMENTS_MAX = 500_000;
+/** A list of children is cut at this length, which is beyond the elements that any reading may visit. */
+const CHILDREN_MAX = FIRST_PATH_ELEMENTS_MAX + 1;
+/** A long document keeps what it has read until it has kept this many children and values. */
+const KEPT_MAX = 500_000;
+/** The memory that is allocated for a document, for an offset in a growing list, and for a value besides its text. */
+const DOCUMENT_BYTES = 256;
+const OFFSET_BYTES = 24;
+const VALUE_BYTES = 128;
 const VECTOR_PATH_ELEMENTS_MAX = 256;
 /** An element of a vector with the white space around it. */
 const NUMBER_BYTES_MAX = 128;
@@ -67,6 +77,7 @@ export class TestedValues {
     const whole = folds ? foldCase(text) : text;
     for (let start = 0; start < whole.length; ) {
       this.add(1);
+      noteAllocated(VALUE_BYTES);
       const found = whole.indexOf(separator!, start);
       const end = found < 0 ? whole.length : found;
       const piece = whole.slice(start, end).trim();
@@ -79,7 +90,9 @@ export class TestedValues {
 /** Null if the bytes are no JSON. They must not change while the document is used. */
 export function documentOf(bytes: Uint8Array): JsonDocument | null {
   const children: Children = [];
-  return jsonProblem(bytes, children) === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
+  const problem = jsonProblem(bytes, children, CHILDREN_MAX);
+  noteAllocated(DOCUMENT_BYTES + children.length * OFFSET_BYTES);
+  return problem === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
 }
 
 class JsonDocument implements Document {
@@ -88,6 +101,7 @@ class JsonDocument implements Document {
   readonly #children: Children;
   /** Many indexes or conditions may read the same field, so a long document keeps what it has read. */
   readonly #kept: { children: Map<number, Children>; values: Map<string, readonly string[] | null> } | null;
+  #keptCount = 0;
   /** The elements of arrays that the present reading may still visit. */
   #elementsLeft = 0;
   readonly #tested = new TestedValues();
@@ -108,8 +122,11 @@ class JsonDocument implements Document {
   fewValuesOf(field: Field, countMax: number): readonly string[] | null {
     if (this.#kept === null) return this.#read(field, countMax);
     const name = JSON.stringify([field.path, field.type, field.folds, field.separator, countMax]);
-    if (!this.#kept.values.has(name)) this.#kept.values.set(name, this.#read(field, countMax));
-    return this.#kept.values.get(name) ?? null;
+    const known = this.#kept.values.get(name);
+    if (known !== undefined) return known;
+    const values = this.#read(field, countMax);
+    if (this.#mayKeep(values?.length ?? 0)) this.#kept.values.set(name, values);
+    return values;
   }
 
   vectorOf({ path, vector }: IndexField): Float32Array | null {
@@ -161,6 +178,7 @@ class JsonDocument implements Document {
   }
 
   #member(at: number, children: Children, step: PathStep): number | undefined {
+    if (children.length === 2 * CHILDREN_MAX) return searchedMember(this.#bytes, at, step);
     if (this.#bytes[at] === OPEN_BRACKET) return children[2 * Number(step) + 1];
     let member = children.length - 2;
     while (member >= 0 && !isNamed(this.#bytes, children[member]!, String(step))) member -= 2;
@@ -184,7 +202,7 @@ class JsonDocument implements Document {
       }
     } else if (step !== undefined) {
       const isNested = bytes[at] === OPEN_BRACKET || bytes[at] === OPEN_BRACE;
-      const member = isNested ? this.#member(at, childrenOf(bytes, at), step) : undefined;
+      const member = isNested ? searchedMember(bytes, at, step) : undefined;
       if (member !== undefined) yield* this.#stream(field, member, depth + 1);
     } else if (bytes[at] === QUOTE && field.separator !== undefined) {
       yield* this.#tested.piecesOf(stringAt(bytes, at), field);
@@ -196,9 +214,18 @@ class JsonDocument implements Document {
 
   #childrenOf(at: number): Children {
     if (at === this.#start) return this.#children;
-    const children = this.#kept?.children.get(at) ?? childrenOf(this.#bytes, at);
-    this.#kept?.children.set(at, children);
+    const known = this.#kept?.children.get(at);
+    if (known !== undefined) return known;
+    const children = childrenOf(this.#bytes, at, CHILDREN_MAX);
+    noteAllocated(children.length * OFFSET_BYTES);
+    if (this.#mayKeep(1 + children.length / 2)) this.#kept?.children.set(at, children);
     return children;
+  }
+
+  #mayKeep(count: number): boolean {
+    if (this.#keptCount >= KEPT_MAX) return false;
+    this.#keptCount += count;
+    return true;
   }
 
   /** None if there are too many. */
@@ -212,6 +239,7 @@ class JsonDocument implements Document {
     const bytes = this.#bytes;
     const first = bytes[at];
     const { type } = field;
+    noteAllocated(VALUE_BYTES);
     if (first === QUOTE) {
       if (type === "text") values.push(wordsOf(stringAt(bytes, at)));
       else if (type === "string" || type === "any") this.#addString(at, field, values);
@@ -229,6 +257,7 @@ class JsonDocument implements Document {
     const bytes = this.#bytes;
     let end = at + 1;
     while (bytes[end] !== QUOTE && bytes[end] !== BACKSLASH) end++;
+    noteAllocated(end - at);
     if (bytes[end] === QUOTE && !folds && separator === undefined)
       return void values.push(plainStringValue(bytes, at + 1, end));
     const whole = folds ? foldCase(stringAt(bytes, at)) : stringAt(bytes, at);
@@ -240,7 +269,21 @@ class JsonDocument implements Document {
 }
 
 function stringAt(bytes: Uint8Array, at: number): string {
-  return JSON.parse(text(bytes.subarray(at, valueEnd(bytes, at))));
+  const quoted = bytes.subarray(at, valueEnd(bytes, at));
+  // The text is decoded, parsed, and usually folded or split.
+  noteAllocated(4 * quoted.length);
+  return JSON.parse(text(quoted));
+}
+
+/** Finds a member or element without a list of the children. */
+function searchedMember(bytes: Uint8Array, at: number, step: PathStep): number | undefined {
+  let member: number | undefined;
+  let place = 0;
+  visitChildren(bytes, at, (first, start) => {
+    if (bytes[at] === OPEN_BRACKET ? place++ === Number(step) : isNamed(bytes, first, String(step))) member = start;
+    return bytes[at] === OPEN_BRACE || member === undefined;
+  });
+  return member;
 }
 
 /** Only a name with escapes or other characters than ASCII is decoded. */

@@ -1,4 +1,5 @@
 /** A JSON Schema that checks stored bytes, within limits of size and of steps. Any thread. */
+import { noteAllocated } from "../core/bytes/allocation.ts";
 import { utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { parseIfJson } from "../core/text/exact-json.ts";
@@ -12,6 +13,9 @@ const CHECKED_BYTES_MAX = 1024 * 1024;
 const STEPS_MIN = 50_000;
 const STEPS_PER_BYTE = 128;
 const STEPS_MAX = 3_000_000;
+/** The memory that is allocated for a byte of parsed JSON, at most, and for a step. */
+const PARSED_BYTES_PER_BYTE = 24;
+const BYTES_PER_STEP = 16;
 const SHOWN_STEPS_MAX = 32;
 const SHOWN_NAME_LENGTH_MAX = 64;
 
@@ -65,7 +69,9 @@ export class Schema {
       if (cause instanceof Exhausted) return unchecked("budget", cause.message);
       throw cause;
     } finally {
-      this.stepCount += stepCount - Math.max(0, run.stepsLeft);
+      const spentCount = stepCount - Math.max(0, run.stepsLeft);
+      this.stepCount += spentCount;
+      noteAllocated(bytes.length * PARSED_BYTES_PER_BYTE + spentCount * BYTES_PER_STEP);
     }
   }
 }

@@ -110,3 +110,15 @@ test("a field with very many values gives the same ones as a short one", () => {
   expect(read(0)).toHaveLength(5);
   expect(read(100_000)).toEqual(read(0));
 });
+
+longTest("members and elements are found beyond the children that a document lists", () => {
+  const members = '"x":0,'.repeat(600_000);
+  const object = `{"a":1,${members}"a":2}`;
+  const array = `[${"0,".repeat(600_000)}3]`;
+  const numbersIn = (json: string, path: string) => [...valuesIn(json, path)];
+  expect(numbersIn(object, "a")).toEqual([numberValue("2")]);
+  expect(numbersIn(`{"o":${object}}`, "o.a")).toEqual([numberValue("2")]);
+  expect(numbersIn(`{"list":${array}}`, "$.list[600000]")).toEqual([numberValue("3")]);
+  expect(numbersIn(`{"list":${array}}`, "$.list[600001]")).toEqual([]);
+  expect(numbersIn(`{"list":${array}}`, "list")).toHaveLength(600_001);
+});

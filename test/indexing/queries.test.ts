@@ -1,15 +1,18 @@
 /** Every plan of a random query gives what a filter over all documents gives, in pages and in steps of any size. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
 import { bytesOfString, byteString, utf8 } from "../../src/core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../src/core/errors.ts";
-import { auditStep } from "../../src/indexing/audit.ts";
+import { auditStep, violationIn } from "../../src/indexing/audit.ts";
 import { parseDefinition } from "../../src/indexing/definition.ts";
 import { entriesOf, HAS_WIDE, isWide, keyStartOf, partsOf } from "../../src/indexing/entry-format.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
 import { cursorAt, planQuery } from "../../src/indexing/planner.ts";
 import { runQuery } from "../../src/indexing/query-run.ts";
 import { queryStep } from "../../src/indexing/query-step.ts";
+import { rangeOfPrefix } from "../../src/indexing/rows.ts";
+import { changesOfStep } from "../../src/shard/indexes/upkeep.ts";
 import { newSeed } from "../seed.ts";
 import { longTest, scaled } from "../scale.ts";
 
@@ -265,4 +268,45 @@ test.each(
   ].map(([where, message]) => ({ where, message })),
 )("a filter is refused: $message", ({ where, message }) => {
   expect(() => planQuery(INDEXES, { where, scan: true }, [""])).toThrow(message);
+});
+
+const PAIRS = { ...parseDefinition("pairs", { fields: { a: "number", b: "number" }, unique: true }), number: 9 };
+const numbers = (count: number, first = 0) => Array.from({ length: count }, (_, i) => first + i);
+
+test("a transaction gets its first violation of a unique index, in blocks of any size", () => {
+  const list = fc.uniqueArray(fc.nat(11), { maxLength: 4 });
+  const value = fc.oneof(
+    { weight: 15, arbitrary: fc.record({ a: list, b: list }) },
+    { weight: 1, arbitrary: fc.constant({ a: numbers(20), b: numbers(20) }) },
+  );
+  const property = fc.property(fc.array(value, { maxLength: 10 }), fc.integer({ min: 1, max: 40 }), (values, size) => {
+    const share = (one, other) => ["a", "b"].every((name) => one[name].some((n) => other[name].includes(n)));
+    const codes = values.map((one, place) => {
+      if (one.a.length === 20) return "TOO_LARGE";
+      return values.slice(0, place).some((other) => share(one, other)) ? "DUPLICATE" : undefined;
+    });
+    const writes = values.map((one, place) => ({ key: `k${place}`, document: documentOf(utf8(JSON.stringify(one))) }));
+    expect(violationIn(new MemoryRows(), PAIRS, writes, size)?.error.code).toBe(codes.find(Boolean));
+  });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(1000) });
+});
+
+test("a duplicate of the first of thousands of entries is found", () => {
+  const json = (n: number) => utf8(JSON.stringify({ a: numbers(16, 16 * (n % 10)), b: numbers(16) }));
+  const writes = numbers(11).map((n) => ({ key: `k${n}`, document: documentOf(json(n)) }));
+  expect(violationIn(new MemoryRows(), PAIRS, writes.slice(0, 10))).toBeNull();
+  expect(violationIn(new MemoryRows(), PAIRS, writes)?.keys).toEqual(["k0", "k10"]);
+});
+
+test("a step of a build makes its entries in portions, and counts their memory", () => {
+  const rows = new MemoryRows();
+  for (const n of numbers(50)) rows.put(`k${n}`, { a: numbers(16), b: numbers(16) }, 1, false);
+  const walk = { space: "values", ranges: [rangeOfPrefix("")], isReverse: false, from: null };
+  const task = { index: { state: "building", definition: PAIRS }, walk };
+  const before = allocatedBytes();
+  const portions = [...changesOfStep(rows, task, { through: null }, null)];
+  expect(Math.max(...portions.map(({ length }) => length))).toBeLessThan(5000);
+  expect(new Set(portions.flat().map(({ key }) => key)).size).toBe(50 * 256);
+  expect(portions.flat()).toHaveLength(50 * 256);
+  expect(allocatedBytes() - before).toBeGreaterThan(50 * 256 * 100);
 });

@@ -37,9 +37,9 @@ export type Children = number[];
 
 /**
  * Completes the sentence "The value is …" for a text that is no JSON in UTF-8. Otherwise it returns null, and has added
- * the children of the outermost value to the given list.
+ * the first `countMax` children of the outermost value to the given list.
  */
-export function jsonProblem(bytes: Uint8Array, children: Children | null = null): string | null {
+export function jsonProblem(bytes: Uint8Array, children: Children | null = null, countMax = 0): string | null {
   let depth = 0;
   let at = skipSpace(bytes, 0);
   for (;;) {
@@ -49,7 +49,7 @@ export function jsonProblem(bytes: Uint8Array, children: Children | null = null)
       if (end < 0 || bytes[skipSpace(bytes, end)] !== COLON) return problemAt(at);
       at = skipSpace(bytes, skipSpace(bytes, end) + 1);
     }
-    if (depth === 1) children?.push(nameAt, at);
+    if (depth === 1 && children !== null && children.length < 2 * countMax) children.push(nameAt, at);
     const first = bytes[at];
     if (first === OPEN_BRACE || first === OPEN_BRACKET) {
       if (depth === JSON_DEPTH_MAX) return `nested deeper than ${JSON_DEPTH_MAX}`;
@@ -146,17 +146,26 @@ export function valueEnd(bytes: Uint8Array, start: number): number {
   return at;
 }
 
-/** The children of the object or array that begins at `opening`. */
-export function childrenOf(bytes: Uint8Array, opening: number): Children {
+/** The first `countMax` children of the object or array that begins at `opening`. */
+export function childrenOf(bytes: Uint8Array, opening: number, countMax = Number.POSITIVE_INFINITY): Children {
   const children: Children = [];
+  visitChildren(bytes, opening, (first, start) => children.push(first, start) < 2 * countMax);
+  return children;
+}
+
+/** Passes the two offsets of each child to `visit`, until that returns false. */
+export function visitChildren(
+  bytes: Uint8Array,
+  opening: number,
+  visit: (first: number, start: number) => boolean,
+): void {
+  const isNamed = bytes[opening] === OPEN_BRACE;
   for (let first = skipSpace(bytes, opening + 1); bytes[first] !== bytes[opening]! + CLOSING; ) {
-    const isNamed = bytes[opening] === OPEN_BRACE;
     const start = isNamed ? skipSpace(bytes, skipSpace(bytes, valueEnd(bytes, first)) + 1) : first;
-    children.push(first, start);
+    if (!visit(first, start)) return;
     first = skipSpace(bytes, valueEnd(bytes, start));
     if (bytes[first] === COMMA) first = skipSpace(bytes, first + 1);
   }
-  return children;
 }
 
 /** Writes a text with only the white space of the layout. False if it stopped because it had written `bytesMax`. */

@@ -107,9 +107,8 @@ export class EntryWriter implements Companion {
         const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : known;
         // During a build, the old value may have no entries yet.
         const kept = hasSameExpiry && state !== "building" ? old : [];
-        for (const { key } of old)
-          if (!added.some((entry) => entry.key === key)) changes.push({ key, value: null, of: version });
-        for (const entry of added) if (!kept.some((one) => isSame(one, entry))) addEntry(part, entry, version, changes);
+        for (const { key } of without(old, added)) changes.push({ key, value: null, of: version });
+        for (const entry of without(added, kept, equalBytes)) addEntry(part, entry, version, changes);
       }
     }
     return changes;
@@ -179,6 +178,16 @@ export function addEntry({ head }: Part, entry: Entry, of: Stamped, changes: Ent
   });
 }
 
-function isSame(one: Entry, other: Entry): boolean {
-  return one.key === other.key && equalBytes(one.value, other.value);
+/** The entries whose key is not among the others, or is there with a value that fails `isSame`. */
+function without(
+  entries: readonly Entry[],
+  others: readonly Entry[],
+  isSame: (one: Uint8Array, other: Uint8Array) => boolean = () => true,
+): readonly Entry[] {
+  if (entries.length === 0 || others.length === 0) return entries;
+  const byKey = others.length === 1 ? null : new Map(others.map((other) => [other.key, other]));
+  return entries.filter(({ key, value }) => {
+    const other = byKey === null ? others[0] : byKey.get(key);
+    return other?.key !== key || !isSame(value, other.value);
+  });
 }

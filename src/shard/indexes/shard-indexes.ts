@@ -166,9 +166,13 @@ export class ShardIndexes {
     const task = record.revision === step?.revision ? taskOf(record) : null;
     if (step === null || task === null) return;
     const now = { stampHigh: command.stampHigh, stampLow: command.stampLow, expiryMs: 0 };
-    const changes = caught(() => changesOfStep(new StoreRows(store, bucket, context.nowMs), task, step, now));
-    if (changes instanceof EnvelopeError) this.#writes.damaged(bucket, changes);
-    else for (const change of changes) while (!this.#entries.write(bucket, change)) yield;
+    const portions = changesOfStep(new StoreRows(store, bucket, context.nowMs), task, step, now);
+    for (;;) {
+      const changes = caught(() => portions.next().value);
+      if (changes instanceof EnvelopeError) this.#writes.damaged(bucket, changes);
+      if (changes instanceof EnvelopeError || changes === undefined) break;
+      for (const change of changes) while (!this.#entries.write(bucket, change)) yield;
+    }
     const value = encodeIndexes(afterStep(record, task, step));
     while (!context.hasRoom(command.keyEnd - command.keyStart + value.length, 1)) yield;
     context.setSystem(command.key(), value);

@@ -10,6 +10,8 @@ import type { Task, UpkeepStep } from "../../indexing/upkeep-format.ts";
 import { addEntry, type EntryChange } from "./entry-writer.ts";
 
 const SHOWN_KEY_BYTES = 48;
+/** A step may have a million entries. They are computed and written in portions of about this many. */
+const PORTION_ENTRIES = 4096;
 
 /** Reads how far the next step goes. Only the leader does. */
 export function nextStep(rows: Rows, revision: number, { index, walk }: Task, visitsMax: number): UpkeepStep {
@@ -28,15 +30,18 @@ export function nextStep(rows: Rows, revision: number, { index, walk }: Task, vi
   return { revision, through: reached === null ? null : bytesOfString(reached), keyCount, why };
 }
 
-/** The entries that a step writes or removes. `now` is the stamp of its command. Throws CORRUPTION. */
-export function changesOfStep(
+/**
+ * The entries that a step writes or removes. `now` is the stamp of its command. The store may be written between two
+ * portions. Throws CORRUPTION.
+ */
+export function* changesOfStep(
   rows: Rows,
   { index, walk }: Task,
   step: UpkeepStep,
   now: EntryChange["of"],
-): EntryChange[] {
-  const changes: EntryChange[] = [];
-  if (index?.state === "checking") return changes;
+): Generator<readonly EntryChange[], void> {
+  if (index?.state === "checking") return;
+  let changes: EntryChange[] = [];
   const end = step.through === null ? null : `${byteString(step.through)}\x00`;
   const ranges = walk.ranges.flatMap((range): Range | [] => (end === null ? range : (restOf(range, end, true) ?? [])));
   const visit = (key: string, version: Version): void => {
@@ -47,6 +52,14 @@ export function changesOfStep(
     for (const part of partsOf(index.definition))
       for (const entry of entriesOf(part, keyed)) addEntry(part, entry, of, changes);
   };
-  walkStep(rows, { ...walk, ranges }, new Budget(Number.POSITIVE_INFINITY), visit);
-  return changes;
+  let { from } = walk;
+  do {
+    const budget = new Budget(Number.POSITIVE_INFINITY);
+    from = walkStep(rows, { ...walk, ranges, from }, budget, (key, version) => {
+      visit(key, version);
+      if (changes.length >= PORTION_ENTRIES) budget.left = 0;
+    });
+    yield changes;
+    changes = [];
+  } while (from !== null);
 }

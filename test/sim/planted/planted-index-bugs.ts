@@ -8,8 +8,8 @@ export const PLANTED_INDEX_BUGS = {
   "an index keeps an entry after an overwrite": bug(
     20,
     "shard/indexes/entry-writer",
-    "if (!added.some((entry) => entry.key === key))",
-    "if (added.length === 0)",
+    "of without(old, added))",
+    "of added.length === 0 ? old : [])",
   ),
   "an index misses a write during its build": bug(
     50,
