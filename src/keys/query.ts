@@ -8,6 +8,7 @@
  * lacks the row needs no feature. A command on collections is a query too, but always runs where the collection is
  * (collections/reading.ts). Any thread.
  */
+import { isVersion, summaryOf } from "../record/quorum-version-format.ts";
 import { text } from "../core/bytes/bytes.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { caught } from "../core/errors.ts";
@@ -26,6 +27,9 @@ const QUERIED_BYTES_MIN = 64 * 1024;
 export const ANY_VALUE_BYTES = 2 ** 29;
 const BLOB_BYTES_MIN = 4;
 const KEPT_BYTES = 16 * 1024;
+
+/** Asks a local shard for the summary of a version, as bytes. No row has this number. */
+export const SUMMARY_QUERY = Uint8Array.of(254);
 
 const WRITER = new ByteWriter();
 const READER = new ByteReader("PROTOCOL", "a query");
@@ -84,6 +88,10 @@ export function answerQuery(
   found: Pick<FoundValue, "valueBytes" | "valueStart" | "valueEnd">,
 ): Result | null {
   if (isCall(encoded)) return null;
+  if (encoded[0] === SUMMARY_QUERY[0]) {
+    const { valueBytes: bytes, valueStart: start, valueEnd: end } = found;
+    return isVersion(bytes, start, end) ? { kind: "bytes", bytes: summaryOf({ bytes, start, end }) } : null;
+  }
   const run = found.valueEnd - found.valueStart < QUERIED_BYTES_MIN ? null : decodeQuery(encoded);
   if (run === null) return null;
   const result = run(found.valueBytes.subarray(found.valueStart, found.valueEnd));

@@ -12,7 +12,9 @@
  *
  * Numbers are big-endian, so that of two versions the one with the larger bytes wins. So the later stamp wins. A change
  * of the expiry keeps the stamp and wins over the version that it has read, but never over a later write. A purge time
- * wins over its tombstone, and therefore spreads like a write. Any thread.
+ * wins over its tombstone, and therefore spreads like a write.
+ *
+ * The *summary* of a version is its header, and then the length of the user's value in 4 bytes. Any thread.
  */
 import { copyBytes } from "../core/bytes/bytes.ts";
 import { slabBytes } from "../core/bytes/slab-bytes.ts";
@@ -24,6 +26,7 @@ const ORIGIN_OFFSET = 8;
 const KIND_OFFSET = 10;
 const TIMES_OFFSET = 11;
 const EXPIRY_OFFSET = 19;
+const LENGTH_BYTES = 4;
 const HEADER_BYTES: readonly (number | undefined)[] = [undefined, 11, 27, 11, 19];
 
 /** Checks bytes from a peer or a log. All other functions expect a valid version. */
@@ -65,6 +68,19 @@ export function headerBytesOf(bytes: Uint8Array, start = 0): number {
 /** The version without the user's value. It is a valid version too. */
 export function headerOf(version: Uint8Array): Uint8Array {
   return version.subarray(0, headerBytesOf(version));
+}
+
+/** The functions that read a header work on a summary too. */
+export function summaryOf({ bytes, start, end }: ByteRange): Uint8Array {
+  const headerBytes = headerBytesOf(bytes, start);
+  const summary = slabBytes(headerBytes + LENGTH_BYTES);
+  copyBytes(bytes, start, start + headerBytes, summary, 0);
+  writeWord(summary, headerBytes, end - start - headerBytes);
+  return summary;
+}
+
+export function valueBytesIn(summary: Uint8Array): number {
+  return readWord(summary, headerBytesOf(summary));
 }
 
 export function valueIn(version: Uint8Array): Uint8Array {

@@ -63,6 +63,8 @@ export const Feature = {
   compare: 25,
   /** Quorum buckets: the ring in the catalog, and the frames between replicas. */
   quorum: QUORUM_FEATURE,
+  /** A replica of a quorum bucket can be asked for the summary of a version. */
+  summaries: 53,
   /** Indexes: their definitions in the catalog and the shards, their commands, and the reads of queries. */
   indexes: 27,
   /** Commands that change a part of a JSON value. */

@@ -6,7 +6,7 @@
  * later write wins wherever the two levels overlap, whatever the clocks say. A change of the expiry that loses is
  * applied to the winner instead. Main thread only.
  */
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
@@ -21,6 +21,8 @@ import {
   purgeTimeIn,
   setStamp,
   stampIn,
+  summaryOf,
+  valueBytesIn,
   withExpiry,
 } from "../../record/quorum-version-format.ts";
 import {
@@ -34,6 +36,7 @@ import {
   writtenResult,
 } from "../../record/result.ts";
 import { SYNC } from "../../core/durability.ts";
+import { Feature } from "../api/features.ts";
 import type { ConnectionOrdering } from "../api/operation.ts";
 import type { BucketRef, Waiter } from "../api/request.ts";
 import { Operation, type OperationRunner } from "./operation-runner.ts";
@@ -94,6 +97,28 @@ class GetPoll extends Poll {
   protected ended(failure: ErrorResult | null): void {
     this.#ended(this, failure);
     this.winner = EMPTY_BYTES;
+  }
+}
+
+class SummaryPoll extends Poll {
+  /** That of the first owner. It is empty if this owner lacks the key. */
+  summary: Uint8Array | null = null;
+  isUnanimous = true;
+  readonly #ended: Ended<SummaryPoll>;
+
+  constructor(context: OperationRunner, quorum: Quorum, ask: Ask, ended: Ended<SummaryPoll>) {
+    super(context, quorum, ask);
+    this.#ended = ended;
+  }
+
+  protected answered(result: Result): void {
+    const summary = result.kind === "bytes" ? result.bytes : EMPTY_BYTES;
+    this.summary ??= slabCopy(summary);
+    this.isUnanimous &&= equalBytes(summary, this.summary);
+  }
+
+  protected ended(failure: ErrorResult | null): void {
+    this.#ended(this, failure);
   }
 }
 
@@ -201,6 +226,14 @@ abstract class KeyOperation extends Operation {
     }).begin();
   }
 
+  /** `done` gets the summary on which the owners agree, which is empty if they lack the key; or null if they differ. */
+  protected readSummary(bucket: RingBucket, quorum: Quorum, done: (summary: Uint8Array | null) => void): void {
+    const ask = this.#ask(AskKind.summary, bucket, EMPTY_BYTES);
+    new SummaryPoll(this.context, quorum, ask, ({ summary, isUnanimous }, failure) =>
+      failure === null ? done(isUnanimous ? summary : null) : this.fail(failure),
+    ).begin();
+  }
+
   /** The time by which the version's expiry is judged. Most versions have none, and need no clock. */
   protected timeFor(version: Uint8Array): number {
     return expiryIn(version) === 0 ? 0 : this.context.expiryTimeMs(this.madeMs);
@@ -264,40 +297,51 @@ abstract class KeyOperation extends Operation {
   }
 }
 
-/** Result: version, or stamped, or nil. */
+/** Result: version, or stamped, or nil. A read of metadata fetches the value only to repair owners that differ. */
 export class KeyRead extends KeyOperation {
   readonly #request: KeyReadRequest;
+  #needsValue: boolean;
 
   constructor(context: OperationRunner, request: KeyReadRequest) {
     super(context, request);
     this.#request = request;
+    this.#needsValue = !request.metadataOnly || !context.parts.node.features.isAgreed(Feature.summaries);
   }
 
   protected attempt(bucket: RingBucket): void {
     this.madeMs = this.context.wallMs();
     const quorum = bucket.owners.quorum(bucket.partitionOf(this.key), this.readLevel);
+    if (!this.#needsValue) return this.readSummary(bucket, quorum, (summary) => this.#summarized(summary));
     this.read(bucket, quorum, (version) =>
       this.finish(version === null ? NIL : readResult(rangeOf(version), this.#request, this.timeFor(version))),
     );
   }
+
+  #summarized(summary: Uint8Array | null): void {
+    this.#needsValue = summary === null;
+    if (summary === null) this.start();
+    else this.finish(summary.length === 0 ? NIL : summaryResult(summary, this.#request, this.timeFor(summary)));
+  }
 }
 
-export function readResult(
-  { bytes, start, end }: ByteRange,
-  { metadataOnly, isStamped }: KeyReadRequest,
-  nowMs: number,
-): Result {
-  const whole = new ValueInPlace(bytes, start + headerBytesOf(bytes, start), end, expiryIn(bytes, start));
-  if (!metadataOnly && !isStamped) return whole;
-  const found = {
-    valueBytes: whole.valueBytes,
-    expiryMs: whole.expiryMs,
-    value: metadataOnly ? EMPTY_BYTES : whole.value,
-  };
-  const { high, low } = stampIn(bytes.subarray(start));
+/** The result of a read of metadata. */
+export function summaryResult(summary: Uint8Array, { isStamped }: KeyReadRequest, nowMs: number): Result {
+  if (!isLiveAt(nowMs, summary)) return NIL;
+  const found = { valueBytes: valueBytesIn(summary), expiryMs: expiryIn(summary), value: EMPTY_BYTES };
+  const { high, low } = stampIn(summary);
   return isStamped
     ? { kind: "stamped", stampHigh: high, stampLow: low, ...found }
     : { kind: "version", nowMs, ...found };
+}
+
+export function readResult(version: ByteRange, request: KeyReadRequest, nowMs: number): Result {
+  if (request.metadataOnly) return summaryResult(summaryOf(version), request, nowMs);
+  const { bytes, start, end } = version;
+  const whole = new ValueInPlace(bytes, start + headerBytesOf(bytes, start), end, expiryIn(bytes, start));
+  if (!request.isStamped) return whole;
+  const { high, low } = stampIn(bytes.subarray(start));
+  const { valueBytes, expiryMs, value } = whole;
+  return { kind: "stamped", stampHigh: high, stampLow: low, valueBytes, expiryMs, value };
 }
 
 /** A put, with the result ok; or a delete, with the result 1 if an owner that answered had a value, and else 0. */

@@ -3,6 +3,8 @@
  * compactions of any other shard, and is driven by the same turns. It has no lane, so gossip, placement, moments and
  * forwarding do not see it. A node opens it when it first sees a ring. Main thread only.
  */
+import { summaryOf } from "../../record/quorum-version-format.ts";
+import { SUMMARY_QUERY } from "../../keys/query.ts";
 import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -70,11 +72,23 @@ export class LocalShard {
   }
 
   /** The read sees every write that has been answered. Result: version or nil. */
-  get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number): void {
+  get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number, query?: Uint8Array): void {
     const admission = this.group?.admission ?? null;
-    const read = { bucket, key: rangeOf(key), metadataOnly: false };
+    const read = { bucket, key: rangeOf(key), metadataOnly: false, query };
     const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#terms(0), waiter, tag);
     if (refusal !== null) waiter.resolve(tag, refusal);
+  }
+
+  /** Like `get`, but the value stays where it lies. Result: bytes, the summary of the version; or nil. */
+  summarize(bucket: number, key: Uint8Array, waiter: Waiter, tag: number): void {
+    // The row cache answers with the version itself.
+    const summarizer = waiterOf((result) =>
+      waiter.resolve(
+        tag,
+        result.kind === "version" ? { kind: "bytes", bytes: summaryOf(rangeOf(result.value)) } : result,
+      ),
+    );
+    this.get(bucket, key, summarizer, 0, SUMMARY_QUERY);
   }
 
   /** The page also shows the writes that are still under way. The scan must own its bytes. */

@@ -7,7 +7,7 @@ import { rangeOf } from "../../record/command-format.ts";
 import { expiryIn, isLiveAt } from "../../record/quorum-version-format.ts";
 import { NIL, type Result, ValueInPlace } from "../../record/result.ts";
 import { type Waiter, waiterOf } from "../api/request.ts";
-import { KeyRead, type KeyReadRequest, readResult } from "./key-operations.ts";
+import { KeyRead, type KeyReadRequest, readResult, summaryResult } from "./key-operations.ts";
 import type { OperationRunner } from "./operation-runner.ts";
 import { AskKind } from "./replica-frame-format.ts";
 
@@ -29,7 +29,8 @@ export class OwnRead implements Waiter {
     if (isAlone !== true || ordering.heldWrites !== null || context.isBusyWith(ordering.id, key))
       return context.runInOrder(new KeyRead(context, request), ordering.id, key);
     ordering.ownReadCount += 1;
-    const ask = { kind: AskKind.get, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES };
+    const kind = request.metadataOnly ? AskKind.summary : AskKind.get;
+    const ask = { kind, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES };
     links.ask(node.identity.nodeId, ask, new OwnRead(context, request), 0);
   }
 
@@ -39,13 +40,19 @@ export class OwnRead implements Waiter {
       const waiter = waiterOf((answer) => this.#finish(answer));
       return this.#context.run(new KeyRead(this.#context, { ...this.#request, waiter }));
     }
+    if (result.kind === "bytes")
+      return this.#finish(summaryResult(result.bytes, this.#request, this.#timeFor(result.bytes, 0)));
     if (result.kind !== "version") return this.#finish(NIL);
     const version =
       result instanceof ValueInPlace
         ? { bytes: result.source, start: result.start, end: result.end }
         : rangeOf(result.value);
-    const nowMs = expiryIn(version.bytes, version.start) === 0 ? 0 : this.#context.expiryTimeMs();
+    const nowMs = this.#timeFor(version.bytes, version.start);
     this.#finish(isLiveAt(nowMs, version.bytes, version.start) ? readResult(version, this.#request, nowMs) : NIL);
+  }
+
+  #timeFor(bytes: Uint8Array, start: number): number {
+    return expiryIn(bytes, start) === 0 ? 0 : this.#context.expiryTimeMs();
   }
 
   #finish(result: Result): void {

@@ -5,6 +5,7 @@ import type { Waiting } from "../../core/waiting.ts";
 import type { Environment } from "../../env/environment.ts";
 import type { ScanEntry } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
+import type { Features } from "../api/features.ts";
 import type { AccessCatalog } from "../catalog/access-catalog.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { SettingsCatalog } from "../catalog/settings-catalog.ts";
@@ -35,6 +36,7 @@ export interface QuorumHost {
   readonly identity: Identity;
   readonly settings: ClusterSettings;
   readonly members: Members;
+  readonly features: Features;
   readonly commonValueBytesMax: number;
   readonly ring: KnownRing;
   readonly catalog: Catalog;

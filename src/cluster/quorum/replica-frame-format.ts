@@ -15,6 +15,7 @@
  *   4 compare  COMPARISON          ok if the digests are equal; otherwise bytes, HASHES
  *   5 fill     a version           as for merge. Sweeps and hints send it, and it counts for no level. So a replica
  *                                  that has lost data confirms it too.
+ *   6 summary                      bytes, the summary of the stored version; or nil. It needs Feature.summaries.
  *
  * Little-endian.
  */
@@ -25,7 +26,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { headerBytesOf } from "../../record/quorum-version-format.ts";
 import type { ScanEntry } from "../../record/result.ts";
 
-export const AskKind = { merge: 1, get: 2, scan: 3, compare: 4, fill: 5 } as const;
+export const AskKind = { merge: 1, get: 2, scan: 3, compare: 4, fill: 5, summary: 6 } as const;
 export type AskKind = (typeof AskKind)[keyof typeof AskKind];
 
 export interface Ask {
@@ -70,7 +71,7 @@ export function writeAsk(id: number, { kind, epoch, bucket, madeMs, key, body }:
 /** Reads what follows the id. Key and body are views. Throws the reader's error. */
 export function readAsk(from: ByteReader): Ask {
   const kind = from.u8() as AskKind;
-  if (kind < AskKind.merge || kind > AskKind.fill) throw from.invalid(`a request of unknown kind ${kind}`);
+  if (kind < AskKind.merge || kind > AskKind.summary) throw from.invalid(`a request of unknown kind ${kind}`);
   return { kind, epoch: from.u32(), bucket: from.u32(), madeMs: from.u64(), key: from.blob(), body: from.blob() };
 }
 

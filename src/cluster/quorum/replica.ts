@@ -78,7 +78,8 @@ export class Replica {
     if (bucket === undefined) return waiter.resolve(tag, OTHER_EPOCH);
     const { lackingIds } = this.#local;
     if (lackingIds.size > 0 && lackingIds.has(bucket.id)) {
-      if (ask.kind === AskKind.get || ask.kind === AskKind.scan) return waiter.resolve(tag, LACKING);
+      if (ask.kind === AskKind.get || ask.kind === AskKind.summary || ask.kind === AskKind.scan)
+        return waiter.resolve(tag, LACKING);
       if (ask.kind === AskKind.merge) return this.#merge(ring!, bucket, ask, uncounted(waiter), tag);
     }
     switch (ask.kind) {
@@ -87,6 +88,8 @@ export class Replica {
         return this.#merge(ring!, bucket, ask, waiter, tag);
       case AskKind.get:
         return this.#local.get(bucket.id, ask.key, waiter, tag);
+      case AskKind.summary:
+        return this.#local.summarize(bucket.id, ask.key, waiter, tag);
       case AskKind.scan:
         return this.#scan(bucket, ask, (result) => waiter.resolve(tag, result));
       case AskKind.compare:

@@ -10,7 +10,8 @@ const WHOLE = { prefix: EMPTY_BYTES, lower: null, upper: null, isReverse: false,
 
 export function shown(result) {
   if (result.kind === "error") return `${result.code} ${result.message}`;
-  if (result.kind === "version") return text(result.value);
+  if (result.kind === "version")
+    return result.value.length < result.valueBytes ? result.valueBytes : text(result.value);
   return result.kind === "integer" ? Number(result.value) : result.kind;
 }
 
@@ -46,6 +47,7 @@ export class QuorumCluster extends SimulatedCluster {
           lifeMs ? keys.timeOf(ref, range) + Number(lifeMs) : 0,
         );
         if (command === "get") keys.read(ordering, ref, range, false, { resolve }, place);
+        else if (command === "strlen") keys.read(ordering, ref, range, true, { resolve }, place);
         else keys.write(ordering, ref, write, { resolve }, place);
       }
     });
