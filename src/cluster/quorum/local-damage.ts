@@ -108,7 +108,7 @@ export class LocalDamage {
     return ended.type === "done" && ended.result.kind === "ok" ? null : whyNot(ended);
   }
 
-  /** Gives up if a holder is silent or the ring changes, because a sweep fills only the owners of its own layout. */
+  /** Gives up if the layout changes, because a sweep fills only the owners of its own layout. */
   *#refill(): Waiting {
     const { node, local } = this.#parts;
     const ring = node.ring.current!;
@@ -117,23 +117,40 @@ export class LocalDamage {
     // A write that this node has acknowledged and lost may still be on its way to the other owners.
     yield* pause(node, node.settings.requestTimeoutMs);
     if ((yield* this.#askHolders(QUORUM_TOPIC, this.#others)) === null) return;
-    const requested = yield* this.#askHolders(SWEEP_TOPIC, this.#others);
-    if (requested === null || [...requested.values()].some(({ epoch }) => epoch !== ring.epoch)) return;
-    while (requested.size > 0) {
-      yield* pause(node, SWEEP_POLL_MS);
-      const reports = yield* this.#askHolders(QUORUM_TOPIC, [...requested.keys()]);
-      if (reports === null || node.ring.current?.layout.number !== ring.layout.number) return;
-      for (const [id, { sweeps }] of reports) {
-        const { last, keyCount } = sweeps;
-        const hasEnded = last !== null && last.number > requested.get(id)!.sweeps.begunCount;
-        const isMissed = (name: string): boolean => [node.identity.nodeName, node.members.nameOf(id)].includes(name);
-        if (hasEnded && !last.missed.some(isMissed)) requested.delete(id);
-        else if (keyCount === null) return;
-      }
-    }
+    const swept = yield* awaitedAll(this.#others, (id, done: (hasSwept: boolean) => void) =>
+      run(this.#sweepBy(id, ring.layout.number), done),
+    );
+    if (swept.includes(false) || node.ring.current?.layout.number !== ring.layout.number) return;
     const stillLacking = [...local.lackingIds].filter((id) => !filled.some((one) => one.id === id));
     if (this.#save(stillLacking))
       node.environment.log.info("damage was repaired", { shard: LOCAL_DIRECTORY, lacking: this.#lacking.length });
+  }
+
+  /**
+   * Repeats the sweep of one holder until it has reached this node, so that a lost frame does not void the sweeps of the
+   * others. It gives up instead if a file here is damaged, because other holders may be waiting for its repair.
+   */
+  *#sweepBy(holder: NodeId, layoutNumber: number): Waiting<boolean> {
+    const { node, local } = this.#parts;
+    const isMissed = (name: string): boolean => [node.identity.nodeName, node.members.nameOf(holder)].includes(name);
+    let begunCount: number | null = null;
+    while (node.ring.current?.layout.number === layoutNumber) {
+      const topic: string = begunCount === null ? SWEEP_TOPIC : QUORUM_TOPIC;
+      const report = (yield* this.#askHolders(topic, [holder]))?.get(holder);
+      let isRunning = report !== undefined;
+      if (report !== undefined && begunCount === null) {
+        if (report.epoch !== node.ring.current?.epoch) return false;
+        begunCount = report.sweeps.begunCount;
+      } else if (report !== undefined) {
+        const { last, keyCount } = report.sweeps;
+        if (last !== null && last.number > begunCount! && !last.missed.some(isMissed)) return true;
+        isRunning = keyCount !== null;
+        if (!isRunning) begunCount = null;
+      }
+      if (!isRunning && local.group?.quarantinedCount !== 0) return false;
+      yield* pause(node, isRunning ? SWEEP_POLL_MS : RETRY_MS);
+    }
+    return false;
   }
 
   /** The buckets in the ranges that a repair concerns; null if there are no ranges. */

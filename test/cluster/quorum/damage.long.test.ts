@@ -1,5 +1,5 @@
 /** A local shard with a damaged table, a missing directory or a full disk. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { HOUR_MS, numbered, QuorumCluster } from "./quorum-cluster.ts";
 
 const LOCAL = "/data/local-0000";
@@ -61,6 +61,22 @@ test("a damaged replica counts for no level until all others have swept, also ac
   cluster.until(() => isWhole(cluster, "n1"));
   expect(cluster.stored("n1")).toEqual({ ...wanted, late: "v" });
   expect(cluster.ask("n1", "get k0001", "all")).toBe(LONG);
+});
+
+test("the sweep of one holder still counts after another has been silent", () => {
+  const cluster = filled(3);
+  const wanted = cluster.stored("n2");
+  spoil(cluster, "n1", tablesOf(cluster, "n1")[0]);
+  cluster.until(() => Bun.deepEquals(damageOf(cluster, "n1"), { quarantined: 0, lacking: ["carts"] }));
+  const request = spyOn(cluster.nodes.n2.quorum.sweeps, "request");
+  cluster.until(() => request.mock.calls.length > 0);
+  cluster.kill("n3");
+  cluster.settle(10_000);
+  expect(damageOf(cluster, "n1").lacking).toEqual(["carts"]);
+  cluster.kill("n2");
+  cluster.start("n3");
+  cluster.until(() => isWhole(cluster, "n1"));
+  expect(cluster.stored("n1")).toEqual(wanted);
 });
 
 test("a key whose tombstone was in the damaged table stays deleted, and newer tables keep their keys", () => {
