@@ -1,7 +1,7 @@
 /**
- * One production shard on this thread, as in a group with one voter: commands are encoded, stamped and sealed by the code of the
- * proposal batch; the shard writes, syncs and applies them. Its background work runs in steps in between, or in compactors if
- * there is a free core. Reads here use the shard's messages; envelope-reader.ts reads without them.
+ * One production shard on this thread, as in a group with one voter: commands are encoded, stamped and sealed by the
+ * code of the proposal batch; the shard writes, syncs and applies them. Its background work runs in steps in between,
+ * or in compactors if there is a free core. Reads here use the shard's messages; envelope-reader.ts reads without them.
  */
 import { noteWork } from "../../src/core/bytes/allocation.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
@@ -154,7 +154,7 @@ export class EnvelopeStore implements BenchStore {
   get(key: Uint8Array): Uint8Array | null {
     this.#found = null;
     const read = { type: "get", bucket: BENCH_BUCKET, key, metadataOnly: false } as const;
-    this.#shard.handle({ type: "read", requestId: 1, minIndex: this.#lastIndex, read });
+    this.#shard.handle({ type: "read", requestId: 1, minIndex: this.#lastIndex, grantBytes: 2 ** 31, read });
     this.#shard.takeAndWrite();
     const found = this.#found as Uint8Array | null;
     noteWork(key.length + (found?.length ?? 0));

@@ -1,9 +1,10 @@
 /**
  * The bytes of the request `gets` and its replies `values`: many reads of single keys without an object for each.
  *
- *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · u8 stamped · blob key
+ *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · u8 stamped · u32 grant · blob key
  *   values   u32 number of the first key, then for each:  u8 1 · u64 expiry · blob value,  or  u8 0 · any result,
- *            or  u8 2: the same answer as the one before,  or  u8 3 · u64 expiry: the value is the reply's `tail`
+ *            or  u8 2: the same answer as the one before,  or  u8 3 · u64 expiry: the value is the reply's `tail`,
+ *            or  u8 4: the read is deferred
  *
  * A long value is not copied into `values`. It is the *tail* of its reply: a view of the table or file that has it.
  */
@@ -11,7 +12,7 @@ import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { copyBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { ByteRange } from "../record/command-format.ts";
-import { type Result, ValueInPlace } from "../record/result.ts";
+import { NIL, type Result, ValueInPlace } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";
 import type { FoundVersion } from "../record/version.ts";
 
@@ -31,14 +32,21 @@ export class WantedKey {
   bucket = 0;
   metadataOnly = false;
   isStamped = false;
+  grantBytes = 0;
   start = 0;
   end = 0;
 
-  static encode(hash: number, { bucket, metadataOnly, isStamped, key }: KeyQuery, into: ByteWriter): void {
+  static encode(
+    hash: number,
+    { bucket, metadataOnly, isStamped, key }: KeyQuery,
+    grantBytes: number,
+    into: ByteWriter,
+  ): void {
     into.u32(hash);
     into.u32(bucket);
     into.u8(metadataOnly ? 1 : 0);
     into.u8(isStamped ? 1 : 0);
+    into.u32(grantBytes);
     encodeRange(key.bytes, key.start, key.end, into);
   }
 
@@ -47,6 +55,7 @@ export class WantedKey {
     this.bucket = from.u32();
     this.metadataOnly = from.flag();
     this.isStamped = from.flag();
+    this.grantBytes = from.u32();
     this.start = from.skip(from.u32());
     this.end = from.offset;
     return this;
@@ -74,9 +83,17 @@ export function encodeSameAnswer(into: ByteWriter): void {
   into.u8(2);
 }
 
-/** As in answers from memtables, a plain value stays in the reader's bytes, and a stamped one is a copy. */
+export function encodeDeferred(into: ByteWriter): void {
+  into.u8(4);
+}
+
+/**
+ * As in answers from memtables, a plain value stays in the reader's bytes, and a stamped one is a copy. A deferred read
+ * has left its request before, so its nil reaches no waiter.
+ */
 export function decodeAnswer(from: ByteReader, previous: Result, tail: Uint8Array = EMPTY_BYTES): Result {
   const form = from.u8();
+  if (form === 4) return NIL;
   if (form === 2) return previous;
   if (form === 0) {
     const result = decodeResult(from);

@@ -42,13 +42,15 @@ export type ShardRequest =
   | { readonly type: "saveHardState"; readonly term: Term; readonly vote: NodeId }
   /**
    * Answered by `readResult` once the shard has applied `minIndex`, and before it applies anything that is sent later.
-   * Keys expire by `nowMs`, the cluster's time; without it by the clock of the shard's thread.
+   * Keys expire by `nowMs`, the cluster's time; without it by the clock of the shard's thread. A read whose
+   * result exceeds `grantBytes` is answered by `readDeferred`.
    */
   | {
       readonly type: "read";
       readonly requestId: number;
       readonly minIndex: LogIndex;
       readonly nowMs?: number;
+      readonly grantBytes: number;
       readonly read: ReadRequest;
     }
   | ValueOf<typeof RARE_REQUESTS>;

@@ -6,6 +6,7 @@
 import { collectIfDue, noteWork } from "../core/bytes/allocation.ts";
 import type { EnvelopeError, ErrorCode } from "../core/errors.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
+import { MemoryPool } from "../core/memory-pool.ts";
 import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
 import type { Timer } from "../env/clock.ts";
@@ -60,6 +61,7 @@ export class ClusterNode implements NodeParts {
   readonly time: ClusterTime;
   readonly times: RaftTimes;
   readonly random: Random;
+  readonly memory: MemoryPool;
   readonly tokens: TokenTable;
   readonly catalog: Catalog;
   readonly turns: Turns;
@@ -102,6 +104,7 @@ export class ClusterNode implements NodeParts {
     this.time = new ClusterTime(clock, log);
     this.times = raftTimes(settings.heartbeatMs, settings.electionMs);
     this.random = new Random(environment.seed);
+    this.memory = new MemoryPool(settings.poolBytes, clock);
     this.tokens = new TokenTable(shardCount, identity.pointsPerShard);
     this.catalog = new Catalog(settings.durability, identity.hasSingleDatabases ? shardCount : null);
     this.ring = new KnownRing(identity, settings.rack, this.catalog, environment);
@@ -121,7 +124,7 @@ export class ClusterNode implements NodeParts {
     this.questions = new NodeQuestions(this, session);
     const { transport, members, features, time, random } = this;
     this.heartbeats = new Heartbeats(nodeId, transport, (shard, message) => this.lanes[shard]?.group.step(message));
-    this.servers = new ForwardServers(transport, this.turns.wakeForPeers);
+    this.servers = new ForwardServers(transport, this.memory, this.turns.wakeForPeers);
     this.lanes = Array.from({ length: shardCount }, (_, shard) => this.#newLane(shard));
     this.health = new NodeHealth(nodeId, members, transport, this.lanes, time, log, random, session);
     this.transfers = new Transfers(this);

@@ -8,6 +8,7 @@ import type { KeyRight } from "./api/operation.ts";
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../core/bucket-settings.ts";
 import type { Level } from "../core/levels.ts";
+import type { Grant, MemoryPool } from "../core/memory-pool.ts";
 import type { Profile } from "../record/system/catalog-format.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import type { Interest } from "../record/notice-format.ts";
@@ -48,6 +49,8 @@ export interface Coordinator {
   readonly master: Pick<MasterName, "find" | "onSwitch">;
   readonly status: Status;
   readonly clients: Clients;
+  /** The memory for the results of reads. */
+  readonly memory: MemoryPool;
   /** Locks keys or whole buckets, runs a function and commits its writes. Result: that of the function, or an error. */
   transactLocked(ordering: Ordering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void;
   readonly interactive: Interactive;
@@ -202,8 +205,11 @@ export interface Status {
 
 /** The order, sessions and back-pressure of client connections. */
 export interface Clients {
-  /** An error describes a stored value only if `mayRead` permits its key. */
-  newOrdering(mayRead?: KeyRight): Ordering;
+  /**
+   * Its reads are charged to `grant`, which by default counts a result until it is delivered. An error describes a
+   * stored value only if `mayRead` permits its key.
+   */
+  newOrdering(grant?: Grant, mayRead?: KeyRight): Ordering;
   /**
    * Sets how this connection's reads of single keys are answered; linearizable at first. `staleMs` is the age that a
    * value may have in the mode `stale`.

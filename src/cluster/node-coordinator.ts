@@ -45,6 +45,7 @@ export class NodeCoordinator implements Coordinator {
   readonly master: Coordinator["master"];
   readonly status: Status;
   readonly clients: Clients;
+  readonly memory: Coordinator["memory"];
   readonly interactive: NodeTransactions;
   readonly moments: NodeMoments;
   readonly changes: NodeChanges;
@@ -73,6 +74,7 @@ export class NodeCoordinator implements Coordinator {
     this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
     this.members = membersOf(node);
     this.master = node.master;
+    this.memory = node.memory;
     this.indexes = new NodeIndexes(node, dispatcher);
     this.clients = new NodeClients(node, dispatcher);
     this.schemas = new SchemaAdmin(node, dispatcher);

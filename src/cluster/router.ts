@@ -8,6 +8,7 @@
 import { isQuorum } from "../core/bucket-kinds.ts";
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
+import { UNCHARGED } from "../core/memory-pool.ts";
 import { transactionKeys } from "../keys/command-keys.ts";
 import { isCommandAgreed, isOperationAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
 import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
@@ -78,7 +79,14 @@ export class Router implements Keys {
   readonly #node: RoutingParts;
   /** Reused for every read on the fast path. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false, query: undefined };
-  readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round", source: 0 };
+  readonly #terms: ReadTerms = {
+    minIndex: 0,
+    asker: NO_NODE,
+    proof: "round",
+    grant: UNCHARGED,
+    sequence: 0,
+    source: 0,
+  };
   readonly #puts = new Write();
   #origin: FastOrigin | null = null;
   /** The `jointId` of the next request alone, because a read may answer others whose clients then read too. */
@@ -182,12 +190,14 @@ export class Router implements Keys {
     const admission = lane.admissionFor(ordering);
     if (admission === null) {
       const mayBeStale = ordering.readMode === "stale" && read.isStamped !== true;
-      return mayBeStale && lane.followerReads.readStale(read, ordering.staleMs, waiter, tag);
+      return mayBeStale && lane.followerReads.readStale(read, ordering, waiter, tag);
     }
     const terms = this.#terms;
     terms.minIndex = ordering.ownWriteIndex(shard, admission.term);
     terms.asker = self;
     terms.proof = ordering.proof;
+    terms.grant = ordering.grant;
+    terms.sequence = origin.sequence;
     terms.source = ordering.id;
     return lane.readAtOnce(admission, read, terms, origin);
   }
@@ -286,9 +296,8 @@ export class Router implements Keys {
     const keyAt = (place: number): ByteRange => rangeOf(operations[place]!.key);
     const lanes = this.#calmLanes(ordering, bucket, operations.length, keyAt);
     if (lanes === null) return false;
-    const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, (results) =>
-      waiter.resolve(tag, { kind: "results", results }),
-    );
+    const done = (results: readonly Result[]): void => waiter.resolve(tag, { kind: "results", results });
+    const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, done, ordering.grant);
     const isMetadata = (place: number): boolean =>
       (operations[place] as { metadataOnly?: boolean }).metadataOnly === true;
     this.#readJointly({ ordering, bucket, waiter: reads }, operations.length, keyAt, isMetadata);
@@ -385,14 +394,15 @@ export class Router implements Keys {
     this.#askKey(read, { bucket, ordering, waiter, tag });
   }
 
-  page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void {
+  page(bucket: BucketRef, shard: number, { grant, ...page }: ShardPage, waiter: Waiter, tag: number): void {
     const read = { type: "page", bucket: bucket.id, bytesMax: PAGE_BYTES_MAX, ...page } as const;
-    this.#ask(read, shard, { bucket, ordering: null, waiter, tag });
+    this.#ask(read, shard, { bucket, ordering: null, grant, waiter, tag });
   }
 
-  scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
+  scan(bucket: BucketRef, shard: number, { grant, ...scan }: ShardScan, waiter: Waiter, tag: number): void {
     if (bucket.shard !== null && bucket.shard !== shard) return waiter.resolve(tag, NO_ENTRIES);
-    this.#ask({ type: "scan", bucket: bucket.id, asOf: null, ...scan }, shard, { bucket, ordering: null, waiter, tag });
+    const read = { type: "scan", bucket: bucket.id, asOf: null, ...scan } as const;
+    this.#ask(read, shard, { bucket, ordering: null, grant, waiter, tag });
   }
 
   sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number): void {

@@ -3,6 +3,7 @@
  * only points to a candidate: the value decides, so a stale entry gives no wrong hit. Any thread.
  */
 import { bytesOfString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { willCopy } from "../core/read-meter.ts";
 import { covers } from "./definition.ts";
 import { HAS_WIDE, HEAD_BYTES, isOnlyEntry, keyStartOf } from "./entry-format.ts";
 import { comesBefore, conditionCount, type Filter, matches, type OrderField, sortedBy } from "./filter.ts";
@@ -120,6 +121,7 @@ class StepHits {
     if (limit === 0) return;
     const isReady = ownsValue && plan.hashFields === undefined;
     const value = keysOnly ? EMPTY_BYTES : isReady ? version.value : hitValue(this.#rows, version, plan.hashFields);
+    willCopy(key.length + value.length, HIT_BYTES_MAX);
     this.hits.push({ position, key, value, expiryMs: version.expiryMs });
     this.#byteCount += key.length + value.length;
     if (this.#byteCount > HIT_BYTES_MAX || (plan.sorted === null && this.hits.length === limit)) this.budget.left = 0;

@@ -22,6 +22,7 @@ import { RealDisk } from "../env/disk/real-disk.ts";
 import { closeToOthers } from "../env/disk/private-files.ts";
 import { NodeGate } from "../env/disk/node-gate.ts";
 import { type RunningShards, shardsInWorkers, shardsOnThisThread } from "./node-shards.ts";
+import { poolBytes } from "./resource-plan.ts";
 import { type ThreadCode, threadCode } from "./thread-code.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
@@ -356,6 +357,7 @@ function clusterSettings(settings: NodeSettings) {
     durability: parseDurability(settings.durability) ?? SYNC,
     defaultIntegrity: settings.defaultIntegrity,
     valueBytesMax: settings.valueBytesMax,
+    poolBytes: poolBytes(settings),
     uncommittedBytesMax: uncommittedBytesMax(settings),
     logRetainBytes: settings.logRetainBytes,
     appendBytesMax: settings.appendBytes,

@@ -16,6 +16,7 @@ import { DayRecorder, readingOf } from "./day-recorder.ts";
 import { LiveSettings } from "./live-settings.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownFigures, type PortState } from "./own-figures.ts";
+import { poolBytes } from "./resource-plan.ts";
 
 /** How often a node without a replica of the catalog asks for the cluster's settings. */
 const REFRESH_MS = 1_000;
@@ -48,6 +49,7 @@ export class NodeMonitor implements NodeReports {
     const core = this.#core;
     this.settings.follow((settings) => {
       port.changeSettings(settings);
+      core.node.memory.resize(poolBytes(settings));
       port.operations.slow.configure(settings.slowLogMicros, settings.slowLogEntries);
       core.logs.setLevels(settings);
       core.node.coordinator.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;

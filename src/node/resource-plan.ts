@@ -8,6 +8,7 @@
 
 /** These are shares of the planned memory. */
 const MEMTABLES_SHARE = 1 / 8;
+const POOL_SHARE = 1 / 4;
 const LOG_TAILS_SHARE = 1 / 64;
 const ROWS_SHARE = 1 / 32;
 const UNPACKED_BLOCKS_SHARE = 1 / 16;
@@ -124,4 +125,13 @@ export function planLocalShard({ memory }: ResourceRequest, others: LocalPlan, m
 function defaultCompactors(cores: number): number {
   if (cores <= 2) return 0;
   return Math.max(1, Math.min(COMPACTORS_DEFAULT_MAX, Math.floor(cores / 4)));
+}
+
+/** The pool for the results of reads: its share of the planned memory, but at most `clientMemoryBytes`. */
+export function poolBytes(settings: {
+  readonly requested: ResourceRequest;
+  readonly clientMemoryBytes: number;
+}): number {
+  const plannedBytes = settings.requested.memory?.memoryBytes ?? Number.POSITIVE_INFINITY;
+  return Math.min(settings.clientMemoryBytes, Math.floor(plannedBytes * POOL_SHARE));
 }

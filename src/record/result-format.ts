@@ -29,7 +29,7 @@ import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import type { Field } from "../core/bytes/message-fields.ts";
 import { isErrorCode } from "../core/errors.ts";
-import { decodeReply, encodeReply } from "./collections/reply-format.ts";
+import { decodeReply, encodeReply, replyBytes } from "./collections/reply-format.ts";
 import {
   type EntriesResult,
   NIL,
@@ -91,6 +91,7 @@ export function encodeResult(result: Result, into: ByteWriter): void {
       return;
     case "reply":
       into.u8(KIND_REPLY);
+      into.expect(replyBytes(result.reply));
       encodeReply(result.reply, into);
       return;
     case "version":

@@ -127,7 +127,12 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
       isTurnAhead: () => coordinator.clients.isTurnAhead,
       rateOf: (name) => this.#rateOf(name),
     });
-    this.memory = new ClientMemory(settings.clientMemoryBytes, () => this.#connections.values(), clock);
+    this.memory = new ClientMemory(
+      settings.clientMemoryBytes,
+      coordinator.memory,
+      () => this.#connections.values(),
+      clock,
+    );
     this.channels = new Channels(coordinator.changes);
     publishSwitches(coordinator, this.channels);
     this.tracking = new Tracking(coordinator, clock);

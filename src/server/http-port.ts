@@ -16,7 +16,6 @@ import { HttpError } from "./http/http-reply.ts";
 import type { HttpNode } from "./http/http-node.ts";
 import { HttpParsers } from "./http/http-parsers.ts";
 import type { LongValue } from "./http/calls/long-values.ts";
-import { ReadRoom } from "./http/calls/read-room.ts";
 import type { DrainingPort } from "./port/drain.ts";
 import { refusingWith } from "./connection/connection-port.ts";
 
@@ -29,7 +28,6 @@ const SWEEPS_PER_IDLE_TIME = 4;
 export class HttpPort implements ConnectionHome, DrainingPort {
   readonly port: ClientPort;
   readonly parsers = new HttpParsers();
-  readonly readRoom: ReadRoom;
   readonly longValues = new Map<string, LongValue>();
   readonly #gate: Gate;
   readonly #dispatch: Dispatch;
@@ -40,7 +38,6 @@ export class HttpPort implements ConnectionHome, DrainingPort {
 
   constructor(node: HttpNode) {
     this.port = node.port;
-    this.readRoom = new ReadRoom(node.port.clock);
     this.#refuse = refusingWith(lastReply(FULL), node.port.traffic);
     this.#gate = new Gate(node);
     this.#dispatch = new Dispatch(node, this.#gate);

@@ -230,6 +230,8 @@ export class Shard {
       case "read":
       case "gets":
         return this.#host.reads.take(request, this.#data.machine.appliedIndex);
+      case "resumeRead":
+        return this.#host.reads.resume(request);
       case "readEntries":
         this.#entryReads.push(request);
         return;

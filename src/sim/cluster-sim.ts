@@ -67,6 +67,7 @@ import { type Shortening, WHOLE } from "./faults/shortening.ts";
 import { SimClient } from "./clients/sim-client.ts";
 import { Wire } from "./world/sim-network.ts";
 import { SimNode } from "./sim-node.ts";
+import { smallPoolOf } from "./sim-settings.ts";
 import { StateWatch } from "./checks/state-watch.ts";
 import { Tasks } from "./tasks.ts";
 import { Trace, type TraceListener } from "./world/trace.ts";
@@ -134,7 +135,7 @@ class ClusterSim {
     this.#troubledMs = Math.min(terms.troubledMs, shortening.troubledMsMax);
     const cast = castOf(seed, weather, scenario);
     const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, terms);
-    this.#shape = shapeInWeather(shape, weather, scenario, seed);
+    this.#shape = { ...shapeInWeather(shape, weather, scenario, seed), ...smallPoolOf(seed) };
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
     const syncDelayMs = syncDelayOf(random, scenario);
     this.#scenario = scenario;

@@ -19,6 +19,9 @@ const LIMITS = {
 export const COMPARE_BYTES_PER_SECOND = 2 * KIB ** 3;
 /** The steps of queries and builds in the lives of a node. Writes and faults come between the short ones. */
 export const INDEX_VISITS = [2048, 24, 10];
+const POOL_BYTES = 512 * KIB ** 2;
+const SMALL_POOL_BYTES = [KIB, 32 * KIB];
+const SMALL_POOL_PERIOD = 5;
 /** Number of values that a setting takes over a node's lives. */
 const SETTINGS_COUNT = 3;
 
@@ -39,10 +42,17 @@ export function settingsOf(shape: SimClusterShape, { nodeName, features }: Ident
     // When the cluster permits different settings, each life of a node has another one.
     valueBytesMax: VALUE_BYTES_MAX - (features.valueBytesMax === undefined ? 0 : lifeCount % SETTINGS_COUNT) * KIB,
     uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES) / shardCount),
+    poolBytes: shape.poolBytes ?? POOL_BYTES,
     clusterName: CLUSTER,
     durability: SYNC,
     syncsAllPins: true,
     peerAddress: addressOf(nodeName),
     peers: names.map((name) => ({ name, address: addressOf(name) })),
   };
+}
+
+/** Two of five seeds have a small pool. */
+export function smallPoolOf(seed: number): Pick<SimClusterShape, "poolBytes"> {
+  const poolBytes = SMALL_POOL_BYTES[seed % SMALL_POOL_PERIOD];
+  return poolBytes === undefined ? {} : { poolBytes };
 }

@@ -65,6 +65,8 @@ export interface SimClusterShape {
   readonly logRetainBytes?: number;
   /** A small limit makes replicas evict receipts. */
   readonly receiptBytesMax?: number;
+  /** In a small pool, even reads of a few bytes wait for their grants. */
+  readonly poolBytes?: number;
   /** Only runs with quorum buckets have these two. */
   readonly quorumLimits?: QuorumLimits;
   readonly rackCount?: number;

@@ -2,6 +2,8 @@
  * Shared buffers for replies. A connection holds one only while it has something to send. So ten thousand idle
  * connections hold none, and the few in use stay in the processor's cache.
  */
+import { noteAllocated } from "../core/bytes/allocation.ts";
+
 const PIECE_BYTES_MIN = 16 * 1024;
 /** Pieces of 16 KiB, 32 KiB, … 1 MiB. */
 const SIZE_COUNT = 7;
@@ -18,9 +20,9 @@ export class BufferPool {
   /** At least `byteCount` bytes, with any content. */
   take(byteCount: number): Uint8Array {
     const size = sizeFor(byteCount);
-    if (size >= SIZE_COUNT) return new Uint8Array(byteCount);
+    if (size >= SIZE_COUNT) return newPiece(byteCount);
     const piece = this.#free[size]!.pop();
-    if (piece === undefined) return new Uint8Array(PIECE_BYTES_MIN << size);
+    if (piece === undefined) return newPiece(PIECE_BYTES_MIN << size);
     if (size > 0) this.#largeBytes -= piece.length;
     return piece;
   }
@@ -35,6 +37,11 @@ export class BufferPool {
     if (size > 0) this.#largeBytes += piece.length;
     free.push(piece);
   }
+}
+
+function newPiece(byteCount: number): Uint8Array {
+  noteAllocated(byteCount);
+  return new Uint8Array(byteCount);
 }
 
 function sizeFor(byteCount: number): number {

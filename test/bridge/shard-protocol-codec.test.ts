@@ -3,8 +3,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { decodeReply, encodeReply } from "../../src/bridge/shard-codec.ts";
-import { decodeRequest, decodeShard, encodeRequest } from "../../src/bridge/shard-codec.ts";
+import { decodeReply, decodeRequest, decodeShard, encodeReply, encodeRequest } from "../../src/bridge/shard-codec.ts";
 import type {
   CommandResult,
   ReadRequest,
@@ -127,7 +126,15 @@ const requests: { readonly [K in ShardRequest["type"]]: fc.Arbitrary<Extract<Sha
   }),
   commit: fc.record({ type: fc.constant("commit" as const), commitIndex: index }),
   saveHardState: fc.record({ type: fc.constant("saveHardState" as const), term: aTerm, vote: node }),
-  read: fc.record({ type: fc.constant("read" as const), requestId: safe, minIndex: index, nowMs: safe, read }),
+  read: fc.record({
+    type: fc.constant("read" as const),
+    requestId: safe,
+    minIndex: index,
+    nowMs: safe,
+    grantBytes: u32,
+    read,
+  }),
+  resumeRead: fc.record({ type: fc.constant("resumeRead" as const), ticket: safe, requestId: safe, grantBytes: u32 }),
   readEntries: fc.record({ type: fc.constant("readEntries" as const), from: index, bytesMax: u32 }),
   release: fc.record({ type: fc.constant("release" as const), index, retainedBytes: safe }),
   flush: fc.record({ type: fc.constant("flush" as const), requestId: safe }),
@@ -249,6 +256,13 @@ const replies: { readonly [K in ShardReply["type"]]: fc.Arbitrary<Extract<ShardR
     stampLow: u32,
     results: commandResults,
     system,
+  }),
+  readDeferred: fc.record({
+    type: fc.constant("readDeferred" as const),
+    requestId: safe,
+    place: u32,
+    ticket: safe,
+    neededBytes: u32,
   }),
   readResult: fc.record({ type: fc.constant("readResult" as const), requestId: safe, result }),
   entriesRead: fc.record({ type: fc.constant("entriesRead" as const), from: index, entries: fc.array(bytes) }),

@@ -1,4 +1,7 @@
-/** A group of three voters or one, made to lead, over a shard that says what a test lets it say; and a router over such groups. */
+/**
+ * A group of three voters or one, made to lead, over a shard that says what a test lets it say; and a router over such
+ * groups.
+ */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
 import type { ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
@@ -15,6 +18,7 @@ import { ShardGroup } from "../../src/cluster/group/shard-group.ts";
 import { Write } from "../../src/cluster/api/write.ts";
 import { TokenTable } from "../../src/core/token-table.ts";
 import { logIndex, type NodeId, NO_NODE, nodeId, term } from "../../src/core/ids.ts";
+import { MemoryPool } from "../../src/core/memory-pool.ts";
 import { Random } from "../../src/core/random.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import type { RaftMessage } from "../../src/raft/messages.ts";
@@ -263,6 +267,7 @@ export function routerOver(
     ...{ session: 1, transport, clock, settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS }, hint: () => null },
     answered: (operation, result) => router.dispatcher.answered(operation, result),
   };
+  const memory = new MemoryPool(64 * 1024 * 1024, clock);
   const backlog = new Backlog();
   const lanes = shards.map(({ group }, shard) => new Lane(group, { ...host, wake: () => backlog.noteWaiting(shard) }));
   backlog.lanes = lanes;
@@ -270,6 +275,7 @@ export function routerOver(
     {
       lanes,
       catalog,
+      memory,
       tokens: new TokenTable(shards.length),
       time: new ClusterTime(clock, QUIET),
       settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS, valueBytesMax: 1 << 20 },
@@ -280,7 +286,7 @@ export function routerOver(
     },
     new KeyUse(new StillClock(), { serve: () => undefined }, () => 1),
   );
-  const clients = new NodeClients({ lanes }, router.dispatcher);
+  const clients = new NodeClients({ lanes, memory }, router.dispatcher);
   return Object.assign(router, {
     bucket: (name) => catalog.ref(name),
     newOrdering: () => clients.newOrdering(),
@@ -292,4 +298,9 @@ export function routerOver(
       for (const { group } of lanes) group.executeReads();
     },
   });
+}
+
+/** The way from a leader to a peer over this transport, with a pool that has room for everything. */
+export function linkOver(transport) {
+  return { transport, grant: new MemoryPool(2 ** 30, new StillClock()).open("peer"), wake: () => undefined };
 }

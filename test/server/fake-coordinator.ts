@@ -17,9 +17,11 @@ import type { Coordinator } from "../../src/cluster/coordinator.ts";
 import type { MemberStatus, ShardStatus } from "../../src/cluster/health/status.ts";
 import { compareBytes, equalBytes } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
+import { MemoryPool } from "../../src/core/memory-pool.ts";
 import type { Random } from "../../src/core/random.ts";
 import { globMatches } from "../../src/core/text/glob.ts";
 import { awaited } from "../../src/core/waiting.ts";
+import { RealClock } from "../../src/env/real-clock.ts";
 import { transactionKeys } from "../../src/keys/command-keys.ts";
 import { CONFLICT } from "../../src/keys/evaluation.ts";
 import { Workspace } from "../../src/keys/workspace.ts";
@@ -136,8 +138,10 @@ export class FakeCoordinator implements Coordinator {
     this.#relief.push(run);
   }
 
-  newOrdering(): Ordering {
-    return {} as Ordering;
+  readonly memory = new MemoryPool(512 * 1024 * 1024, new RealClock());
+
+  newOrdering(grant = this.memory.open("passing")): Ordering {
+    return { grant } as Ordering;
   }
 
   setQuorumTerms(): void {}

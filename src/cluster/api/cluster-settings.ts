@@ -34,6 +34,8 @@ export interface ClusterSettings {
   readonly syncsAllPins?: boolean;
   /** The longest value; must be equal on all nodes. */
   readonly valueBytesMax: number;
+  /** The capacity of the pool for the results of reads. */
+  readonly poolBytes: number;
   /** Bytes of proposed, uncommitted entries of a shard. */
   readonly uncommittedBytesMax: number;
   /** Bytes of flushed log that a shard retains for members that are behind. */

@@ -85,6 +85,8 @@ export const Feature = {
   receipts: 46,
   /** The member that Sentinels name as the master is an entry of the catalog. */
   masterName: 47,
+  /** A forwarded read carries a grant of bytes, and the leader asks for more before it sends a longer result. */
+  readGrants: 50,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -5,6 +5,7 @@
 import { keyOfRead, type ReadRequest } from "../../bridge/read-request-format.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
+import type { Grant, KeepingGrant } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
@@ -46,6 +47,8 @@ export interface Operation {
   /** The bucket, whose id is looked up again if the one used is fenced. Null in the system bucket. */
   readonly bucket: BucketRef | null;
   readonly ordering: ConnectionOrdering | null;
+  /** The account for the result of a read. */
+  readonly grant: KeepingGrant;
   /** True for a read that must see a pending write of the same connection. */
   readonly afterOwnWrite: boolean;
   /** A read's consistency, and the permitted age of its value in the mode `stale`. */
@@ -99,8 +102,10 @@ export class ConnectionOrdering implements Ordering {
   readonly id: number;
 
   readonly mayRead: KeyRight;
+  readonly grant: Grant;
 
-  constructor(shardCount: number, id: number, mayRead: KeyRight = () => false) {
+  constructor(shardCount: number, id: number, grant: Grant, mayRead: KeyRight = () => false) {
+    this.grant = grant;
     this.mayRead = mayRead;
     this.id = id;
     this.#shardCount = shardCount;

@@ -3,6 +3,7 @@ import { isLedger } from "../../core/bucket-kinds.ts";
 import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import type { Level } from "../../core/levels.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
@@ -80,6 +81,8 @@ export function* awaitedOk(start: (done: Done) => void): Waiting {
  */
 export interface Ordering {
   readonly __ordering: never;
+  /** The account for the results of its reads. */
+  readonly grant: Grant;
 }
 
 /**
@@ -115,11 +118,18 @@ export interface RingScan {
   readonly partition?: number | undefined;
 }
 
+/** A reader that keeps pages while it asks for more must read them all under one grant. Default: one for this page. */
+interface Charged {
+  readonly grant?: Grant | undefined;
+}
+
 /** One page of a scan of keys and values; see ScanRequest. */
-export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf"> & RingScan;
+export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf"> & RingScan & Charged;
 
 /** One page of a scan of keys; see ReadRequest. */
-export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax"> & RingScan;
+export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax"> &
+  RingScan &
+  Charged;
 
 /** How a leader proves that a read is current: by a round of heartbeats, by its lease, or by the index of the read. */
 export type Proof = "round" | "lease" | "index";

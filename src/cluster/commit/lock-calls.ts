@@ -12,6 +12,7 @@
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import { firstStampAt } from "../../core/stamp.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import {
@@ -77,7 +78,12 @@ function hold({ group, body, answer }: ArrivedCall): void {
     const read: ReadRequest = isStamped
       ? { type: "stamped", bucket, key, metadataOnly, isWatched: false }
       : { type: "get", bucket, key, metadataOnly };
-    const refusal = admission.read({ kind: "read", read }, { minIndex, asker, proof }, waiter, position);
+    const refusal = admission.read(
+      { kind: "read", read },
+      { minIndex, asker, proof, grant: UNCHARGED },
+      waiter,
+      position,
+    );
     if (refusal !== null) reads.resolve(position, refusal);
   };
   // Only a stamped read brings the head of a collection.

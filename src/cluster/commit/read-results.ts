@@ -1,5 +1,6 @@
 /** Collects the results of several reads, whose tags are their positions, and copies their values. Main thread only. */
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import { type KeepingGrant, UNCHARGED } from "../../core/memory-pool.ts";
 import { copyOf } from "../../record/command-format.ts";
 import { errorResult, type Result, ValueInPlace } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
@@ -15,23 +16,36 @@ export class ReadResults implements Waiter {
   readonly #results: Result[];
   readonly #done: (results: readonly Result[]) => void;
   #missingCount: number;
-  #bytesLeft: number;
+  readonly #bytesMax: number;
+  readonly #grant: KeepingGrant;
+  #byteCount = 0;
 
-  /** A value that comes after `bytesMax` is replaced by TOO_MUCH_READ. */
-  constructor(count: number, bytesMax: number, done: (results: readonly Result[]) => void) {
+  /** A value that comes after `bytesMax` is replaced by TOO_MUCH_READ. `grant` keeps the values until all are there. */
+  constructor(
+    count: number,
+    bytesMax: number,
+    done: (results: readonly Result[]) => void,
+    grant: KeepingGrant = UNCHARGED,
+  ) {
+    this.#grant = grant;
     this.#results = new Array<Result>(count);
     this.#missingCount = count;
-    this.#bytesLeft = bytesMax;
+    this.#bytesMax = bytesMax;
     this.#done = done;
   }
 
   resolve(position: number, result: Result): void {
     const hasValue = result.kind === "version" || result.kind === "stamped";
-    const owned = hasValue && this.#bytesLeft < 0 ? TOO_MUCH_READ : ownedResult(result);
+    const owned = hasValue && this.#byteCount > this.#bytesMax ? TOO_MUCH_READ : ownedResult(result);
     this.#results[position] = owned;
-    if (owned.kind === "version" || owned.kind === "stamped") this.#bytesLeft -= owned.value.length;
+    if (owned.kind === "version" || owned.kind === "stamped") {
+      this.#byteCount += owned.value.length;
+      this.#grant.keep(owned.value.length);
+    }
     this.#missingCount -= 1;
-    if (this.#missingCount === 0) this.#done(this.#results);
+    if (this.#missingCount > 0) return;
+    this.#grant.keep(-this.#byteCount);
+    this.#done(this.#results);
   }
 }
 

@@ -11,6 +11,7 @@
  */
 import { outlivesFence, type ReadRequest } from "../../bridge/read-request-format.ts";
 import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type ByteRange, CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
@@ -198,14 +199,19 @@ export class Admission implements UsageGroup, CollectingLeader {
    */
   readReceipts(round: number, numbers: readonly number[], waiter: Waiter, tag: number): void {
     const { reader, proposer } = this.#core;
-    const terms = { minIndex: this.#closedAt(proposer.openIndex), asker: this.#group.self, proof: "round" } as const;
+    const terms = this.#ownTerms(this.#closedAt(proposer.openIndex));
     reader.read({ type: "receipts", bucket: SYSTEM_BUCKET, round, numbers }, terms, waiter, tag);
     this.#events.wake();
   }
 
   readLatest(read: ReadRequest, waiter: Waiter): boolean {
-    const { accepting, openIndex: minIndex, self: asker } = this.#group;
-    return accepting && this.read({ kind: "read", read }, { minIndex, asker, proof: "round" }, waiter, 0) === null;
+    const { accepting, openIndex } = this.#group;
+    return accepting && this.read({ kind: "read", read }, this.#ownTerms(openIndex), waiter, 0) === null;
+  }
+
+  /** The leader's own reads never wait for memory, because writes and failovers wait for them. */
+  #ownTerms(minIndex: number): ReadTerms {
+    return { minIndex, asker: this.#group.self, proof: "round", grant: UNCHARGED };
   }
 
   proposeOwn(type: CommandType, value: Uint8Array, done: Done): boolean {
@@ -229,8 +235,7 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** Answers with an integer once a majority has confirmed that this node led at the call, or else with an error. */
   confirm(answer: Done): void {
-    const terms = { minIndex: 0, asker: this.#group.self, proof: "round" } as const;
-    this.read({ kind: "index" }, terms, waiterOf(answer), 0);
+    this.read({ kind: "index" }, this.#ownTerms(0), waiterOf(answer), 0);
   }
 
   /** Whether a transaction could be applied between two reads that are made now. */

@@ -48,6 +48,6 @@ export function openGroupCore(context: GroupContext, boot: ShardBoot, port: Shar
   const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs, new PendingExtensions(port.state));
   proposer.clock.observe(boot.stampHigh, boot.stampLow);
   const disk = new DiskRequests(port.link, boot.commitIndex, logRetainBytes);
-  const reader = new LocalReader(raft, port, clock, proposer, disk);
+  const reader = new LocalReader(raft, port, clock, proposer, disk, events.wake);
   return { raft, proposer, reader, disk };
 }

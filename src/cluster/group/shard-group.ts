@@ -9,6 +9,7 @@
 import type { ReadRequest, ShardBoot, ShardReply, ShardStats, SystemChange } from "../../bridge/shard-protocol.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { RaftMessage } from "../../raft/messages.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import { type Done, errorResult } from "../../record/result.ts";
@@ -21,7 +22,7 @@ import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";
 import { GroupState } from "./group-state.ts";
 import { raftEntry } from "../peers/raft-message-format.ts";
-import type { KeyRead } from "../reads/read-batch.ts";
+import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
 import type { Aim } from "../members/reconciler.ts";
 import type { OpenShard, ShardPort, ShardSteps } from "../link/shard-port.ts";
 import { type Answer, type Question, ShardQuestions } from "../link/shard-questions.ts";
@@ -67,19 +68,22 @@ export class ShardGroup extends GroupState {
     if (this.core?.reader.executeGathered() === false) this.#events.wake();
   }
 
-  /** Reads one key from this replica, in any role, once `minIndex` is applied. For `limitMs` see ReadTerms. */
-  getApplied(read: KeyRead, minIndex: number, waiter: Waiter, tag: number, limitMs = Number.POSITIVE_INFINITY): void {
+  /** Reads one key from this replica, in any role, once `terms.minIndex` is applied. */
+  getApplied(read: KeyRead, terms: Omit<ReadTerms, "asker" | "proof">, waiter: Waiter, tag: number): void {
+    const { minIndex, grant, sequence = 0, limitMs = Number.POSITIVE_INFINITY } = terms;
     assert(this.core !== null, "only a whole replica is read");
-    if (this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", limitMs }, waiter, tag))
+    if (
+      this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", grant, sequence, limitMs }, waiter, tag)
+    )
       this.#events.touched();
     else this.#events.wake();
   }
 
-  /** As `getApplied`, for any read that owns its bytes. */
+  /** As `getApplied`, for a short read of the node itself that owns its bytes. */
   readApplied(read: ReadRequest, minIndex: number, waiter: Waiter): void {
     if (this.core === null || this.hasFailed)
       return waiter.resolve(0, errorResult("UNAVAILABLE", "the shard is closed"));
-    this.core.reader.read(read, { minIndex, asker: this.self, proof: "index" }, waiter, 0);
+    this.core.reader.read(read, { minIndex, asker: this.self, proof: "index", grant: UNCHARGED }, waiter, 0);
     this.#events.wake();
   }
 
@@ -244,10 +248,9 @@ export class ShardGroup extends GroupState {
         this.#onApplied(reply);
         break;
       case "readResult":
-        core?.reader.answered(reply.requestId, reply.result);
-        break;
       case "values":
-        core?.reader.answered(reply.requestId, { kind: "bytes", bytes: reply.bytes, tail: reply.tail }, reply.isLast);
+      case "readDeferred":
+        core?.reader.replied(reply);
         break;
       case "entriesRead":
         core?.raft.entriesRead(reply.from, reply.entries.map(raftEntry));
@@ -303,7 +306,7 @@ export class ShardGroup extends GroupState {
     this.hasFailed = true;
     this.#questions.fail();
     this.core?.proposer.giveUp();
-    this.core?.reader.expire(Number.POSITIVE_INFINITY);
+    this.core?.reader.failAll();
     this.#events.failed(this.shard, code, message);
   }
 
@@ -344,7 +347,7 @@ export class ShardGroup extends GroupState {
     const core = this.core;
     assert(core !== null, "a shard that is emptied has been opened");
     core.proposer.giveUp();
-    core.reader.expire(Number.POSITIVE_INFINITY);
+    core.reader.failAll();
     this.locks.learn([], true);
     core.raft.gaveUp(raftBoot(boot, this.#context.options.firstMembers));
     this.#continueAt(core, boot);
@@ -355,7 +358,7 @@ export class ShardGroup extends GroupState {
     const core = this.core;
     assert(core !== null, "a shard that installs has been opened");
     // A waiting read would see the whole snapshot, with writes that its connection has sent later.
-    core.reader.expire(Number.POSITIVE_INFINITY);
+    core.reader.failAll();
     core.raft.snapshotInstalled(raftBoot(boot, this.#context.options.firstMembers));
     core.proposer.clock.observe(boot.stampHigh, boot.stampLow);
     this.#continueAt(core, boot);

@@ -5,6 +5,7 @@
 import { encode } from "@msgpack/msgpack";
 import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
 import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
 import type { IndexAnswer, IndexQuery } from "../../indexing/index-reads.ts";
@@ -73,12 +74,18 @@ export class NodeIndexes {
   }
 
   /** A linearizable read. It waits for the locks of two-phase commits in the bucket, as a scan does. */
-  *read<Query extends IndexQuery>(bucket: BucketRef, shard: number, query: Query): Waiting<IndexAnswer<Query>> {
+  *read<Query extends IndexQuery>(
+    bucket: BucketRef,
+    shard: number,
+    query: Query,
+    grant: Grant,
+  ): Waiting<IndexAnswer<Query>> {
     if (!this.#node.features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
     this.#readCount += 1;
     const read = { type: "index", bucket: bucket.id, query } as const;
     const answer = yield* resultOf(
-      (waiter, tag) => this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter, tag }),
+      (waiter, tag) =>
+        this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, grant, waiter, tag }),
       decodeIndexAnswer<Query>,
     );
     return orThrow<IndexAnswer<Query>>(answer);

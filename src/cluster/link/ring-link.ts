@@ -16,6 +16,9 @@ import { assert } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ShardId } from "../../core/ids.ts";
 
+/** A worker blocks while more bytes of replies wait for room in its ring. */
+const REPLY_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
+
 export interface ShardWorkerOptions {
   /** The worker's entry file. */
   readonly entry: string | URL;
@@ -23,7 +26,7 @@ export interface ShardWorkerOptions {
   readonly spares?: Worker[];
   readonly isScratch?: boolean;
   readonly ringBytes: number;
-  /** Bytes that may wait for room in a ring, on each side. */
+  /** Bytes of requests that may wait for room in the ring. */
   readonly queueBytesMax: number;
   /** Size of the cache of unpacked blocks for its shards. */
   readonly blockCacheBytes: number;
@@ -70,12 +73,12 @@ export class ShardWorker {
   /** Starts the thread, which opens its shards. From now on replies arrive as events. */
   start(): void {
     assert(this.#worker === null, "a worker is started once");
-    const { entry, queueBytesMax, blockCacheBytes, logLevel, logFields, compactors, hold, dataKey } = this.#options;
+    const { entry, blockCacheBytes, logLevel, logFields, compactors, hold, dataKey } = this.#options;
     const { spares, isScratch } = this.#options;
     const workerData: WorkerData<unknown> = {
       isScratch,
       rings: this.#rings,
-      queueBytesMax,
+      queueBytesMax: REPLY_QUEUE_BYTES_MAX,
       blockCacheBytes,
       logLevel,
       logFields,

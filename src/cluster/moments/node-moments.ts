@@ -194,7 +194,8 @@ export class NodeMoments implements Moments {
 
   #terms(stamp: Stamp, isPinned: boolean, owner = ""): ViewTerms {
     const { lanes, time } = this.#node;
-    const read: ViewTerms["read"] = (name, target, query, done) => this.#routes.read(name, target, query, done, owner);
+    const read: ViewTerms["read"] = (name, target, query, done, grant) =>
+      this.#routes.read(name, target, query, done, { owner, grant });
     return { shardCount: lanes.length, stamp, isPinned, since: null, aheadMs: time.aheadMs, read };
   }
 

@@ -14,6 +14,7 @@ import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format
 import type { PastQuery } from "../../bridge/past-read-format.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import { isAbove, laterStamp, type Stamp, stampMs, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
@@ -40,6 +41,12 @@ export type Target = number | Uint8Array;
 type PastBucket = Pick<BucketRef, "id" | "seed" | "shard">;
 type Resolved = (place: PastBucket | Result) => void;
 
+interface PastReader {
+  /** The user who reads, or empty if only the present rights count. */
+  readonly owner?: string;
+  readonly grant?: Grant | undefined;
+}
+
 export class PastRoutes {
   /** Null if the node has no users to check. */
   guard: PastGuard | null = null;
@@ -56,13 +63,13 @@ export class PastRoutes {
     this.#dispatcher = dispatcher;
   }
 
-  /** Reads a bucket by its name. `owner` is the user who reads, or empty if only the present rights count. */
-  read(name: string, target: Target, query: PastQuery, done: Done, owner = ""): void {
-    if (!("isPinned" in query && query.isPinned)) return this.#readHistory(name, target, query, done);
+  /** Reads a bucket by its name. */
+  read(name: string, target: Target, query: PastQuery, done: Done, { owner = "", grant }: PastReader = {}): void {
+    if (!("isPinned" in query && query.isPinned)) return this.#readHistory(name, target, query, done, grant);
     const { stamp } = query;
     this.#resolve(name, stamp, (place) => {
       if ("kind" in place) return done(place);
-      const send = (): void => this.#send(place.id, this.#shardOf(place, target), query, done);
+      const send = (): void => this.#send(place.id, this.#shardOf(place, target), query, done, grant);
       if (owner === "" || this.guard === null) return send();
       const key = "key" in query ? query.key : query.prefix;
       this.guard.check({ owner, stamp, name, id: place.id, key }, (verdict) =>
@@ -77,14 +84,14 @@ export class PastRoutes {
     else this.#send(SYSTEM_BUCKET, 0, { kind: "get", stamp, isPinned: true, key, metadataOnly: false }, done);
   }
 
-  #send(bucket: number, shard: number, query: PastQuery, done: Done): void {
+  #send(bucket: number, shard: number, query: PastQuery, done: Done, grant?: Grant): void {
     if (!this.#node.features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
-    this.#submit(shard, { type: "past", bucket, query }, done);
+    this.#submit(shard, { type: "past", bucket, query }, done, grant);
   }
 
-  #submit(shard: number, read: ReadRequest, done: Done): void {
+  #submit(shard: number, read: ReadRequest, done: Done, grant = this.#node.memory.open("passing")): void {
     // With an ordering of its own, the read waits neither for open writes nor for other reads.
-    const ordering = new ConnectionOrdering(this.#node.lanes.length, 0);
+    const ordering = new ConnectionOrdering(this.#node.lanes.length, 0, grant);
     // A deposed leader that has the pin gives the same answer.
     if (read.type === "past" && "isPinned" in read.query && read.query.isPinned) ordering.readMode = "lease";
     this.#dispatcher.submit({ kind: "read", read }, shard, { bucket: null, ordering, waiter: waiterOf(done), tag: 0 });
@@ -117,14 +124,14 @@ export class PastRoutes {
     });
   }
 
-  #readHistory(name: string, target: Target, query: PastQuery, done: Done): void {
+  #readHistory(name: string, target: Target, query: PastQuery, done: Done, grant?: Grant): void {
     const bucket = this.#node.catalog.ref(name);
     const { id } = bucket;
     const lookUp = (otherwise: Result): void =>
       this.#dispatcher.buckets.lookUp(name, (found) => {
         if (found.kind === "error") done(found);
         else if (bucket.id === id) done(otherwise);
-        else this.#readHistory(name, target, query, done);
+        else this.#readHistory(name, target, query, done, grant);
       });
     if (id === 0) return lookUp(errorResult("NO_BUCKET", `no such bucket: ${name}`));
     if (!supports(bucket.settings, "past")) return done(NO_PAST);
@@ -132,10 +139,10 @@ export class PastRoutes {
     const answered: Done = (result) =>
       result.kind === "error" && result.code === "FENCED" ? lookUp(result) : done(result);
     if (query.kind === "versions" || this.#hasReached(shard, query.stamp))
-      return this.#send(id, shard, query, answered);
+      return this.#send(id, shard, query, answered, grant);
     this.#send(id, shard, { kind: "reach", stamp: query.stamp }, (reached) =>
       this.#pass(shard, query.stamp, reached, (passed) =>
-        passed.kind === "error" ? answered(passed) : this.#send(id, shard, query, answered),
+        passed.kind === "error" ? answered(passed) : this.#send(id, shard, query, answered, grant),
       ),
     );
   }

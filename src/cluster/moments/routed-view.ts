@@ -5,6 +5,7 @@
 import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { isAbove, type Stamp } from "../../core/stamp.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import { gather } from "../../core/waiting.ts";
 import { type Done, errorAmong, errorResult, integerResult, OK } from "../../record/result.ts";
 import type { ShardScan, Waiter } from "../api/request.ts";
@@ -23,7 +24,7 @@ export interface ViewTerms {
   readonly since: Stamp | null;
   /** How far the cluster's time is ahead of this node's clock. */
   readonly aheadMs: number;
-  readonly read: (name: string, target: Target, query: PastQuery, done: Done) => void;
+  readonly read: (name: string, target: Target, query: PastQuery, done: Done, grant?: Grant) => void;
 }
 
 export class RoutedView implements PastView {
@@ -35,16 +36,15 @@ export class RoutedView implements PastView {
     this.#terms = terms;
   }
 
-  get({ name }: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number): void {
+  get({ name }: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number, grant?: Grant): void {
     const { stamp, isPinned, aheadMs, read } = this.#terms;
-    read(name, key, { kind: "get", stamp, isPinned, key, metadataOnly }, (result) =>
-      waiterBy(waiter, -aheadMs).resolve(tag, result),
-    );
+    const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);
+    read(name, key, { kind: "get", stamp, isPinned, key, metadataOnly }, done, grant);
   }
 
-  call({ name }: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done): void {
+  call({ name }: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done, grant?: Grant): void {
     const { stamp, isPinned, read } = this.#terms;
-    read(name, key, { kind: "call", stamp, isPinned, key, call }, done);
+    read(name, key, { kind: "call", stamp, isPinned, key, call }, done, grant);
   }
 
   scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
@@ -57,7 +57,7 @@ export class RoutedView implements PastView {
       const bound = { key: next.slice(), isInclusive: false };
       this.scan(bucket, shard, scan.isReverse ? { ...scan, upper: bound } : { ...scan, lower: bound }, waiter, tag);
     });
-    read(bucket.name, shard, { ...scan, kind: "scan", stamp, isPinned, since }, taken);
+    read(bucket.name, shard, { ...scan, kind: "scan", stamp, isPinned, since }, taken, scan.grant);
   }
 
   count({ name }: NamedBucket, { prefix, lower, upper }: PastRange, waiter: Waiter, tag: number): void {

@@ -147,6 +147,10 @@ export class PeerTransport {
     return this.#features.isAgreed(Feature.twoPhaseCommit);
   }
 
+  get hasGrants(): boolean {
+    return this.#features.isAgreed(Feature.readGrants);
+  }
+
   get hasReceipts(): boolean {
     return this.#features.isAgreed(Feature.receipts);
   }

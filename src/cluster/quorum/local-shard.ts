@@ -10,6 +10,7 @@ import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../core/durability.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import { awaited, runAll, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Environment } from "../../env/environment.ts";
@@ -127,8 +128,9 @@ export class LocalShard {
     return ownMs + Math.max(0, (this.group?.admission?.readingMs() ?? 0) - this.#clock.wallMs());
   }
 
+  /** The coordinator of a read holds its grant, and a sweep reads one page at a time. */
   #terms(minIndex: number): ReadTerms {
-    return { minIndex, asker: this.group!.self, proof: "round" };
+    return { minIndex, asker: this.group!.self, proof: "round", grant: UNCHARGED };
   }
 }
 

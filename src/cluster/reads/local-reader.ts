@@ -4,6 +4,9 @@
  * single keys are gathered and looked up together by `executeGathered`, before later writes can be applied. Main thread
  * only.
  *
+ * No result is copied without room in the read's grant. A read for which memory has a longer result goes to the shard,
+ * which defers it (deferred-reads.ts).
+ *
  * A lease read needs no round while the leader's lease holds. The lease must hold before the read and, by a new look at
  * the clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like
  * any other. There are no leases if the clock stands still while the machine is suspended, because another leader may
@@ -12,7 +15,7 @@
 
 import { GETS_MAX, TAIL_BYTES_MIN, type ValuesResult, WantedKey } from "../../bridge/gets-format.ts";
 import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
-import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import type { ReadRequest, ShardReply } from "../../bridge/shard-protocol.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { logIndex, NO_NODE, type NodeId } from "../../core/ids.ts";
@@ -22,19 +25,22 @@ import { answerQuery } from "../../keys/query.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { isCall } from "../../record/collections/call-format.ts";
 import { NIL, type Result, stampedResult, ValueInPlace } from "../../record/result.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
 import { isCollection, VersionKind } from "../../record/version.ts";
 import type { Proof, Waiter } from "../api/request.ts";
 import type { DiskRequests } from "../link/disk-requests.ts";
-import { PendingReads, type ReadGate } from "./pending-reads.ts";
+import { LEADER_LOST, PendingReads, type ReadGate } from "./pending-reads.ts";
 import type { Proposer } from "../writes/proposer.ts";
+import { DeferredReads } from "./deferred-reads.ts";
 import { GatheredRead, type KeyRead, NO_WAITER, ReadBatch, type ReadTerms } from "./read-batch.ts";
 import { HeadReads, versionOfRow } from "./head-reads.ts";
 import { ReadOrder } from "./read-order.ts";
+import { pageBytesOf, type ReadAccount, Reservation } from "./reservation.ts";
 import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 
-type Asked = Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
+type Asked = ReadAccount & Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
 type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions">;
 
 /** Reads that memory could not answer, and their common terms. */
@@ -60,6 +66,7 @@ export class LocalReader {
   readonly #disk: Pick<DiskRequests, "sentCommit">;
   readonly #reads = new PendingReads();
   readonly #order = new ReadOrder(this.#reads);
+  readonly #deferred: DeferredReads;
   readonly #rows: RowCache;
   readonly #heads: HeadReads;
   /** Statistics: reads of single keys answered from memory, and by the shard. */
@@ -83,7 +90,9 @@ export class LocalReader {
     clock: Clock,
     proposer: ReadersProposer,
     disk: Pick<DiskRequests, "sentCommit">,
+    wake: () => void,
   ) {
+    this.#deferred = new DeferredReads(this.#reads, port.link, clock, wake);
     this.#raft = raft;
     this.#port = port;
     this.#rows = new RowCache(port, port.rowCacheBytes ?? 0);
@@ -94,7 +103,7 @@ export class LocalReader {
   }
 
   get pendingCount(): number {
-    return this.#reads.count;
+    return this.#reads.count + this.#deferred.count;
   }
 
   /** Later reads need a new round, because this turn's has been sent. */
@@ -134,13 +143,15 @@ export class LocalReader {
   }
 
   /** Executes any other kind of read. The request owns its bytes. */
-  read(request: ReadRequest, { minIndex, asker, proof, source = 0 }: ReadTerms, waiter: Waiter, tag: number): void {
+  read(request: ReadRequest, terms: ReadTerms, waiter: Waiter, tag: number): void {
+    const { minIndex, asker, proof, grant, source = 0, sequence = 0 } = terms;
     const onLease = this.#isOnLease(proof);
     const gate = onLease ? null : this.#gateFor(proof, asker);
     const { extensions } = this.#proposer;
     extensions.forgetApplied();
     const limitMs = extensions.limitMs(minIndex);
-    this.#ask(request, { minIndex: this.#minIndex(minIndex), limitMs, source, waiter, tag }, gate, onLease);
+    const asked = { minIndex: this.#minIndex(minIndex), limitMs, source, grant, sequence, waiter, tag };
+    this.#ask(request, asked, gate, onLease);
   }
 
   /**
@@ -158,7 +169,15 @@ export class LocalReader {
   }
 
   /** The shard's answer to a read. */
-  answered(requestId: number, result: Result | ValuesResult, isLast = true): void {
+  replied(reply: Extract<ShardReply, { type: "readResult" | "values" | "readDeferred" }>): void {
+    const { requestId } = reply;
+    if (reply.type === "readResult") this.#answered(requestId, reply.result, true);
+    else if (reply.type === "values")
+      this.#answered(requestId, { kind: "bytes", bytes: reply.bytes, tail: reply.tail }, reply.isLast);
+    else this.#deferred.add(reply, this.#reads.defer(requestId, reply.place, this.#gateAfterLease));
+  }
+
+  #answered(requestId: number, result: Result | ValuesResult, isLast: boolean): void {
     if (result.kind === "version") this.#expectsLong = result.value.length >= TAIL_BYTES_MIN;
     else if ("tail" in result) this.#expectsLong = result.tail?.length !== 0;
     this.#reads.answered(requestId, result, this.#gateAfterLease, isLast);
@@ -175,6 +194,13 @@ export class LocalReader {
   /** This node does not lead any more: reads of committed state are still answered by the shard, the others fail. */
   leaderLost(): void {
     this.#reads.leaderLost(this.#committedIndex);
+    this.#deferred.leaderLost();
+  }
+
+  /** The shard has failed, or has other data now. */
+  failAll(): void {
+    this.expire(Number.POSITIVE_INFINITY);
+    this.#deferred.failAll(LEADER_LOST);
   }
 
   /**
@@ -205,7 +231,7 @@ export class LocalReader {
       const isClear = !hasExpired || expiryMs <= this.#limitMs(read, hash);
       if (isClear && (found !== null || row !== null || state.missIsFinal)) {
         const ofCollection = hasExpired ? undefined : this.#readCollection(read, found, row);
-        if (ofCollection !== null) {
+        if (ofCollection !== null && (hasExpired || this.#reserves(read, ofCollection, found, row))) {
           this.memoryCount += 1;
           if (onLease) gate = this.#gateAfterLease();
           if (ofCollection !== undefined) this.#deliver(read, ofCollection, gate);
@@ -228,6 +254,21 @@ export class LocalReader {
         onLease,
       );
     return false;
+  }
+
+  /** Whether the grant has room for the result of a read from memory. */
+  #reserves(
+    read: GatheredRead,
+    result: Result | undefined,
+    found: MemtableReader | null,
+    row: ValueInPlace | null,
+  ): boolean {
+    const valueBytes = found === null ? (row?.valueBytes ?? 0) : found.valueEnd - found.valueStart;
+    const byteCount = result !== undefined ? resultBytes(result) : read.metadataOnly ? 0 : valueBytes;
+    if (byteCount <= read.grant.freeBytes) return true;
+    if (!read.grant.take(byteCount)) return false;
+    read.waiter = new Reservation(read, byteCount, read.waiter);
+    return true;
   }
 
   /** Undefined if the key is no collection, and null if the shard has to answer. */
@@ -267,8 +308,10 @@ export class LocalReader {
       this.#misses = { gets, requestId, minIndex, limitMs, nowMs: this.#shardTimeMs(limitMs), gate, onLease };
     }
     this.#noteSent(read, this.#misses.requestId);
-    this.#misses.gets.add(read.waiter, read.tag);
-    WantedKey.encode(hash, read, this.#missedKeys);
+    const { grant, waiter } = read;
+    const offeredBytes = read.metadataOnly ? 0 : grant.offer(0);
+    this.#misses.gets.add(offeredBytes === 0 ? waiter : new Reservation(read, offeredBytes, waiter), read.tag, read);
+    WantedKey.encode(hash, read, Math.max(offeredBytes, grant.freeBytes), this.#missedKeys);
   }
 
   #sendMisses(): void {
@@ -354,10 +397,11 @@ export class LocalReader {
 
   #ask(read: ReadRequest, asked: Asked, gate: ReadGate | null, onLease: boolean): void {
     this.#sendMisses();
-    const { waiter, tag } = asked;
+    const waiter = new Reservation(asked, asked.grant.offer(pageBytesOf(read)), asked.waiter);
     const minIndex = logIndex(asked.minIndex);
-    const requestId = this.#reads.ask(waiter, tag, gate, onLease, this.#clock.monotonicMs(), minIndex);
+    const requestId = this.#reads.ask(waiter, asked.tag, gate, onLease, this.#clock.monotonicMs(), minIndex);
     this.#noteSent(asked, requestId);
-    this.#port.link.send({ type: "read", requestId, minIndex, nowMs: this.#shardTimeMs(asked.limitMs), read });
+    const nowMs = this.#shardTimeMs(asked.limitMs);
+    this.#port.link.send({ type: "read", requestId, minIndex, nowMs, grantBytes: waiter.grantBytes, read });
   }
 }

@@ -9,9 +9,13 @@ import type { ValuesResult } from "../../bridge/gets-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { Proof, ReadMode, Waiter } from "../api/request.ts";
 import { hasLongValue, LONG_VALUE_BYTES, LongResults } from "./long-results.ts";
+import { Reservation } from "./reservation.ts";
 import { ShardGets } from "./shard-gets.ts";
 
-const LEADER_LOST: Result = errorResult("UNAVAILABLE", "the leader changed during the read; it is safe to retry");
+export const LEADER_LOST: Result = errorResult(
+  "UNAVAILABLE",
+  "the leader changed during the read; it is safe to retry",
+);
 const WRITE_UNKNOWN: Result = errorResult(
   "UNAVAILABLE",
   "a write sent before the read was not confirmed; the read is safe to retry",
@@ -47,6 +51,13 @@ interface PendingRead {
   /** The shard answers the read after it has applied this entry. */
   readonly minIndex: number;
   result: Result | null;
+}
+
+/** A read that has left the shard's queue, and waits for a larger grant. */
+export interface DeferredRead {
+  readonly waiter: Reservation;
+  readonly tag: number;
+  readonly gate: ReadGate | null;
 }
 
 function isLong({ bytes, tail }: ValuesResult): boolean {
@@ -120,6 +131,23 @@ export class PendingReads {
       const kept = result.kind === "bytes" ? { ...result, bytes: result.bytes.slice() } : result;
       gate.evaluated.push({ ...read, result: kept });
     }
+  }
+
+  /**
+   * Removes a read that the shard has deferred. Its state is fixed now, so this is the moment up to which a lease must
+   * have held. Null if the read has failed before.
+   */
+  defer(requestId: number, place: number, gateAfterLease: () => ReadGate | null): DeferredRead | null {
+    const read = this.#asked.get(requestId);
+    if (read === undefined) return null;
+    const { waiter, tag } = read;
+    const gate = read.isOnLease ? gateAfterLease() : read.gate;
+    if (waiter instanceof Reservation) {
+      this.#asked.delete(requestId);
+      return { waiter, tag, gate };
+    }
+    const one = (waiter as ShardGets).remove(place);
+    return one && { ...one, gate };
   }
 
   confirmed(context: number): void {

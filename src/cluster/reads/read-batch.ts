@@ -6,6 +6,7 @@
 import { GETS_MAX } from "../../bridge/gets-format.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 import type { Proof, Waiter } from "../api/request.ts";
@@ -31,6 +32,10 @@ export interface ReadTerms {
   /** The voter that has forwarded the read to this leader, or this node. */
   asker: NodeId;
   proof: Proof;
+  /** The result is copied only after this has room for it. */
+  grant: ReadGrant;
+  /** The place of the read among those of its grant. */
+  sequence?: number;
   /** The connection, whose reads keep their order (read-order.ts). 0 stands for none. */
   source?: number;
   /** A follower knows the state of this time only, and must not judge expiry by a later one. */
@@ -46,6 +51,8 @@ export class GatheredRead implements KeyRead, ReadTerms {
   minIndex = 0;
   asker = NO_NODE;
   proof: Proof = "round";
+  grant: ReadGrant = UNCHARGED;
+  sequence = 0;
   source = 0;
   limitMs = Number.POSITIVE_INFINITY;
   waiter = NO_WAITER;
@@ -82,6 +89,8 @@ export class ReadBatch {
     read.minIndex = terms.minIndex;
     read.asker = terms.asker;
     read.proof = terms.proof;
+    read.grant = terms.grant;
+    read.sequence = terms.sequence ?? 0;
     read.source = terms.source ?? 0;
     read.limitMs = terms.limitMs ?? Number.POSITIVE_INFINITY;
     read.waiter = waiter;
@@ -96,6 +105,7 @@ export class ReadBatch {
     for (let i = 0; i < this.count; i++) {
       const read = this.reads[i]!;
       read.waiter = NO_WAITER;
+      read.grant = UNCHARGED;
       read.key.bytes = EMPTY_BYTES;
     }
     this.count = 0;

@@ -4,20 +4,40 @@
  */
 import { decodeAnswer, type ValuesResult } from "../../bridge/gets-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import type { ReadGrant } from "../../core/memory-pool.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import { hasValue, type LongResults } from "./long-results.ts";
+import { type ReadAccount, Reservation } from "./reservation.ts";
 
 export class ShardGets implements Waiter {
   /** Reads without an answer. */
   count = 0;
   readonly #waiters: (Waiter | null)[] = [];
   readonly #tags: number[] = [];
+  readonly #grants: ReadGrant[] = [];
+  readonly #sequences: number[] = [];
 
-  add(waiter: Waiter, tag: number): void {
+  /** Only a read with reserved bytes needs a `Reservation` as its waiter. */
+  add(waiter: Waiter, tag: number, { grant, sequence }: ReadAccount): void {
     this.#waiters.push(waiter);
     this.#tags.push(tag);
+    this.#grants.push(grant);
+    this.#sequences.push(sequence);
     this.count += 1;
+  }
+
+  /** Removes a read that the shard has deferred. Null if it has failed before. */
+  remove(i: number): { readonly waiter: Reservation; readonly tag: number } | null {
+    const waiter = this.#waiters[i];
+    if (!waiter) return null;
+    this.#waiters[i] = null;
+    this.count -= 1;
+    const account = { grant: this.#grants[i]!, sequence: this.#sequences[i]! };
+    return {
+      waiter: waiter instanceof Reservation ? waiter : new Reservation(account, 0, waiter),
+      tag: this.#tags[i]!,
+    };
   }
 
   /** Takes the bytes of a reply `values`, or an error for all reads without an answer. */

@@ -5,6 +5,7 @@
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
+import { type Grant, type KeepingGrant, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import type { TokenTable } from "../../core/token-table.ts";
 import { gather } from "../../core/waiting.ts";
@@ -36,8 +37,8 @@ export const PAGE_BYTES_MAX = 256 * 1024;
 const REPLACED = errorResult("UNAVAILABLE", "the bucket was created anew in other shards; it is safe to retry");
 const NO_KEYS: Result = { kind: "page", keys: [], matchCount: 0, byteCount: 0, next: null };
 
-/** The client's side of an operation. */
-export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag">;
+/** The client's side of an operation. A read without a grant or an ordering gets a grant of its own. */
+export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag"> & { readonly grant?: Grant | undefined };
 
 /** The parts of a node that routing needs. */
 export interface RoutingParts {
@@ -49,6 +50,7 @@ export interface RoutingParts {
   readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "valueBytesMax">;
   readonly features: Features;
   readonly random: Random;
+  readonly memory: MemoryPool;
   /** The longest value that every member accepts. */
   readonly commonValueBytesMax: number;
   /** See turns.ts. */
@@ -83,7 +85,7 @@ export class Dispatcher implements SystemAccess {
     };
   }
 
-  submit(work: Work, shard: number, { bucket, ordering, waiter, tag }: Origin): void {
+  submit(work: Work, shard: number, { bucket, ordering, grant, waiter, tag }: Origin): void {
     this.#dispatch({
       sequence: ++this.lastSequence,
       shard,
@@ -91,6 +93,7 @@ export class Dispatcher implements SystemAccess {
       work,
       bucket,
       ordering,
+      grant: this.#grantFor(work, grant ?? ordering?.grant),
       afterOwnWrite: ordering === null || ordering.hasUnderway(shard),
       readMode: ordering?.readMode ?? "linearizable",
       staleMs: ordering?.staleMs ?? 0,
@@ -99,6 +102,12 @@ export class Dispatcher implements SystemAccess {
       tag,
       deadlineMs: this.#node.time.monotonicMs() + this.#node.settings.requestTimeoutMs,
     });
+  }
+
+  /** Reads of the catalog never wait for memory, because logins and writes wait for them. */
+  #grantFor(work: Work, given: Grant | undefined): KeepingGrant {
+    if (work.kind !== "read") return given ?? UNCHARGED;
+    return work.read.bucket === SYSTEM_BUCKET ? UNCHARGED : (given ?? this.#node.memory.open("passing"));
   }
 
   /** Submits work of the node itself. */

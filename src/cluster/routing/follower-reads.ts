@@ -20,6 +20,7 @@
  * up. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -139,11 +140,11 @@ export class FollowerReads {
   }
 
   /** Reads one key at once if the known state is at most `staleMs` old; otherwise returns false. */
-  readStale(read: KeyRead, staleMs: number, waiter: Waiter, tag: number): boolean {
+  readStale(read: KeyRead, { staleMs, grant }: ConnectionOrdering, waiter: Waiter, tag: number): boolean {
     if (!this.#group.isWhole || this.#group.isFenced(read.bucket) || !this.#isFresh(staleMs)) return false;
     if (this.#group.isLocked(read.bucket, read.key)) return false;
     this.staleCount += 1;
-    this.#group.getApplied(read, this.#freshIndex, waiter, tag);
+    this.#group.getApplied(read, { minIndex: this.#freshIndex, grant }, waiter, tag);
     return true;
   }
 
@@ -206,6 +207,7 @@ export class FollowerReads {
       work: { kind: "index" },
       bucket: null,
       ordering: null,
+      grant: UNCHARGED,
       afterOwnWrite: false,
       readMode: "linearizable",
       staleMs: 0,
@@ -238,7 +240,7 @@ export class FollowerReads {
   }
 
   #read(operation: Operation, index: number, limitMs: number): void {
-    const { work } = operation;
+    const { work, grant, sequence } = operation;
     assert(work.kind === "read" && work.read.type === "get", "single keys are read here");
     const { bucket, key, metadataOnly, query } = work.read;
     if (isAbandoned(operation)) return this.#answer(operation, ABANDONED);
@@ -246,7 +248,12 @@ export class FollowerReads {
     const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
     // Wait for all entries sent to the shard. Otherwise the connection's next read, from memory, might see less.
     const minIndex = Math.max(index, this.#group.commitIndex);
-    this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly, query }, minIndex, waiter, 0, limitMs);
+    this.#group.getApplied(
+      { bucket, key: rangeOf(key), metadataOnly, query },
+      { minIndex, grant, sequence, limitMs },
+      waiter,
+      0,
+    );
   }
 
   #answer(operation: Operation, result: Result): void {

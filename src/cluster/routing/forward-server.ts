@@ -10,9 +10,11 @@
 
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { NO_NODE, type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
+import { type Grant, type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
 import { CommandReader } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { type Admission, OVERLOADED } from "../group/admission.ts";
 import type { Waiter } from "../api/request.ts";
@@ -21,18 +23,18 @@ import {
   decodeForwarded,
   decodeFrameHead,
   encodeForwardOutcome,
+  encodeNeeds,
   type Forwarded,
   type FrameHead,
   type Unanswered,
   unansweredBy,
 } from "./forward-format.ts";
+import { ServedGrant, ServedReads } from "./forwarded-grants.ts";
 import { type Receipt, roundId } from "../../record/receipt-format.ts";
 import { Refusals } from "./refusals.ts";
 import type { Write } from "../api/write.ts";
 import type { ForwardTransport } from "./forwarder.ts";
-import { hasLongValue, LongResults, LONG_VALUE_BYTES } from "../reads/long-results.ts";
-import { type LeaderCall, workBytes } from "../api/operation.ts";
-import { replyBytes } from "../../record/collections/reply-format.ts";
+import { ABANDONED, bucketOf, type LeaderCall, workBytes } from "../api/operation.ts";
 import type { ReadTerms } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
@@ -44,10 +46,8 @@ const ANSWER_BYTES_MAX = 1024 * 1024;
  * closed.
  */
 const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
-/** While more bytes wait to be sent to the peer, long values are held back and other results overtake them. */
-const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
-/** Bytes of different long values that may be held back; reads of further ones are refused. */
-const HELD_BYTES_MAX = 96 * 1024 * 1024;
+/** The peer hears of its deferred reads so many times within the time limit of a request. */
+const NEEDS_PER_TIMEOUT = 4;
 /** Bytes of operations that may wait for the shard; more are refused. */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -61,12 +61,12 @@ interface WaitingOperation {
   sinceMs: number | null;
 }
 
-interface HeldAnswer extends Pick<WaitingOperation, "sinceMs"> {
-  readonly requestId: number;
-  readonly result: Result;
-  /** Long values that are equal share their bytes. */
-  readonly value: object;
-  readonly byteCount: number;
+/** The way to one peer. */
+export interface PeerLink {
+  readonly transport: ForwardTransport;
+  /** The results that are on their way to the peer, from all shards. */
+  readonly grant: Grant;
+  readonly wake: () => void;
 }
 
 export class ForwardServer {
@@ -78,9 +78,15 @@ export class ForwardServer {
   readonly #reader = new ByteReader("PROTOCOL", "a forwarded operation");
   readonly #command = new CommandReader();
   readonly #outcomes = new ByteWriter(4096);
-  readonly #waiter: Waiter = { resolve: (requestId, result) => this.#resolve(requestId, result, false) };
-  /** The reply of a read may be held back or refused, unlike that of a pop. */
-  readonly #readWaiter: Waiter = { resolve: (requestId, result) => this.#resolve(requestId, result, true) };
+  readonly #readWaiter: Waiter = { resolve: (requestId, result) => this.#resolve(requestId, result) };
+  /** The result of a write or a call has no reservation, and may overdraw the peer's window. */
+  readonly #waiter: Waiter = {
+    resolve: (requestId, result) => {
+      const byteCount = resultBytes(result);
+      if (byteCount > this.#reads.peer.freeBytes) this.#reads.peer.end(0, byteCount);
+      this.#resolve(requestId, result);
+    },
+  };
   /** The head of the newest frame with operations. */
   #head: FrameHead | null = null;
   readonly #receipt = { round: 0, number: 0, confirmed: 0, isAfterRead: false };
@@ -103,12 +109,14 @@ export class ForwardServer {
   /** In order of arrival. */
   #waiting: WaitingOperation[] = [];
   #waitingBytes = 0;
-  /** In order of arrival. */
-  #held: HeldAnswer[] = [];
-  readonly #long = new LongResults();
+  readonly #reads: ServedReads;
+  /** The peer has sent a read with a grant. */
+  #hasGrants = false;
+  #repeatedMs = 0;
 
   /** `session` identifies the asking process. Its answers are useless to any other process. */
-  constructor(group: ServedGroup, peer: NodeId, session: number, transport: ForwardTransport, wake: () => void) {
+  constructor(group: ServedGroup, peer: NodeId, session: number, { transport, grant, wake }: PeerLink) {
+    this.#reads = new ServedReads(grant, (requestId, byteCount) => this.#tellNeeds(requestId, byteCount));
     this.#group = group;
     this.peer = peer;
     this.session = session;
@@ -124,9 +132,13 @@ export class ForwardServer {
     while (reader.remaining > 0) {
       const operation = decodeForwarded(reader, this.#command);
       if ("work" in operation) {
+        // A peer begins a round only after it has given up the reads of the last one.
+        if (head.round !== this.#head?.round) this.#reads.clear();
         this.#head = head;
+        this.#hasGrants ||= operation.grantBytes > 0;
         this.#take({ head, operation, sinceMs: null });
-      } else if (hasReceipts) {
+      } else if ("grantedBytes" in operation) this.#reads.granted(operation.requestId, operation.grantedBytes);
+      else if (hasReceipts) {
         this.#close(head.round);
         this.#closing = { head, closing: operation };
         this.#wake();
@@ -141,8 +153,6 @@ export class ForwardServer {
     this.#closing = null;
     this.#waiting = [];
     this.#waitingBytes = 0;
-    this.#held = [];
-    this.#long.clear();
     this.#outcomes.reset(KEEP_BYTES_MAX);
   }
 
@@ -162,9 +172,14 @@ export class ForwardServer {
     return this.isWaiting || this.#outcomes.length > 0;
   }
 
-  /** Whether operations wait for the shard, or long values wait to be sent. */
+  /** The results that the transport has not taken yet. */
+  get unsentBytes(): number {
+    return this.#outcomes.length;
+  }
+
+  /** Whether operations wait for the shard or for room. */
   get isWaiting(): boolean {
-    return this.#waiting.length > 0 || this.#held.length > 0 || this.#closing !== null;
+    return this.#waiting.length > 0 || this.#reads.count > 0 || this.#closing !== null;
   }
 
   /**
@@ -172,9 +187,10 @@ export class ForwardServer {
    * not take effect after writes that the client has sent since, perhaps through another node.
    */
   expire(nowMs: number, longAgoMs: number): void {
-    for (const answer of this.#held) answer.sinceMs ??= nowMs;
-    this.#held = this.#held.filter(({ sinceMs }) => sinceMs! > longAgoMs);
-    if (this.#held.length === 0) this.#long.clear();
+    if (this.#reads.count > 0 && nowMs - this.#repeatedMs >= (nowMs - longAgoMs) / NEEDS_PER_TIMEOUT) {
+      this.#repeatedMs = nowMs;
+      this.#reads.repeatNeeds();
+    }
     for (const waiting of this.#waiting) waiting.sinceMs ??= nowMs;
     const kept = this.#waiting.findIndex(({ sinceMs }) => sinceMs === null || sinceMs > longAgoMs);
     for (const late of this.#waiting.splice(0, kept < 0 ? this.#waiting.length : kept)) {
@@ -185,19 +201,6 @@ export class ForwardServer {
 
   /** Passes the gathered results to the transport. Those that cannot be sent now stay for a later call. */
   flush(): void {
-    while (this.#held.length > 0 && this.#hasRoom) {
-      const { requestId, result } = this.#held.shift()!;
-      this.#encode(requestId, result);
-      if (this.#held.length === 0) this.#long.clear();
-    }
-    this.#send();
-  }
-
-  get #hasRoom(): boolean {
-    return this.#transport.backlogBytes(this.peer) + this.#outcomes.length <= BACKLOG_BYTES_MAX;
-  }
-
-  #send(): void {
     const outcomes = this.#outcomes;
     if (outcomes.length === 0) return;
     const taken = this.#transport.frame(this.peer, FrameType.forwardReply, this.#group.shard, (writer) => {
@@ -233,6 +236,7 @@ export class ForwardServer {
     if (round <= this.#closedRound) return;
     this.#closedRound = round;
     this.#refusals.clear();
+    if (round >= (this.#head?.round ?? 0)) this.#reads.clear();
     // The lock gate drops the parked operations of the round.
     if (this.#group.locks.any) this.#group.locks.changed();
   }
@@ -297,15 +301,14 @@ export class ForwardServer {
   }
 
   #admit(admission: Admission, taken: WaitingOperation): void {
-    const { head, operation } = taken;
-    const { requestId, work } = operation;
+    const { requestId, work } = taken.operation;
     const outcome =
       work.kind === "write"
         ? this.#write(admission, taken, work)
         : admission.read(
             work.kind === "call" ? this.#withSender(taken, work) : work,
-            this.#termsOf(operation, head.followedTerm),
-            this.#readWaiter,
+            this.#termsOf(taken),
+            work.kind === "read" ? this.#readWaiter : this.#waiter,
             requestId,
           );
     if (typeof outcome === "number") this.#wrote(outcome);
@@ -346,8 +349,11 @@ export class ForwardServer {
   }
 
   /** An error that only says that this node was deposed is no result, if the peer can ask the next leader. */
-  #resolve(requestId: number, result: Result, isRead: boolean): void {
-    if (result.kind !== "error") return this.#answer(requestId, result, isRead);
+  #resolve(requestId: number, result: Result): void {
+    if (result.kind !== "error") return this.#answer(requestId, result);
+    // A deferred read was dropped with its round, so the peer may repeat it.
+    if (result === ABANDONED && this.#head !== null && this.#head.round <= this.#closedRound)
+      return this.#answer(requestId, "returned");
     const admitted = this.#admitted;
     if (admitted?.operation.requestId === requestId) {
       this.#admitted = null;
@@ -365,12 +371,19 @@ export class ForwardServer {
     this.#lastWriteIndex = index;
   }
 
-  #termsOf({ isDependent, proof, connection }: Forwarded, followedTerm: number): ReadTerms {
+  #termsOf(taken: WaitingOperation): ReadTerms {
+    const { isDependent, proof, connection } = taken.operation;
     // A peer that knows the leader only from gossip cannot confirm it.
-    const asker = followedTerm === this.#group.term ? this.peer : NO_NODE;
+    const asker = taken.head.followedTerm === this.#group.term ? this.peer : NO_NODE;
     // Unnamed connections of a peer count as one.
     const source = sourceAt(this.peer, connection);
-    return { minIndex: this.#ownWriteIndex(isDependent), asker, proof, source };
+    return { minIndex: this.#ownWriteIndex(isDependent), asker, proof, grant: this.#grantOf(taken), source };
+  }
+
+  #grantOf({ head, operation: { requestId, work, grantBytes } }: WaitingOperation): ReadGrant {
+    if (bucketOf(work) === SYSTEM_BUCKET) return UNCHARGED;
+    const isAwaited = (): boolean => head.round > this.#closedRound && head.round === this.#head?.round;
+    return new ServedGrant(this.#reads, requestId, grantBytes || UNCHARGED.freeBytes, isAwaited);
   }
 
   #ownWriteIndex(afterOwnWrite: boolean): number {
@@ -379,28 +392,16 @@ export class ForwardServer {
     return this.#readFloorIndex;
   }
 
-  #answer(requestId: number, result: Result | Unanswered, isRead = false): void {
-    const mustWait = typeof result !== "string" && (this.#held.length > 0 || !this.#hasRoom);
-    const replied = mustWait && isRead && result.kind === "reply" ? replyBytes(result.reply) : 0;
-    if (mustWait && hasLongValue(result)) {
-      const kept = this.#long.keep(result);
-      this.#hold({ requestId, result: kept, value: kept.value, byteCount: kept.value.length, sinceMs: null });
-    } else if (mustWait && replied > LONG_VALUE_BYTES)
-      this.#hold({ requestId, result, value: result, byteCount: replied, sinceMs: null });
-    else this.#encode(requestId, result);
+  #answer(requestId: number, result: Result | Unanswered): void {
+    encodeForwardOutcome(requestId, result, this.#outcomes);
+    if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.flush();
     this.#wake();
   }
 
-  #hold(answer: HeldAnswer): void {
-    const sizes = new Map(this.#held.map(({ value, byteCount }) => [value, byteCount]));
-    const isFull = !sizes.has(answer.value) && sizes.values().reduce((sum, size) => sum + size, 0) > HELD_BYTES_MAX;
-    if (isFull) this.#encode(answer.requestId, OVERLOADED);
-    else this.#held.push(answer);
-  }
-
-  #encode(requestId: number, result: Result | Unanswered): void {
-    encodeForwardOutcome(requestId, result, this.#outcomes);
-    if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.#send();
+  #tellNeeds(requestId: number, byteCount: number): void {
+    // An older peer gets no notice, so its reads wait here only until it gives them up.
+    if (this.#hasGrants) encodeNeeds(requestId, byteCount, this.#outcomes);
+    this.#wake();
   }
 }
 

@@ -3,6 +3,7 @@
  * thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
+import type { Grant, MemoryPool } from "../../core/memory-pool.ts";
 import { type Frame, FrameType } from "../../wire/peer-frame-format.ts";
 import { ForwardServer } from "./forward-server.ts";
 import type { Lane } from "./lane.ts";
@@ -10,12 +11,16 @@ import type { PeerTransport } from "../peers/peer-transport.ts";
 
 export class ForwardServers {
   readonly #transport: PeerTransport;
+  readonly #memory: MemoryPool;
   readonly #wake: () => void;
+  /** The results on their way to each peer. */
+  readonly #grants = new Map<NodeId, Grant>();
   readonly #servers = new Map<string, ForwardServer>();
   /** Number of received frames with operations. */
   frameCount = 0;
 
-  constructor(transport: PeerTransport, wake: () => void) {
+  constructor(transport: PeerTransport, memory: MemoryPool, wake: () => void) {
+    this.#memory = memory;
     this.#transport = transport;
     this.#wake = wake;
   }
@@ -27,7 +32,8 @@ export class ForwardServers {
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {
       server?.lose();
-      server = new ForwardServer(lane.group, from, session, this.#transport, this.#wake);
+      const grant = this.#grants.getOrInsertComputed(from, () => this.#memory.open("peer"));
+      server = new ForwardServer(lane.group, from, session, { transport: this.#transport, grant, wake: this.#wake });
       this.#servers.set(key, server);
     }
     server.onForward(body, type === FrameType.forwardRound);
@@ -44,6 +50,14 @@ export class ForwardServers {
 
   flush(): void {
     for (const server of this.#servers.values()) server.flush();
+    for (const [peer, grant] of this.#grants) if (grant.outputBytes > 0) this.#settle(peer, grant);
+  }
+
+  /** The link does not tell results from Raft's messages, so results count until it has no more than their bytes. */
+  #settle(peer: NodeId, grant: Grant): void {
+    let unsentBytes = this.#transport.backlogBytes(peer);
+    for (const server of this.#servers.values()) if (server.peer === peer) unsentBytes += server.unsentBytes;
+    grant.settle(Math.min(grant.outputBytes, unsentBytes), 0);
   }
 
   /** Drops operations that have waited since before `longAgoMs`. */

@@ -24,15 +24,17 @@ import { ABANDONED, bucketOf, isAbandoned, mayWrite, type Operation, workBytes }
 import { Write } from "../api/write.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
-import { hasLongValue } from "../reads/long-results.ts";
 import {
   decodeForwardOutcome,
   encodeClosing,
   encodeForwarded,
   encodeFrameHead,
+  encodeGrant,
+  type FrameHead,
   type Unanswered,
   unansweredBy,
 } from "./forward-format.ts";
+import { AskedReads } from "./forwarded-grants.ts";
 import { Round } from "./round.ts";
 import { type OwnResults, Request } from "./round-request.ts";
 import { isLock, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
@@ -40,7 +42,7 @@ import { isLock, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk,
 /** The part of the transport that a forwarder uses. */
 export type ForwardTransport = Pick<
   PeerTransport,
-  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections" | "hasReceipts"
+  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections" | "hasReceipts" | "hasGrants"
 >;
 
 /** Bytes of operations that may wait for a leader, per shard; more are refused. */
@@ -111,6 +113,7 @@ export class Forwarder implements OwnResults {
   #round: Round;
   /** The unanswered requests of a round at a peer, by their numbers. */
   readonly #sent = new Map<number, Request>();
+  readonly #reads = new AskedReads((number, byteCount) => this.#sendGrant(number, byteCount));
   #question: Question | null = null;
   #lastNumber = 0;
   #roundBeganMs = 0;
@@ -214,7 +217,8 @@ export class Forwarder implements OwnResults {
       const { requestId, result } = decodeForwardOutcome(reader);
       const question = this.#question;
       const request = from === this.#round.leader ? this.#sent.get(requestId) : undefined;
-      if (question?.number === requestId && question.leader.node === from) this.#onReceipts(question, result);
+      if (typeof result === "number") this.#onNeeds(request, result);
+      else if (question?.number === requestId && question.leader.node === from) this.#onReceipts(question, result);
       else if (request === undefined) continue;
       else if (typeof result !== "string") this.#deliverInOrder(request, result);
       else {
@@ -222,6 +226,22 @@ export class Forwarder implements OwnResults {
         this.#noteUnanswered(request, result);
       }
     }
+  }
+
+  /** The leader has deferred a read, and is alive. */
+  #onNeeds(request: Request | undefined, byteCount: number): void {
+    if (request?.state !== "open" || request.operation!.work.kind !== "read" || this.#round.hasEnded) return;
+    request.operation!.deadlineMs = this.#host.nowMs() + this.#host.settings.requestTimeoutMs;
+    this.#reads.needs(request.number, request.operation!, byteCount);
+  }
+
+  #sendGrant(number: number, byteCount: number): void {
+    const { shard, transport } = this.#host;
+    transport.frame(this.#round.leader, this.#frameType, shard, (writer) => {
+      encodeFrameHead(this.#frameHead(), writer);
+      encodeGrant(number, byteCount, writer);
+    });
+    this.#host.wake();
   }
 
   /** Frames to or from this peer may have been lost. */
@@ -374,6 +394,7 @@ export class Forwarder implements OwnResults {
       round.remove(request);
     }
     this.#sent.clear();
+    this.#reads.clear();
     this.figures.operations_resent += repeated.length;
     const isJoint = ([request, operation]: [Request, Operation]): boolean =>
       request.jointId !== 0 && operation === request.operation;
@@ -408,13 +429,15 @@ export class Forwarder implements OwnResults {
     const { requestTimeoutMs, electionMs } = this.#host.settings;
     const overdueMs = nowMs + (1 - OVERDUE_SHARE) * requestTimeoutMs;
     const round = this.#round;
-    const overdue = round.unanswered().filter(({ operation }) => operation!.deadlineMs <= overdueMs);
+    const overdue = round
+      .unanswered()
+      .filter(({ state, operation }) => state !== "held" && operation!.deadlineMs <= overdueMs);
     // An operation may have used up its time before this round, whose leader is not to blame for that.
     const mayClose = round.id !== 0 && nowMs - this.#roundBeganMs > electionMs;
     // A call may wait for an event for as long as its deadline allows.
     if (mayClose && overdue.some(({ isWrite, operation }) => isWrite || operation!.work.kind !== "call"))
       this.#endRound();
-    const late = overdue.filter(({ state, operation }) => state !== "held" && operation!.deadlineMs <= nowMs);
+    const late = overdue.filter(({ operation }) => operation!.deadlineMs <= nowMs);
     for (const request of late) {
       const { isWrite, state } = request;
       this.#deliverInOrder(request, state === "returned" ? NO_LEADER : isWrite ? LOST : READ_LOST);
@@ -423,12 +446,13 @@ export class Forwarder implements OwnResults {
 
   /**
    * If the answer of an earlier read is lost, that read is repeated and may see a newer state. So a later read of the
-   * connection keeps its answer until then. A long value does not wait, because its memory is not counted here.
+   * connection keeps its answer until then.
    */
   #deliverInOrder(request: Request, result: Result): void {
     const { chain } = request;
     if (chain === null || request.isWrite) return this.#deliver(request, result);
-    if (chain.firstRead !== request && result.kind !== "error" && !hasLongValue(result)) {
+    if (chain.firstRead !== request && result.kind !== "error") {
+      this.#reads.hold(request.number, request.operation!, result);
       request.state = "held";
       request.heldResult = result;
       return;
@@ -446,6 +470,7 @@ export class Forwarder implements OwnResults {
     request.mayHaveRun = !isRefused;
     round.remove(request);
     if (!round.isOwn) this.#sent.delete(request.number);
+    if (!round.isOwn) this.#reads.end(request.number, result);
     if (operation === null && request.isWrite) chain!.ordering.underway(this.#host.shard, -1);
     // After the end of a round, this node's group may still answer a request that has been settled.
     if (round.hasEnded) this.#host.wake();
@@ -502,20 +527,14 @@ export class Forwarder implements OwnResults {
 
   /** Sends operations from `first` on in one frame of bounded size; returns the first that is not in it. */
   #sendFrame(operations: readonly Operation[], first: number): number {
-    const { shard, session, transport } = this.#host;
-    const { tellsVersions, namesConnections } = transport;
+    const { shard, transport } = this.#host;
+    const { tellsVersions, namesConnections, hasGrants } = transport;
     const round = this.#round;
     const sinceIndex = this.#host.committedIndex();
     let next = first;
-    const type = round.id === 0 ? FrameType.forward : FrameType.forwardRound;
-    const taken = transport.frame(round.leader, type, shard, (writer) => {
+    const taken = transport.frame(round.leader, this.#frameType, shard, (writer) => {
       const start = writer.length;
-      const confirmed = round.oldest?.number ?? this.#lastNumber + 1;
-      const term = round.id === 0 ? null : round.term;
-      encodeFrameHead(
-        { session, round: round.number, followedTerm: this.#host.followedTerm(), term, confirmed },
-        writer,
-      );
+      encodeFrameHead(this.#frameHead(), writer);
       while (next < operations.length && writer.length - start < FRAME_OPERATION_BYTES_MAX) {
         const operation = operations[next++]!;
         const request = Request.of(this, mayWrite(operation.work), operation);
@@ -523,12 +542,25 @@ export class Forwarder implements OwnResults {
         this.#sent.set(request.number, request);
         const connection = namesConnections ? (operation.ordering?.id ?? 0) : 0;
         const sent = tellsVersions ? operation : withoutVersion(operation);
-        encodeForwarded(request.number, sent, writer, connection, request.isAfterRead);
+        const grantBytes = this.#reads.offer(request.number, operation);
+        const terms = { connection, isAfterRead: request.isAfterRead, grantBytes: hasGrants ? grantBytes : 0 };
+        encodeForwarded(request.number, sent, writer, terms);
       }
     });
     if (taken) return next;
     this.putBack(operations.slice(first));
     return operations.length;
+  }
+
+  get #frameType(): FrameType {
+    return this.#round.id === 0 ? FrameType.forward : FrameType.forwardRound;
+  }
+
+  #frameHead(): FrameHead {
+    const { id, number, term, oldest } = this.#round;
+    const confirmed = oldest?.number ?? this.#lastNumber + 1;
+    const followedTerm = this.#host.followedTerm();
+    return { session: this.#host.session, round: number, followedTerm, term: id === 0 ? null : term, confirmed };
   }
 }
 

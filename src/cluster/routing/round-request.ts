@@ -189,7 +189,8 @@ export class Request implements Waiter {
   toOperation(shard: number): Operation {
     const { sequence, tag, deadlineMs } = this;
     const bucket = this.#bucket!;
-    const place = { shard, isInOnlyShard: bucket.shard === shard, bucket, ordering: this.chain!.ordering };
+    const { ordering } = this.chain!;
+    const place = { shard, isInOnlyShard: bucket.shard === shard, bucket, ordering, grant: ordering.grant };
     const terms = { afterOwnWrite: true, readMode: "linearizable", staleMs: 0, terms: termsOf(null) } as const;
     const work = this.isWrite ? this.#writeWork() : this.#readWork();
     return { sequence, work, ...place, ...terms, waiter: this.waiter!, tag, deadlineMs };

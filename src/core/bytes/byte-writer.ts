@@ -26,6 +26,11 @@ export class ByteWriter {
     if (this.bytes.length > keepBytesMax) this.#replace(new Uint8Array(keepBytesMax));
   }
 
+  /** Announces about so many more bytes, so that a long message is not copied at each doubling. */
+  expect(byteCount: number): void {
+    if (this.length + byteCount > this.bytes.length) this.#grow(this.length + byteCount + (byteCount >>> 4));
+  }
+
   /** Makes room for `byteCount` more bytes and returns their offset. */
   reserve(byteCount: number): number {
     const start = this.length;

@@ -6,10 +6,12 @@
  * a turn of its own, and reads end once the values are too large. Main thread only.
  */
 import type { Waiter } from "../../cluster/api/request.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { OperationReply } from "../../wire/binary-messages.ts";
-import { bytesIn, type ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
+import { bytesIn, valueBytesOf } from "../port/value-bytes.ts";
+import type { PendingRequests } from "./pending-requests.ts";
 import { detachedResult, failure, operationReply, type ReplyForm } from "./replies.ts";
 
 /** Largest size of a reply in its frame besides its value, except errors. */
@@ -24,6 +26,8 @@ const OLD_TOO_LARGE = failure("TOO_LARGE", "it was done, but the old value is to
 /** Counts the bytes of the replies of one batch. */
 class ReplyBudget {
   isExceeded = false;
+  /** The bytes of the values that have fitted. */
+  valueBytes = 0;
   #left: number;
 
   constructor(byteCount: number) {
@@ -42,6 +46,7 @@ class ReplyBudget {
       return form.isWrite ? OLD_TOO_LARGE : READ_TOO_LARGE;
     }
     this.#left -= valueBytes + REPLY_BYTES;
+    this.valueBytes += valueBytes;
     return reply;
   }
 }
@@ -65,6 +70,8 @@ export interface BatchWork {
   done(replies: readonly OperationReply[]): void;
 }
 
+type OpenReads = Pick<PendingRequests, "openReadCount" | "readAnswered">;
+
 /** Submits independent operations and collects their results. */
 export class BatchRun implements Waiter {
   /** The replies are not needed any more: no further portion begins, and results are counted and dropped. */
@@ -73,13 +80,15 @@ export class BatchRun implements Waiter {
   readonly #clock: Clock;
   readonly #replies: OperationReply[];
   readonly #budget: ReplyBudget;
-  readonly #reads: ReadEstimate;
+  readonly #reads: OpenReads;
+  readonly #grant: Grant;
   readonly #readBytesMax: number;
   #readBytes = 0;
   #next = 0;
   #waitingCount = 0;
 
-  constructor(work: BatchWork, clock: Clock, reads: ReadEstimate, replyBytesMax: number) {
+  constructor(work: BatchWork, clock: Clock, reads: OpenReads, grant: Grant, replyBytesMax: number) {
+    this.#grant = grant;
     this.#work = work;
     this.#clock = clock;
     this.#replies = new Array(work.forms.length);
@@ -108,7 +117,7 @@ export class BatchRun implements Waiter {
       }
       if (bringsValue) {
         valueCount += 1;
-        this.#reads.opened();
+        this.#reads.openReadCount += 1;
       }
       this.#waitingCount += 1;
       work.submit(place, this);
@@ -120,10 +129,12 @@ export class BatchRun implements Waiter {
     const form = this.#work.forms[place]!;
     if (form.bringsValue) {
       const byteCount = valueBytesOf(result);
-      this.#reads.answered(byteCount);
+      this.#reads.readAnswered(byteCount);
       this.#readBytes += byteCount;
     }
+    const before = this.#budget.valueBytes;
     if (!this.isDropped) this.#replies[place] = this.#replyOf(form, result);
+    if (this.#budget.valueBytes > before) this.#grant.keep(this.#budget.valueBytes - before);
     this.#countDown();
   }
 
@@ -137,7 +148,8 @@ export class BatchRun implements Waiter {
   #countDown(): void {
     this.#waitingCount -= 1;
     if (this.#waitingCount > 0) return;
-    if (this.hasUnsubmitted) this.#clock.soon(() => this.submitPortion());
-    else this.#work.done(this.#replies);
+    if (this.hasUnsubmitted) return this.#clock.soon(() => this.submitPortion());
+    this.#grant.keep(-this.#budget.valueBytes);
+    this.#work.done(this.#replies);
   }
 }

@@ -10,6 +10,7 @@
  */
 import { crc32Range } from "../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection } from "../../env/network.ts";
 import {
   BINARY_MAGIC,
@@ -33,7 +34,6 @@ import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./guard.ts";
-import { bytesIn } from "../port/read-estimate.ts";
 import { failure } from "./replies.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
@@ -84,9 +84,16 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     return this.#output.unsentBytes;
   }
 
-  get heldBytes(): number {
-    return this.keptBytes + this.#output.heldBytes + this.session.scans.heldBytes + this.session.transactions.heldBytes;
+  /** The pages of a scan count here too, because a client that grants no credits keeps them for any time. */
+  get requestBytes(): number {
+    return this.keptBytes + this.session.scans.heldBytes + this.session.transactions.heldBytes;
   }
+
+  protected get outputBytes(): number {
+    return this.#output.heldBytes;
+  }
+
+  protected readonly queuedBytes = 0;
 
   get shown(): ShownClient {
     const { clientName, clientVersion, lastRequest, keys } = this.session;
@@ -116,9 +123,12 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     return this.session.openCount;
   }
 
-  get expectedBytes(): number {
-    const { keys, integrity, find } = this.session;
-    return this.#output.unsentBytes + keys.expectedBytes + integrity.expectedBytes + find.expectedBytes;
+  get openReadCount(): number {
+    return this.session.openReadCount;
+  }
+
+  get readGrant(): Grant {
+    return this.grant;
   }
 
   get pace(): Pace {
@@ -186,13 +196,10 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   reply(id: number, reply: BinaryReply): void {
     if (this.isGone) return;
     if (reply.type === "error") this.port.traffic.noteError(errorReply(reply.code, ""));
-    const { memory } = this.port;
-    // Measuring every reply in advance would cost too much, so the first long one may pass the limit.
-    if (memory.isOver && bytesIn(reply) > LONG_REPLY_BYTES && !this.reserves(bytesIn(reply))) return;
     this.#timer.replied(id, reply);
     const before = this.#output.unsentBytes;
     this.#output.add(id, reply);
-    if (this.#output.unsentBytes - before > LONG_REPLY_BYTES) memory.count(this);
+    if (this.#output.unsentBytes - before > LONG_REPLY_BYTES) this.settle();
     this.touch();
   }
 

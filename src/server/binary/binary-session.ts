@@ -107,6 +107,10 @@ export class BinarySession {
     return this.#pending.weight;
   }
 
+  get openReadCount(): number {
+    return this.#pending.openReadCount;
+  }
+
   /** Requests without an answer. */
   get unansweredCount(): number {
     return this.#pending.count;

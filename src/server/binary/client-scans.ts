@@ -11,7 +11,7 @@ import { OneMomentScan } from "./one-moment-scan.ts";
 import type { SessionParts } from "./pending-requests.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { failure, readRetry } from "./replies.ts";
-import { type ScanSource, ScanStream } from "./scan-stream.ts";
+import { type ScanEvents, type ScanSource, ScanStream } from "./scan-stream.ts";
 import { supports } from "../../core/bucket-kinds.ts";
 
 /** A count takes one such page in each turn, so that other clients are served in between. */
@@ -53,7 +53,7 @@ export class ClientScans {
     const source = this.#sourceOf(request);
     const scan = detachedRange(request);
     let total = 0;
-    const stream: ScanStream = new ScanStream(source, bucket, scan, {
+    const events: ScanEvents = {
       mayLeave: () => !this.#session.sink.isFull,
       page: (entries, isLast) => {
         // The user may have lost the right since the scan began.
@@ -75,7 +75,9 @@ export class ClientScans {
         this.#count -= 1;
         this.#session.sink.eased();
       },
-    });
+    };
+    // A scan without credits must not hold up the other requests of its connection, so it does not share their window.
+    const stream = new ScanStream(source, bucket, scan, events, this.#session.coordinator.memory.open("request"));
     this.#streams.set(id, stream);
     this.#count += 1;
     pending.stop = () => {

@@ -9,7 +9,6 @@ import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } fro
 import { nearest } from "../find/nearest.ts";
 import { countFound, find } from "../find/queries.ts";
 import type { Asker } from "../find/shard-reads.ts";
-import { bytesIn, ReadEstimate } from "../port/read-estimate.ts";
 import { actorOf, failureOf } from "./bucket-requests.ts";
 import type { SessionParts } from "./pending-requests.ts";
 import { DONE, failure } from "./replies.ts";
@@ -20,15 +19,9 @@ const VECTOR_BYTES_MAX = 64 * 1024;
 
 export class FindRequests {
   readonly #session: SessionParts;
-  readonly #reads = new ReadEstimate();
 
   constructor(session: SessionParts) {
     this.#session = session;
-  }
-
-  /** The expected size of the answers to open requests. */
-  get expectedBytes(): number {
-    return this.#reads.bytes;
   }
 
   handle(id: number, request: FindRequest, deadlineMs: number): void {
@@ -39,14 +32,14 @@ export class FindRequests {
     const isWrite = mayWrite(request);
     const isAnswered = (): boolean => begun.isAnswered;
     const actor = actorOf({ coordinator, guard, isAnswered, pace: sink.pace }, request);
-    const asker = { actor, bucket: request.bucket, isAbandoned: isAnswered };
+    const grant = sink.readGrant.openRequest();
+    const asker = { actor, bucket: request.bucket, grant, isAbandoned: isAnswered };
     const begun = pending.beginOther(id, deadlineMs, isWrite);
     const done = (outcome: BinaryReply | EnvelopeError): void => {
       const reply = outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome;
-      this.#reads.answered(bytesIn(reply));
       pending.finish(begun, reply);
     };
-    this.#reads.opened();
+    begun.stop = () => grant.close();
     if (isWrite) runCatching(findRequest(asker, request, options), done);
     else pending.afterWrites(() => runCatching(findRequest(asker, request, options), done));
   }

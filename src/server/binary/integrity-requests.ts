@@ -4,7 +4,7 @@ import { runCatching } from "../../core/waiting.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { IntegrityRequest } from "../../wire/binary-request-format.ts";
 import { answerIntegrity } from "../integrity/integrity-answers.ts";
-import { bytesIn, ReadEstimate } from "../port/read-estimate.ts";
+import { bytesIn } from "../port/value-bytes.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { problemWith } from "./key-commands.ts";
 import type { SessionParts } from "./pending-requests.ts";
@@ -12,15 +12,9 @@ import { DONE, readFailure } from "./replies.ts";
 
 export class IntegrityRequests {
   readonly #session: SessionParts;
-  readonly #reads = new ReadEstimate();
 
   constructor(session: SessionParts) {
     this.#session = session;
-  }
-
-  /** The expected size of the answers to open requests. */
-  get expectedBytes(): number {
-    return this.#reads.bytes;
   }
 
   handle(id: number, request: IntegrityRequest, deadlineMs: number): void {
@@ -39,10 +33,10 @@ export class IntegrityRequests {
     // The bytes of a request are valid only during this call.
     const own = { ...request, ...("nonce" in request && { nonce: request.nonce && new Uint8Array(request.nonce) }) };
     const question = own.type === "prove" ? { ...own, key: new Uint8Array(own.key) } : own;
-    this.#reads.opened();
+    pending.openReadCount += 1;
     pending.afterWrites(() =>
       runCatching(answerIntegrity(coordinator, question), (outcome) => {
-        this.#reads.answered(bytesIn(outcome));
+        pending.readAnswered(bytesIn(outcome));
         done(outcome);
       }),
     );

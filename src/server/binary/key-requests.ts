@@ -24,8 +24,8 @@ import type {
 import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { RequestOf } from "../../wire/binary-request-format.ts";
 import { viewAt } from "../scan/past-points.ts";
-import { ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
 import { FIRST_BUCKET } from "../port/session.ts";
+import { valueBytesOf } from "../port/value-bytes.ts";
 import { atomicReplies, BatchRun, type BatchWork } from "./batch.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";
@@ -72,7 +72,6 @@ export class KeyRequests implements Waiter {
   readonly #sink: ReplySink;
   readonly #guard: Guard;
   readonly #pending: PendingRequests;
-  readonly #reads = new ReadEstimate();
   /** The last bucket, because most clients stay with one. */
   #bucket: BucketRef;
   /** The last session, and its number in the shards. */
@@ -93,7 +92,9 @@ export class KeyRequests implements Waiter {
     this.#sink = sink;
     this.#guard = guard;
     this.#bucket = coordinator.buckets.ref(FIRST_BUCKET);
-    this.ordering = coordinator.clients.newOrdering((bucket, key) => guard.principal.mayRead(bucket, key));
+    this.ordering = coordinator.clients.newOrdering(sink.readGrant, (bucket, key) =>
+      guard.principal.mayRead(bucket, key),
+    );
   }
 
   get bucketName(): string {
@@ -105,17 +106,12 @@ export class KeyRequests implements Waiter {
     return this.#batch?.hasUnsubmitted === true;
   }
 
-  /** Expected size of the answers to open reads. */
-  get expectedBytes(): number {
-    return this.#reads.bytes;
-  }
-
   /** The result of a request's operation, or of its transaction. */
   resolve(tag: number, result: Result): void {
     const pending = this.#pending.end(tag);
     const { kind, forms } = pending;
     if (kind !== "operation") this.#countAnswered(forms, result);
-    else if (forms[0]!.bringsValue) this.#reads.answered(valueBytesOf(result));
+    else if (forms[0]!.bringsValue) this.#pending.readAnswered(valueBytesOf(result));
     if (result.kind === "error" && result.code === "SESSION_GONE") this.#guard.missedSession();
     if (!this.#pending.answer(pending)) return this.#sink.eased();
     const reply = kind === "operation" ? operationReply(forms[0]!, result) : this.#transacted(forms, result);
@@ -130,12 +126,13 @@ export class KeyRequests implements Waiter {
     if (problem !== null) return this.#sink.reply(id, problem);
     const form = formOf(operation);
     const { tag } = this.#pending.begin(id, deadlineMs, "operation", [form]);
-    if (form.bringsValue) this.#reads.opened();
+    if (form.bringsValue) this.#pending.openReadCount += 1;
     this.#chooseTerms(request.level);
     if (isWrite(operation)) return this.#write(operation, request, this, tag);
     this.#chooseMode(mode, staleMs);
     this.#read(this.#bucket, operation, form, this, tag);
-    if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.clients.executeReads();
+    if (this.#pending.openReadCount * this.#sink.readGrant.expectedBytes > GATHERED_BYTES_MAX)
+      this.#coordinator.clients.executeReads();
   }
 
   /** A write without a request, for a caller in this process that has checked bucket and operation. */
@@ -219,7 +216,7 @@ export class KeyRequests implements Waiter {
     const decided = result.kind === "written" ? result.result : result;
     const results = decided.kind === "results" ? decided.results : [];
     for (const [i, { bringsValue }] of forms.entries())
-      if (bringsValue) this.#reads.answered(valueBytesOf(results[i] ?? NIL));
+      if (bringsValue) this.#pending.readAnswered(valueBytesOf(results[i] ?? NIL));
   }
 
   // ── several ──
@@ -231,7 +228,7 @@ export class KeyRequests implements Waiter {
     if (operations.length === 0) return this.#sink.reply(id, { type: "results", results: [] });
     const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));
     if (isAtomic) {
-      for (const { bringsValue } of pending.forms) if (bringsValue) this.#reads.opened();
+      for (const { bringsValue } of pending.forms) if (bringsValue) this.#pending.openReadCount += 1;
       this.#chooseTerms(level);
       return this.#transact(operations, request, this, pending.tag);
     }
@@ -256,10 +253,12 @@ export class KeyRequests implements Waiter {
     this.#runBatch(pending, operations, (place, waiter) => {
       const { key, type } = operations[place]!;
       const call = pending.forms[place]!.query?.encoded;
-      if (!isCall(call)) view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place);
+      if (!isCall(call))
+        view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place, this.#sink.readGrant);
       else if (!this.#coordinator.status.features.isAgreed(Feature.collections))
         waiter.resolve(place, NOT_UPGRADED_FOR_COMMAND);
-      else view.call({ name }, new Uint8Array(key), call, (result) => waiter.resolve(place, result));
+      else
+        view.call({ name }, new Uint8Array(key), call, (result) => waiter.resolve(place, result), this.#sink.readGrant);
     });
   }
 
@@ -270,7 +269,7 @@ export class KeyRequests implements Waiter {
       submit,
       done: (results) => this.#pending.finish(pending, { type: "results", results }),
     };
-    const run = new BatchRun(work, this.#clock, this.#reads, this.#replyBytesMax);
+    const run = new BatchRun(work, this.#clock, this.#pending, this.#sink.readGrant, this.#replyBytesMax);
     this.#batch = run;
     pending.stop = () => {
       run.isDropped = true;

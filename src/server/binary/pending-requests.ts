@@ -6,6 +6,7 @@
  * One timer serves all deadlines of the client. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { BinaryReply, BinaryLimits } from "../../wire/binary-reply-format.ts";
 import { type ReplyForm, failure, readRetry } from "./replies.ts";
@@ -48,6 +49,8 @@ const UNKNOWN = failure("UNKNOWN_OUTCOME", STOPPED_BEFORE_RESULT, "unknown");
 const STOPPED = failure("SHUTTING_DOWN", "this node is stopping; use another one", "safe");
 
 export class PendingRequests {
+  /** Operations under way whose answers may be as large as a value. */
+  openReadCount = 0;
   readonly #clock: Clock;
   readonly #sink: ReplySink;
   readonly #byTag: (PendingRequest | null)[] = [];
@@ -72,6 +75,12 @@ export class PendingRequests {
   /** Requests without an answer. */
   get count(): number {
     return this.#byId.size;
+  }
+
+  /** A read that `openReadCount` counts has brought so many bytes. */
+  readAnswered(byteCount: number): void {
+    this.openReadCount -= 1;
+    this.#sink.readGrant.note(byteCount);
   }
 
   find(id: number): PendingRequest | null {
@@ -205,6 +214,8 @@ function weightOf({ forms }: PendingRequest): number {
 
 /** The receiver of a session's replies: a connection, or the program in which the database runs. */
 export interface ReplySink {
+  /** The account for the results of the session's reads. */
+  readonly readGrant: Grant;
   reply(id: number, reply: BinaryReply): void;
   /** The agreed compression of bodies, or null. It applies to replies after the welcome. */
   agreed(compression: CompressionName | null): void;

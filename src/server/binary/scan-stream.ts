@@ -14,6 +14,7 @@ import type { EntriesResult, Result, ScanEntry, ErrorResult } from "../../record
 import type { ScanReplyEntry } from "../../wire/binary-messages.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 import { withKeyType } from "../../core/key-types.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 
 const PAGE_ENTRIES = 512;
 const PAGE_ENTRIES_MAX = 10_000;
@@ -23,7 +24,7 @@ const SHARD_PAGE_BYTES = 64 * 1024;
 /** The present, or a view of the past. */
 export type ScanSource = Pick<Keys, "scan"> & { readonly shardCount: number };
 
-interface ScanEvents {
+export interface ScanEvents {
   /** Whether a page may be sent now; otherwise `resume` is called later. */
   mayLeave(): boolean;
   page(entries: readonly ScanReplyEntry[], isLast: boolean): void;
@@ -40,6 +41,7 @@ export class ScanStream implements Waiter {
   readonly #scan: ScanRequest | ScanAtRequest;
   readonly #events: ScanEvents;
   readonly #pageEntries: number;
+  readonly #grant: Grant;
   #merge: PageMerge<ScanReplyEntry>;
   #page: ScanReplyEntry[] = [];
   #pageBytes = 0;
@@ -50,7 +52,14 @@ export class ScanStream implements Waiter {
   #pumping = false;
   #ended = false;
 
-  constructor(source: ScanSource, bucket: BucketRef, scan: ScanRequest | ScanAtRequest, events: ScanEvents) {
+  constructor(
+    source: ScanSource,
+    bucket: BucketRef,
+    scan: ScanRequest | ScanAtRequest,
+    events: ScanEvents,
+    grant: Grant,
+  ) {
+    this.#grant = grant;
     this.#source = source;
     this.#merge = new PageMerge(source.shardCount, scan);
     this.#bucket = bucket;
@@ -85,6 +94,7 @@ export class ScanStream implements Waiter {
   stop(): void {
     if (this.#ended) return;
     this.#ended = true;
+    this.#grant.close();
     this.#merge = new PageMerge(0, this.#scan);
     this.#page = [];
     this.#pageBytes = 0;
@@ -117,12 +127,18 @@ export class ScanStream implements Waiter {
       if (this.#isPageFull || this.#isOver) this.#send();
     }
     this.#pumping = false;
+    if (this.#askedCount === 0) this.#grant.keep(this.heldBytes - this.#grant.keptBytes);
     if (this.#hasAllCredits && this.#credits === 0 && !this.#ended) this.#events.starved();
   }
 
   #ask(): void {
+    this.#grant.keep(this.heldBytes - this.#grant.keptBytes);
     const { prefix, isReverse, keysOnly } = this.#scan;
-    const limits = { entriesMax: Math.min(this.#pageEntries, this.#left), bytesMax: SHARD_PAGE_BYTES };
+    const limits = {
+      entriesMax: Math.min(this.#pageEntries, this.#left),
+      bytesMax: SHARD_PAGE_BYTES,
+      grant: this.#grant,
+    };
     for (const { shard, bounds } of this.#merge.wanted()) {
       this.#askedCount += 1;
       this.#source.scan(this.#bucket, shard, { prefix, ...bounds, isReverse, keysOnly, ...limits }, this, shard);

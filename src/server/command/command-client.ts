@@ -12,6 +12,7 @@ import type { BucketRef, QuorumTerms, Waiter } from "../../cluster/api/request.t
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Query } from "../../keys/query.ts";
@@ -102,8 +103,9 @@ export interface Portions {
   readonly areShared: boolean;
   /** The command takes so many microseconds by itself. */
   charge(micros: number): void;
-  /** One of the values was read. */
+  /** One of the values was read, and is kept until `end`. */
   noteValue(byteCount: number): void;
+  end?(): void;
   /** Calls `next` in a later turn, unless the client has gone. It returns how many keys it asked for. */
   later(next: () => number): void;
 }
@@ -198,6 +200,7 @@ export interface ConnectedClient extends CommandClient, ListedClient, Pick<Recei
   readonly localHost: string | undefined;
   readonly transactions: TransactionState;
   readonly share: ConnectionShare;
+  readonly grant: Grant;
   readonly port: CommandPort;
   readonly isGone: boolean;
   subscriptions: Subscriptions | null;

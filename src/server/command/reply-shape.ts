@@ -6,7 +6,7 @@
 import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { WRONG_TYPE } from "../../keys/key-context.ts";
-import { isFormed, type Reply } from "../../record/collections/reply-format.ts";
+import { isFormed, type Reply, replyBytes } from "../../record/collections/reply-format.ts";
 import { typeName } from "../../record/version.ts";
 import { type Result, ValueInPlace, type VersionResult } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
@@ -31,6 +31,7 @@ export const ReplyShape = {
 export type ReplyShape = (typeof ReplyShape)[keyof typeof ReplyShape];
 
 const NO_KEY = -2;
+const REPLY_ROOM_FACTOR = 1 + 1 / 16;
 const NO_EXPIRY = -1;
 
 export function writeResult(reply: RespWriter, shape: number, result: Result, nowMs: number): void {
@@ -48,6 +49,8 @@ export function writeResult(reply: RespWriter, shape: number, result: Result, no
     case "bytes":
       return reply.bulk(result.bytes);
     case "reply":
+      // A long reply would otherwise be copied at each doubling of the buffer.
+      if (typeof result.reply === "object") reply.reserve(Math.ceil(replyBytes(result.reply) * REPLY_ROOM_FACTOR));
       return writeReply(reply, result.reply);
     case "error":
       return isNoError(shape, result.code) ? reply.integer(0) : reply.error(errorReply(result.code, result.message));

@@ -1,8 +1,8 @@
 /** RESP commands that are rows of the command table in keys/. The row has their syntax, rights, parser and function. */
 import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
-import { valueBytesOf } from "../port/read-estimate.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
+import { valueBytesOf } from "../port/value-bytes.ts";
 import { errorReply } from "./texts.ts";
 import type { ErrorResult, Result } from "../../record/result.ts";
 import type { CommandClient, ConnectedClient } from "./command-client.ts";

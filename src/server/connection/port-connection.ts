@@ -5,14 +5,15 @@
  *   onData ──take──▶ bytes that wait ──takeRequest──▶ protocol ──touch──▶ port ──flush──▶ sendReplies ──▶ socket
  *
  * The connection *stalls*, and takes no request, while too many are unanswered, while the client does not read its
- * replies, while the node is congested, and while the tenant's share of the turn is used up. Received bytes then stay
- * in the parser, and input-gate.ts decides whether more are read. The connection is closed when unread replies exceed
- * `outputBytesMax`.
+ * replies or its reads wait for memory, while the node is congested, and while the tenant's share of the turn is used
+ * up. Received bytes then stay in the parser, and input-gate.ts decides whether more are read. The connection is closed
+ * when unread replies exceed `outputBytesMax`.
  *
  * A client that has closed its sending side may still read. Its requests are executed and answered, then the connection
  * closes. A node that stops ends the input of its connections in the same way (port/drain.ts). Main thread only.
  */
 import { discountWork, LONG_WRITE_SHARE } from "../../core/bytes/allocation.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
@@ -22,7 +23,7 @@ import { ConnectionShare } from "../port/connection-share.ts";
 import { FRAME_PROGRESS_BYTES, FrameWatch } from "./frame-watch.ts";
 import { InputGate } from "./input-gate.ts";
 import { FIRST_BUCKET } from "../port/session.ts";
-import { outputBytesBeside, requestsAheadBytes } from "../port/settings.ts";
+import { outputBytesBeside, outputWorthBytesMax, requestsAheadBytes } from "../port/settings.ts";
 import type { TurnTaker } from "../port/turn-shares.ts";
 
 const SENT_AT_ONCE_BYTES = 16 * 1024;
@@ -36,8 +37,8 @@ export interface OwedReplies {
   readonly openCount: number;
   /** Bytes of replies that have not left. */
   readonly unsentBytes: number;
-  /** Unsent bytes, plus the expected size of the replies to open reads. */
-  readonly expectedBytes: number;
+  /** Operations without an answer that may be as large as a value. */
+  readonly openReadCount: number;
 }
 
 export abstract class PortConnection
@@ -57,6 +58,8 @@ export abstract class PortConnection
   readonly frameWatch: FrameWatch;
   /** Times replies that the client does not read while it sends nothing either. */
   readonly outputWatch: FrameWatch;
+  /** Its account in the node's pool. */
+  readonly grant: Grant;
   countedBytes = 0;
   /** No request is taken until this one has ended. */
   wait: WaitingCommand | null = null;
@@ -82,6 +85,7 @@ export abstract class PortConnection
     this.id = id;
     this.port = port;
     this.connection = connection;
+    this.grant = port.memory.pool.open("connection");
     this.remoteAddress = connection.remoteAddress;
     this.localHost = connection.localHost;
     this.openedMs = clock.monotonicMs();
@@ -102,7 +106,10 @@ export abstract class PortConnection
   abstract readonly unansweredCount: number;
   /** Bytes of replies that have not left. */
   abstract readonly unsentBytes: number;
-  abstract readonly heldBytes: number;
+  abstract readonly requestBytes: number;
+  /** The memory of replies that the socket may take, and of those that wait for something else. */
+  protected abstract readonly outputBytes: number;
+  protected abstract readonly queuedBytes: number;
   abstract principalChanged(): void;
   /** Received bytes that belong to no request that was taken. */
   protected abstract readonly keptBytes: number;
@@ -186,6 +193,23 @@ export abstract class PortConnection
     if (!this.isOpen && !this.isGone) this.#closeIfDone();
     else if (this.#isStalled) this.tryContinue();
     if (!this.isGone) this.port.memory.count(this);
+  }
+
+  get heldBytes(): number {
+    return this.requestBytes + this.outputBytes + this.queuedBytes;
+  }
+
+  settle(): void {
+    this.grant.windowBytesMax = outputWorthBytesMax(this.port.settings);
+    this.grant.settle(this.outputBytes, this.queuedBytes);
+  }
+
+  isStillSince(sinceMs: number): boolean {
+    const isStill = (): boolean => this.#isSocketFull && this.outputWatch.sinceMs <= sinceMs && !this.isGone;
+    if (!isStill() || this.grant.heldBytes <= this.port.memory.pool.smallBytes) return false;
+    // A socket reports room only when much of its buffer is free, so a slow reader shows only in a write.
+    this.onDrain();
+    return isStill();
   }
 
   takeTurn(): void {
@@ -281,19 +305,7 @@ export abstract class PortConnection
     this.touch();
     if (valueBytes < SENT_AT_ONCE_BYTES || this.#isSocketFull) return;
     if (this.#send() === 0) discountWork(valueBytes * LONG_WRITE_SHARE);
-  }
-
-  /**
-   * Call it before a long reply is copied to the output. The largest connections are closed only after the turn, in
-   * which hundreds may get such a reply. False: there is no room, and this one has been closed.
-   */
-  protected reserves(byteCount: number): boolean {
-    const { memory } = this.port;
-    if (memory.isOver) {
-      memory.cutOffCount += 1;
-      this.abort(`clients hold ${memory.bytes} bytes, the limit is ${memory.bytesMax}, and a long reply is due`);
-    } else memory.reserve(this, byteCount);
-    return !this.isGone;
+    this.settle();
   }
 
   /** Closes at once. */
@@ -341,7 +353,7 @@ export abstract class PortConnection
   #isBlocked(): boolean {
     const { port } = this;
     if (this.isHeldUp || this.wait !== null || this.replies.openCount >= port.settings.requestsInflightMax) return true;
-    if (this.replies.expectedBytes > port.outputPauseBytes && !this.#mayAnswerMore()) return true;
+    if (this.#isAhead()) return true;
     return port.coordinator.clients.congested || !this.#isAdmitted();
   }
 
@@ -351,9 +363,15 @@ export abstract class PortConnection
     return shares.admits(tenant) || (shares.hasShare(tenant) && this.isOverdue);
   }
 
-  /** Whether requests that wait take more memory than the replies that the client does not read. */
-  #mayAnswerMore(): boolean {
-    return this.replies.expectedBytes <= outputBytesBeside(this.keptBytes, this.port.settings);
+  /** Whether the replies that are due exceed what may wait for a slow reader. */
+  #isAhead(): boolean {
+    const { port, grant, replies } = this;
+    const { pool } = port.memory;
+    const { unsentBytes } = replies;
+    if (unsentBytes > pool.smallBytes && pool.isFull) return true;
+    const dueBytes = unsentBytes + Math.max(replies.openReadCount * grant.expectedBytes, grant.waitingBytes);
+    // Requests that wait may take more memory than their replies would.
+    return dueBytes > port.outputPauseBytes && dueBytes > outputBytesBeside(this.keptBytes, port.settings);
   }
 
   /** Registers for the end of congestion or for a share. An answer resumes the connection without that. */

@@ -1,14 +1,19 @@
 /** What queries and the administration of indexes share: finding the bucket, and paced reads. Main thread only. */
 import { kindRefusal, supports } from "../../core/bucket-kinds.ts";
 import type { IndexAnswer, IndexQuery, Unready } from "../../indexing/index-reads.ts";
+import { PAGE_BYTES_MAX } from "../../indexing/query-run.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import { runAll, type Waiting } from "../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
 import type { HitFields } from "../../indexing/hash-document.ts";
 import type { Actor, Task } from "../admin/actor.ts";
 import { pagedKeys, untilShare } from "../scan/key-walk.ts";
 import { onBucket } from "../admin/buckets.ts";
+
+/** The hits of a page pin the answers that they come from. */
+const MERGED_BYTES_MAX = 2 * PAGE_BYTES_MAX;
 
 /** The requests that have read shards before. */
 const BEGUN = new WeakSet<Asker>();
@@ -19,6 +24,10 @@ export interface Asker {
   readonly hashFields?: HitFields;
   readonly actor: Actor;
   readonly bucket: string;
+  /** The account for the answers of the shards. */
+  readonly grant: Grant;
+  /** The bytes of earlier pages that the request still holds. Default: none. */
+  readonly keptBytes?: () => number;
   /** Asked between two steps. True ends the work, because the client has gone or its deadline has passed. */
   readonly isAbandoned: () => boolean;
 }
@@ -75,6 +84,8 @@ export function* readShards<Query extends IndexQuery>(
   queries: readonly ShardQuery<Query>[],
 ): Waiting<readonly IndexAnswer<Query>[]> {
   const { coordinator, pace } = asker.actor;
+  const { grant } = asker;
+  const keptBytes = asker.keptBytes?.() ?? 0;
   // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
   if (BEGUN.has(asker)) yield (resume) => coordinator.indexes.soon(resume);
   else BEGUN.add(asker);
@@ -82,8 +93,10 @@ export function* readShards<Query extends IndexQuery>(
   if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
   const { indexes } = coordinator;
+  // The pages that earlier steps have brought are merged into one by now.
+  grant.keep(Math.min(0, keptBytes + MERGED_BYTES_MAX - grant.keptBytes));
   const answers = yield* runAll(
-    queries.map((one) => indexes.read(bucket, one.shard, one.query(pagedKeys(pace, indexes.visitsMax)))),
+    queries.map((one) => indexes.read(bucket, one.shard, one.query(pagedKeys(pace, indexes.visitsMax)), grant)),
   );
   // Another bucket of the same name may have other indexes with the same numbers.
   if (bucket.seed !== seed) throw new EnvelopeError("UNAVAILABLE", "the bucket was created anew; it is safe to retry");

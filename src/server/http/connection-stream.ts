@@ -3,20 +3,25 @@
  * the same sockets, TLS and gate as the other ports. Main thread only.
  */
 import { Duplex } from "node:stream";
+import type { Clock } from "../../env/clock.ts";
 import type { Connection } from "../../env/network.ts";
 
 /** Input is passed on in slices, so that `hold` takes effect within a large chunk of pipelined requests. */
 const SLICE_BYTES = 16 * 1024;
 
 export class ConnectionStream extends Duplex {
+  /** When the socket last took bytes, on the monotonic clock. */
+  sentMs = 0;
   readonly #connection: Connection;
+  readonly #clock: Clock;
   #unsent: { bytes: Uint8Array; readonly done: () => void } | null = null;
   #isSocketPaused = false;
   #isHeld = false;
   #isShutDown = false;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, clock: Clock) {
     super();
+    this.#clock = clock;
     this.#connection = connection;
   }
 
@@ -34,6 +39,7 @@ export class ConnectionStream extends Duplex {
     const unsent = this.#unsent;
     if (unsent === null) return;
     const taken = this.#connection.write(unsent.bytes, 0, unsent.bytes.length);
+    if (taken > 0) this.sentMs = this.#clock.monotonicMs();
     if (taken < 0) this.destroy();
     else if (taken < unsent.bytes.length) unsent.bytes = unsent.bytes.subarray(taken);
     else {

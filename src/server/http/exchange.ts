@@ -12,7 +12,6 @@ import { CallTimer } from "./call-timer.ts";
 import { FrameWatch } from "../connection/frame-watch.ts";
 import { HttpError, type HttpReply, type ReplyChunk, type ReplyHeaders } from "./http-reply.ts";
 import { type LongValue, LongValues, lengthOf, spliced } from "./calls/long-values.ts";
-import type { ReadRoom } from "./calls/read-room.ts";
 
 export type NodeRequest = IncomingMessage | Http2ServerRequest;
 export type NodeResponse = ServerResponse | Http2ServerResponse;
@@ -34,7 +33,6 @@ const USUAL_HEADERS: ReplyHeaders = {
 
 /** The state that all exchanges of a port share. */
 export interface ExchangeCommons {
-  readonly readRoom: ReadRoom;
   readonly longValues: Map<string, LongValue>;
 }
 
@@ -60,6 +58,8 @@ export class Exchange {
   addedHeaders: ReplyHeaders = {};
   /** Bytes of results that wait to be sent, besides the long values. */
   resultBytes = 0;
+  /** The pages that a scan holds for later replies. */
+  scanBytes = 0;
   readonly longValues: LongValues;
   /** Memory of the body, expanded if it was compressed. */
   bodyBytes = 0;
@@ -101,8 +101,24 @@ export class Exchange {
     return String(this.headers[":authority"] ?? this.headers.host ?? "");
   }
 
-  get heldBytes(): number {
-    return OWN_BYTES + this.request.readableLength + this.bodyBytes + this.resultBytes + this.#unsentBytes;
+  get requestBytes(): number {
+    return OWN_BYTES + this.request.readableLength + this.bodyBytes + this.scanBytes;
+  }
+
+  /** The memory of its reply, besides the long values. */
+  get replyBytes(): number {
+    return this.resultBytes + this.#unsentBytes;
+  }
+
+  /** Whether the reply waits for the socket, and not for further results. */
+  get isSending(): boolean {
+    return this.#unsentBytes > 0 || this.#write !== null;
+  }
+
+  /** Whether a long reply has waited for the client since this time. */
+  isStillSince(sinceMs: number): boolean {
+    const isLong = this.replyBytes + this.longValues.byteCount > PIECE_BYTES;
+    return isLong && this.#write !== null && this.#write.sinceMs <= sinceMs;
   }
 
   /** Whether a body piles up that is not being read. */
@@ -228,6 +244,7 @@ export class Exchange {
     pieces.length = 0;
     this.#unsentBytes = 0;
     this.longValues.sent();
+    this.connection.changed();
   }
 
   /** A stream of HTTP/2 lives until both sides have ended and its input has been taken. */

@@ -5,6 +5,7 @@
  */
 import { STATUS_CODES } from "node:http";
 import type { ServerHttp2Session } from "node:http2";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
@@ -36,6 +37,7 @@ export interface ConnectionHome extends ExchangeCommons {
 export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryHolder, ParserEvents {
   readonly port: ConnectionPort;
   readonly remoteAddress: string;
+  readonly grant: Grant;
   countedBytes = 0;
   isFinishing = false;
   readonly #home: ConnectionHome;
@@ -55,20 +57,32 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   constructor(home: ConnectionHome, connection: Connection) {
     this.#home = home;
     this.port = home.port;
+    this.grant = home.port.memory.pool.open("connection");
     this.remoteAddress = connection.remoteAddress;
     this.#sinceMs = home.port.clock.monotonicMs();
-    this.#stream = new ConnectionStream(connection);
+    this.#stream = new ConnectionStream(connection, home.port.clock);
     this.#stream.on("error", () => this.#stream.destroy());
   }
 
-  get heldBytes(): number {
-    let total = this.#stream.readableLength + this.#stream.writableLength;
-    for (const exchange of this.#exchanges) total += exchange.heldBytes;
-    return total;
+  get requestBytes(): number {
+    return this.#exchanges.values().reduce((sum, { requestBytes }) => sum + requestBytes, this.#stream.readableLength);
   }
 
-  get sharedBytes(): number {
-    return this.#exchanges.values().reduce((sum, { longValues }) => sum + longValues.sharedBytes, 0);
+  settle(): void {
+    let outputBytes = this.#stream.writableLength;
+    let queuedBytes = 0;
+    for (const { isSending, replyBytes } of this.#exchanges) {
+      if (isSending) outputBytes += replyBytes;
+      else queuedBytes += replyBytes;
+    }
+    this.grant.settle(outputBytes, queuedBytes);
+  }
+
+  isStillSince(sinceMs: number): boolean {
+    if (!this.#exchanges.values().some((exchange) => exchange.isStillSince(sinceMs))) return false;
+    // A socket reports room only when much of its buffer is free, so a slow reader shows only in a write.
+    this.#stream.sendMore();
+    return this.#stream.sentMs <= sinceMs;
   }
 
   get commons(): ExchangeCommons {

@@ -1,61 +1,71 @@
 /**
- * Limits the memory of all clients together: incomplete and waiting requests, commands queued since MULTI, and unread
- * replies. Each connection has its own limits; this one is for thousands of connections that respect them. Beyond it,
- * the connections that hold most are closed until the rest fits. Main thread only.
+ * Limits the memory of all clients together, and decides which of them are closed.
+ *
+ *   requests  Incomplete and waiting requests, commands queued since MULTI, and subscriptions cannot wait for room.
+ *             Beyond `bytesMax`, the connections that hold most are closed until the rest fits.
+ *   replies   They count in the node's pool (core/memory-pool.ts), where reads wait for room. While it is full, the
+ *             connections that have stopped reading are closed.
+ *
+ * Main thread only.
  */
 import { noteAllocated } from "../../core/bytes/allocation.ts";
+import type { Grant, MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 
-/** A longer reply is counted before it is copied, and refused while the memory is over its limit. */
+/** A longer reply is counted at once, and not at the end of the turn. */
 export const LONG_REPLY_BYTES = 64 * 1024;
+/** A client that has neither read nor sent for this time has stopped reading. */
+const STOPPED_MS = 3000;
 
 export interface MemoryHolder {
-  /** Bytes held now. */
-  readonly heldBytes: number;
-  /** The holder's part of the memory that it shares with others. `add` counts that memory. */
-  readonly sharedBytes?: number;
-  /** Bytes at the last count. */
+  /** The memory that it holds outside the pool. */
+  readonly requestBytes: number;
+  /** Those bytes at the last count. */
   countedBytes: number;
+  readonly grant: Grant;
+  /** Tells its grant the memory of its replies. */
+  settle(): void;
+  /** Whether replies have waited for the client since this time, on the monotonic clock. */
+  isStillSince(sinceMs: number): boolean;
   abort(reason: string): void;
 }
 
 export class ClientMemory {
-  /** Bytes of all holders at their last counts. */
-  bytes = 0;
   /** Number of closed connections. */
   cutOffCount = 0;
   bytesMax: number;
+  readonly pool: MemoryPool;
   /** Connections of the HTTP port. */
   readonly others = new Set<MemoryHolder>();
+  /** The replies that several connections share. */
+  readonly #shared: Grant;
+  /** The requests of all holders at their last counts. */
+  #requestBytes = 0;
   readonly #holders: () => Iterable<MemoryHolder>;
   readonly #clock: Clock;
   #isRelieving = false;
 
-  constructor(bytesMax: number, holders: () => Iterable<MemoryHolder>, clock: Clock) {
+  constructor(bytesMax: number, pool: MemoryPool, holders: () => Iterable<MemoryHolder>, clock: Clock) {
     this.bytesMax = bytesMax;
+    this.pool = pool;
+    this.#shared = pool.open("connection");
     this.#holders = holders;
     this.#clock = clock;
+    pool.onShortage = () => this.#closeStopped();
   }
 
-  get isOver(): boolean {
-    return this.bytes > this.bytesMax;
+  /** The memory of requests and replies. */
+  get bytes(): number {
+    return this.#requestBytes + this.pool.grantedBytes;
   }
 
   /** Call it whenever the memory of a holder has changed and its work is done. */
   count(holder: MemoryHolder): void {
-    this.reserve(holder, holder.heldBytes - holder.countedBytes);
-  }
-
-  /** Counts bytes that a holder is about to take, until its next count. */
-  reserve(holder: MemoryHolder, byteCount: number): void {
-    holder.countedBytes += byteCount;
-    this.add(byteCount);
-  }
-
-  /** Counts bytes of no single holder; a negative number gives them back. */
-  add(byteCount: number): void {
-    this.bytes += byteCount;
-    if (this.bytes <= this.bytesMax || this.#isRelieving) return;
+    const { requestBytes } = holder;
+    this.#requestBytes += requestBytes - holder.countedBytes;
+    holder.countedBytes = requestBytes;
+    holder.settle();
+    if (this.#requestBytes <= this.bytesMax || this.#isRelieving) return;
     this.#isRelieving = true;
     this.#clock.soon(() => {
       this.#isRelieving = false;
@@ -63,22 +73,37 @@ export class ClientMemory {
     });
   }
 
+  /** Counts replies of no single holder; a negative number gives them back. */
+  addShared(byteCount: number): void {
+    this.#shared.settle(this.#shared.outputBytes + byteCount, 0);
+  }
+
   forget(holder: MemoryHolder): void {
-    this.bytes -= holder.countedBytes;
+    this.#requestBytes -= holder.countedBytes;
     holder.countedBytes = 0;
+    holder.grant.close();
   }
 
   #relieve(): void {
-    if (this.bytes <= this.bytesMax) return;
-    const largestFirst = [...this.#holders(), ...this.others]
-      .map((holder) => ({ holder, byteCount: holder.countedBytes + (holder.sharedBytes ?? 0) }))
-      .sort((a, b) => b.byteCount - a.byteCount);
-    for (const { holder } of largestFirst) {
-      if (this.bytes <= this.bytesMax) return;
-      this.cutOffCount += 1;
-      const before = this.bytes;
-      holder.abort(`clients hold ${this.bytes} bytes, the limit is ${this.bytesMax}, and this one most`);
-      noteAllocated(before - this.bytes);
+    if (this.#requestBytes <= this.bytesMax) return;
+    for (const holder of [...this.#holders(), ...this.others].sort((a, b) => b.countedBytes - a.countedBytes)) {
+      if (this.#requestBytes <= this.bytesMax) return;
+      this.#close(holder, `clients hold ${this.#requestBytes} bytes, the limit is ${this.bytesMax}, and this one most`);
     }
+  }
+
+  #closeStopped(): void {
+    const sinceMs = this.#clock.monotonicMs() - STOPPED_MS;
+    for (const holder of [...this.#holders(), ...this.others]) {
+      if (holder.isStillSince(sinceMs))
+        this.#close(holder, `the memory for replies is used up, and this client has read none for ${STOPPED_MS} ms`);
+    }
+  }
+
+  #close(holder: MemoryHolder, reason: string): void {
+    const before = this.bytes;
+    this.cutOffCount += 1;
+    holder.abort(reason);
+    noteAllocated(before - this.bytes);
   }
 }

@@ -22,7 +22,7 @@ export function outputBytesBeside(keptBytes: number, settings: ClientPortSetting
 }
 
 /** Leaves room for operations under way. */
-function outputWorthBytesMax({ outputBytesMax }: ClientPortSettings): number {
+export function outputWorthBytesMax({ outputBytesMax }: ClientPortSettings): number {
   return outputBytesMax / 4;
 }
 

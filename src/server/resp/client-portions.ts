@@ -9,10 +9,15 @@ import { type Waiter, waiterOf } from "../../cluster/api/request.ts";
 
 /** Microseconds for a key of a later portion; those of the first one are charged with the command. */
 const KEY_COST = 1;
+/** Short values are counted together. */
+const KEPT_STEP_BYTES = 16 * 1024;
 
 export class ClientPortions implements Portions {
   readonly areWhole: boolean;
   readonly #client: ConnectedClient;
+  /** The bytes of the values so far, and those of them that the connection's grant counts. */
+  #valueBytes = 0;
+  #keptBytes = 0;
 
   constructor(client: ConnectedClient) {
     this.#client = client;
@@ -69,6 +74,14 @@ export class ClientPortions implements Portions {
 
   noteValue(byteCount: number): void {
     this.#client.share.found(byteCount);
+    this.#valueBytes += byteCount;
+    if (this.#valueBytes - this.#keptBytes < KEPT_STEP_BYTES) return;
+    this.#client.grant.keep(this.#valueBytes - this.#keptBytes);
+    this.#keptBytes = this.#valueBytes;
+  }
+
+  end(): void {
+    if (this.#keptBytes > 0) this.#client.grant.keep(-this.#keptBytes);
   }
 
   later(next: () => number): void {

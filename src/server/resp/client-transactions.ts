@@ -16,7 +16,6 @@ import {
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { ConnectedClient, QueuedCommands, TransactionState } from "../command/command-client.ts";
-import { ReadEstimate } from "../port/read-estimate.ts";
 import { CommandQueue, queueSelection } from "./command-queue.ts";
 import type { CommandInfo } from "../command/command-info.ts";
 import type { ReplyStream } from "./reply-stream.ts";
@@ -46,7 +45,7 @@ export class ClientTransactions implements TransactionState {
   readonly #runs: TransactionRun[] = [];
   /** The memory of the commands of those transactions. */
   #runBytes = 0;
-  readonly #reads = new ReadEstimate();
+  #readCount = 0;
   /** The tags of replies keep counting through all runs, so a tag names its run, and a late reply finds none. */
   #nextTag = 0;
 
@@ -64,7 +63,7 @@ export class ClientTransactions implements TransactionState {
 
   /** The memory of running transactions, plus the expected size of their reads. */
   get expectedBytes(): number {
-    return this.#runBytes + this.#reads.bytes;
+    return this.#runBytes + this.#readCount * this.#client.grant.expectedBytes;
   }
 
   /**
@@ -157,7 +156,7 @@ export class ClientTransactions implements TransactionState {
       if (holdsReplies) this.holdsReplies = false;
       this.#runs.splice(this.#runs.indexOf(run), 1);
       this.#runBytes -= runBytes;
-      if (readCount > 0) this.#reads.answered(Math.ceil(replies.unsentBytes / readCount), readCount);
+      this.#readCount -= readCount;
       client.answer(slot, write);
     });
     this.#runs.push(run);
@@ -171,7 +170,7 @@ export class ClientTransactions implements TransactionState {
     this.#nextTag = replies.lastTag + 1;
     const readCount = replies.openReadCount;
     const runBytes = heldBytes + replies.heldBytes;
-    this.#reads.opened(readCount);
+    this.#readCount += readCount;
     this.#runBytes += runBytes;
     const last = session.bucket;
     if (last !== first) {

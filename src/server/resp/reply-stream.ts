@@ -8,15 +8,16 @@
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection } from "../../env/network.ts";
 import type { Result } from "../../record/result.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "../command/texts.ts";
-import { ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
 import { isNoError, ReplyShape, writeResult } from "../command/reply-shape.ts";
 import type { Session } from "../port/session.ts";
 import type { Traffic } from "../port/traffic.ts";
+import { valueBytesOf } from "../port/value-bytes.ts";
 import { SlotRing } from "./slot-ring.ts";
 import type { PortConnection } from "../connection/port-connection.ts";
 
@@ -34,6 +35,13 @@ const SHAPE_RESP3 = 0x80;
 
 type ReplyChoices = Pick<Session, "version" | "replies">;
 
+interface ReplyPort {
+  readonly pool: BufferPool;
+  readonly scratch: RespWriter;
+  readonly coordinator: Coordinator;
+  readonly traffic: Traffic;
+}
+
 export class ReplyStream {
   readonly #slots: SlotRing;
   readonly #output: RespWriter;
@@ -43,7 +51,9 @@ export class ReplyStream {
   readonly #traffic: Traffic;
   /** Bytes at the front of the output that the socket has taken. */
   #sent = 0;
-  readonly #reads = new ReadEstimate();
+  /** Open slots whose answers may be as large as a value. */
+  openReadCount = 0;
+  readonly #grant: Grant;
   /** Where `begin` put the reply that `end` completes. */
   #replying: "output" | "slot" | "nowhere" = "nowhere";
   #begunAt = 0;
@@ -51,7 +61,8 @@ export class ReplyStream {
   #listener: ((error: string | null) => void) | null = null;
   #listenedTag = NO_SLOT;
 
-  constructor(pool: BufferPool, scratch: RespWriter, coordinator: Coordinator, traffic: Traffic, firstTag: number) {
+  constructor({ pool, scratch, coordinator, traffic }: ReplyPort, grant: Grant, firstTag: number) {
+    this.#grant = grant;
     this.#slots = new SlotRing(firstTag);
     this.#output = new RespWriter(pool);
     this.#scratch = scratch;
@@ -73,24 +84,14 @@ export class ReplyStream {
     return this.#output.bytes.length + this.#slots.waitingBytes;
   }
 
+  /** The part of that memory which waits for an earlier reply. */
+  get queuedBytes(): number {
+    return this.#slots.waitingBytes;
+  }
+
   /** Frees the memory that many open commands needed. */
   giveBack(): void {
     this.#slots.giveBack();
-  }
-
-  /** Open slots whose answers may be as large as a value. */
-  get openReadCount(): number {
-    return this.#reads.openCount;
-  }
-
-  /** The expected size of the replies to open reads. */
-  get openReadBytes(): number {
-    return this.#reads.bytes;
-  }
-
-  /** Unsent bytes, plus the expected size of the replies to open reads. */
-  get expectedBytes(): number {
-    return this.#output.length - this.#sent + this.#slots.waitingBytes + this.#reads.bytes;
   }
 
   /** Takes the next slot; its tag names it to `resolve` or `answer`. */
@@ -98,7 +99,7 @@ export class ReplyStream {
     let full: number = shape;
     if (isValue) {
       full |= SHAPE_VALUE;
-      this.#reads.opened();
+      this.openReadCount += 1;
     }
     if (version === 3) full |= SHAPE_RESP3;
     if (replies === "off" || replies === "skip") full |= SHAPE_SILENT;
@@ -116,7 +117,7 @@ export class ReplyStream {
   resolve(tag: number, result: Result): void {
     const slots = this.#slots;
     const shape = slots.shapeOf(tag);
-    if ((shape & SHAPE_VALUE) !== 0) this.#reads.answered(valueBytesOf(result));
+    if ((shape & SHAPE_VALUE) !== 0) this.#readAnswered(valueBytesOf(result));
     if (result.kind === "error" && !isNoError(shape & SHAPE_MASK, result.code)) {
       this.#traffic.noteError(errorReply(result.code, ""));
     }
@@ -139,7 +140,7 @@ export class ReplyStream {
     write(writer);
     this.#noteError(writer, before);
     if (tag === this.#listenedTag) this.#tell(writer, before);
-    if ((shape & SHAPE_VALUE) !== 0) this.#reads.answered(readBytes);
+    if ((shape & SHAPE_VALUE) !== 0) this.#readAnswered(readBytes);
     if ((shape & SHAPE_SILENT) !== 0) writer.length = before;
     if (!isHead) {
       slots.keep(tag, writer.bytes.slice(0, writer.length));
@@ -225,7 +226,7 @@ export class ReplyStream {
   /** Drops all replies, including the pending ones. */
   abandon(): void {
     this.#slots.clear();
-    this.#reads.abandoned();
+    this.openReadCount = 0;
     this.release();
   }
 
@@ -233,6 +234,11 @@ export class ReplyStream {
   release(): void {
     this.#output.release();
     this.#sent = 0;
+  }
+
+  #readAnswered(byteCount: number): void {
+    this.openReadCount -= 1;
+    this.#grant.note(byteCount);
   }
 
   /** Counts the reply, which lies in the writer from `start` on, if it is an error. */

@@ -75,7 +75,9 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       bucket: port.coordinator.buckets.ref(FIRST_BUCKET),
       read: LINEARIZABLE,
       levels: BUCKET_LEVELS,
-      ordering: port.coordinator.clients.newOrdering((bucket, key) => this.login.principal.mayRead(bucket, key)),
+      ordering: port.coordinator.clients.newOrdering(this.grant, (bucket, key) =>
+        this.login.principal.mayRead(bucket, key),
+      ),
       version: 2,
       name: "",
       libraryName: "",
@@ -86,7 +88,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   #newReplies(firstTag: number): ReplyStream {
-    return new ReplyStream(this.port.pool, this.port.scratch, this.port.coordinator, this.port.traffic, firstTag);
+    return new ReplyStream(this.port, this.grant, firstTag);
   }
 
   // ── for the connection ──
@@ -150,14 +152,21 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     return this.#intake.commandCount;
   }
 
-  get heldBytes(): number {
+  get requestBytes(): number {
     return (
       this.#intake.parser.heldBytes +
       this.#intake.commandBytes +
-      this.replies.heldBytes +
       this.transactions.heldBytes +
       (this.subscriptions?.heldBytes ?? 0)
     );
+  }
+
+  protected get outputBytes(): number {
+    return this.replies.heldBytes - this.queuedBytes;
+  }
+
+  protected get queuedBytes(): number {
+    return this.transactions.holdsReplies ? this.replies.heldBytes : this.replies.queuedBytes;
   }
 
   get unsentBytes(): number {
@@ -200,11 +209,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   resolve(tag: number, result: Result): void {
     if (this.isGone) return;
-    if (result.kind === "version" && result.type === undefined) {
-      this.share.hasRead(result.valueBytes);
-      const isLong = result.valueBytes > LONG_REPLY_BYTES && result.value.length > 0;
-      if (isLong && !this.reserves(result.valueBytes)) return;
-    }
+    if (result.kind === "version" && result.type === undefined) this.share.hasRead(result.valueBytes);
     this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
     else this.transactions.resolve(tag, result);
@@ -285,11 +290,11 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   answer(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
-    if (this.isGone || (readBytes > LONG_REPLY_BYTES && !this.reserves(readBytes)))
-      return this.replies.answerUnsent(tag, write);
+    if (this.isGone) return this.replies.answerUnsent(tag, write);
     this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.answer(tag, write, readBytes);
     else this.transactions.answer(tag, write, readBytes);
+    if (this.replies.unsentBytes > LONG_REPLY_BYTES) this.settle();
     this.touch();
   }
 
@@ -310,14 +315,16 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(shape, isValue);
     if (isValue) this.share.willRead();
     this.readFor(request, keyIndex, !isValue, this, tag);
-    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
+    if (this.replies.openReadCount * this.grant.expectedBytes > GATHERED_BYTES_MAX)
+      this.coordinator.clients.executeReads();
   }
 
   query(request: RequestArguments, query: Query, keyIndex = 1): void {
     const tag = this.#open(ReplyShape.plain, true);
     this.share.willRead();
     this.readFor(request, keyIndex, false, new ValueReply(this, query), tag, query.encoded);
-    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
+    if (this.replies.openReadCount * this.grant.expectedBytes > GATHERED_BYTES_MAX)
+      this.coordinator.clients.executeReads();
   }
 
   write(

@@ -7,6 +7,7 @@ import { Feature } from "../../cluster/api/features.ts";
 import { type BucketRef, resultOf, type ShardPage, type Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { type Level, NO_PARTITIONS } from "../../core/levels.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import { addKeyCounts, type KeyCount, NO_KEY_COUNT } from "../../record/key-count.ts";
 import { errorResult, type ErrorResult, orThrow, type PageResult, type Result } from "../../record/result.ts";
 import type { Pace } from "../port/turn-shares.ts";
@@ -27,6 +28,8 @@ export interface KeyWalk {
   readonly only?: ShardPage["only"];
   /** The tenant to charge; null: none. */
   readonly pace: Pace | null;
+  /** For a caller that keeps the keys. */
+  readonly grant?: Grant;
   /** Default: all shards. A single bucket is always read in its own shard. */
   readonly shard?: number;
   /** For a quorum bucket. Default: its level for reads. */
@@ -36,14 +39,23 @@ export interface KeyWalk {
 
 /** A page is valid only during `onPage`, which returns false to end the walk. */
 export function* walkKeys(walk: KeyWalk, onPage: (page: PageResult) => boolean): Waiting {
-  const { coordinator, bucket, pattern, mode, only, pace, level, partition } = walk;
+  const { coordinator, bucket, pattern, mode, only, pace, level, partition, grant } = walk;
   const lastShard = walk.shard ?? coordinator.status.shardCount - 1;
   let shard = walk.shard ?? 0;
   let after: Uint8Array | null = null;
   for (let isOver = false; !isOver; ) {
     yield* untilShare(pace);
     const asked = bucket.shard ?? shard;
-    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX[mode]), pattern, mode, only, level, partition };
+    const query = {
+      after,
+      examineMax: pagedKeys(pace, EXAMINE_MAX[mode]),
+      pattern,
+      mode,
+      only,
+      level,
+      partition,
+      grant,
+    };
     const ask = (waiter: Waiter, tag: number): void =>
       coordinator
         .keysOf(bucket)

@@ -435,7 +435,7 @@ export class Maintenance {
   #noteFences(): void {
     const unnoted = this.#unnotedFences;
     for (const bucket of this.#fences.takeFlushed()) unnoted.push(bucket);
-    while (unnoted.length > 0 && !this.#store.pins.holdsFenced(unnoted[0]!)) {
+    while (unnoted.length > 0 && !this.#store.holdsFenced(unnoted[0]!)) {
       this.#tree.noteFence(unnoted.shift()!);
       this.#compactions.resume();
     }

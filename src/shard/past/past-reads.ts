@@ -18,11 +18,13 @@ import {
   type VersionCursor,
 } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
+import { meteredPages } from "../collection-versions.ts";
 import { FENCED, type Fences } from "../store/fences.ts";
 import { keyRange } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { VersionWalk } from "./version-walk.ts";
 import { withKeyType } from "../../core/key-types.ts";
+import { willCopy } from "../../core/read-meter.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
 import { describe, type Found, type PageReader, readCollection } from "../../keys/collections/reading.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
@@ -97,13 +99,14 @@ function get(store: VersionStore, bucket: number, key: Uint8Array, point: Point,
   const found = versionAt(store, bucket, key, point);
   if (found === null) return NIL;
   if (isCollection(found.kind)) return describe(found, metadataOnly);
+  if (!metadataOnly) willCopy(found.valueEnd - found.valueStart);
   return stampedResult(found, metadataOnly ? EMPTY_BYTES : found.valueBytes.slice(found.valueStart, found.valueEnd));
 }
 
 function call({ store, valueBytesMax }: ReadState, bucket: number, query: Query<"call">): Result {
   const found = versionAt(store, bucket, query.key, query);
   if (found === null || !isCollection(found.kind)) return get(store, bucket, query.key, query, false);
-  const pages = pagesAt(store, bucket, query, valueBytesMax);
+  const pages = meteredPages(found, pagesAt(store, bucket, query, valueBytesMax));
   return readCollection(found, { metadataOnly: false, query: query.call }, pages);
 }
 

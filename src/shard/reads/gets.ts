@@ -3,7 +3,14 @@
  * other case, including damage, takes the path of a single look-up, so an error concerns only its own key. The answers
  * leave in parts of bounded size. Shard thread.
  */
-import { encodeOtherAnswer, encodeSameAnswer, encodeValue, GETS_MAX, WantedKey } from "../../bridge/gets-format.ts";
+import {
+  encodeDeferred,
+  encodeOtherAnswer,
+  encodeSameAnswer,
+  encodeValue,
+  GETS_MAX,
+  WantedKey,
+} from "../../bridge/gets-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -11,6 +18,7 @@ import type { Clock } from "../../env/clock.ts";
 import { describe } from "../../keys/collections/reading.ts";
 import { WRONG_TYPE } from "../../keys/key-context.ts";
 import { NIL, type Result, stampedResult } from "../../record/result.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
 import { isCollection, isVisible, VersionKind } from "../../record/version.ts";
 import { type BatchedKey, LookUpBatch } from "../../storage/look-up-batch.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -22,6 +30,13 @@ const KEPT_BYTES_MAX = 8 * PART_BYTES;
 const WARM_REQUEST_MS = 0.05;
 const WARM_KEY_MS = 0.01;
 
+/** The receiver of the answers to one request. */
+export interface GetsAnswers {
+  send(part: Uint8Array, tail: Uint8Array, isLast: boolean): void;
+  /** The key at this place needs a larger grant. */
+  defer(place: number, wanted: WantedKey, neededBytes: number): void;
+}
+
 export class Gets {
   readonly #clock: Clock;
   readonly #failure: (cause: unknown) => Result;
@@ -32,6 +47,8 @@ export class Gets {
   readonly #hashes = new Uint32Array(GETS_MAX);
   /** Null: the key is not in the batch. */
   readonly #batched = new Array<BatchedKey | null>(GETS_MAX).fill(null);
+  /** The size of the last answer. */
+  #answerBytes = 0;
 
   /** `failure` records the error of a look-up and returns its answer. */
   constructor(clock: Clock, failure: (cause: unknown) => Result) {
@@ -39,12 +56,7 @@ export class Gets {
     this.#failure = failure;
   }
 
-  answer(
-    store: VersionStore,
-    keys: Uint8Array,
-    nowMs: number,
-    send: (part: Uint8Array, tail: Uint8Array, isLast: boolean) => void,
-  ): void {
+  answer(store: VersionStore, keys: Uint8Array, nowMs: number, answers: GetsAnswers): void {
     let count = 0;
     for (const from = this.#reader.over(keys); from.remaining > 0; count++) {
       this.#hashes[count] = this.#wanted[count]!.decode(from).hash;
@@ -52,16 +64,28 @@ export class Gets {
     this.#searchTables(store, keys, count);
     for (let i = 0; i < count; i++) {
       if (this.#writer.length === 0) this.#writer.u32(i);
-      let tail: Uint8Array | null = null;
+      let outcome: Uint8Array | number | null = null;
       try {
-        tail = this.#encode(store, keys, i, nowMs);
+        outcome = this.#encode(store, keys, i, nowMs);
       } catch (cause) {
         encodeOtherAnswer(this.#failure(cause), this.#writer);
       }
+      if (typeof outcome === "number") {
+        encodeDeferred(this.#writer);
+        answers.defer(i, this.#wanted[i]!, outcome);
+      }
+      const tail = typeof outcome === "number" ? null : outcome;
       if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES) continue;
       // Many clients may read one long value at once. It is read and sent only once for them.
-      for (; i < count - 1 && isSame(keys, this.#wanted[i]!, this.#wanted[i + 1]!); i++) encodeSameAnswer(this.#writer);
-      send(this.#writer.written(), tail ?? EMPTY_BYTES, i === count - 1);
+      for (
+        ;
+        typeof outcome !== "number" && i < count - 1 && isSame(keys, this.#wanted[i]!, this.#wanted[i + 1]!);
+        i++
+      ) {
+        if (this.#wanted[i + 1]!.grantBytes < this.#answerBytes) break;
+        encodeSameAnswer(this.#writer);
+      }
+      answers.send(this.#writer.written(), tail ?? EMPTY_BYTES, i === count - 1);
       this.#writer.reset(KEPT_BYTES_MAX);
     }
   }
@@ -87,9 +111,9 @@ export class Gets {
     }
   }
 
-  /** Returns the tail of the reply, if this answer has one. */
-  #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): Uint8Array | null {
-    const { bucket, start, end, hash, metadataOnly, isStamped } = this.#wanted[i]!;
+  /** Returns the tail of the reply, if this answer has one, or the bytes that it needs beyond its grant. */
+  #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): Uint8Array | number | null {
+    const { bucket, start, end, hash, metadataOnly, isStamped, grantBytes } = this.#wanted[i]!;
     const batched = this.#batched[i];
     const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
     const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
@@ -97,13 +121,19 @@ export class Gets {
     if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) answer = NIL;
     else if (isCollection(found.kind))
       answer = metadataOnly || isStamped ? describe(found, metadataOnly, isStamped) : WRONG_TYPE;
+    else if (!metadataOnly && found.valueEnd - found.valueStart > grantBytes) return found.valueEnd - found.valueStart;
     else if (isStamped) {
       const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
       answer = stampedResult(found, value);
     } else if (metadataOnly) {
       const valueBytes = found.valueEnd - found.valueStart;
       answer = { kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES };
-    } else return encodeValue(found, this.#writer);
+    } else {
+      this.#answerBytes = found.valueEnd - found.valueStart;
+      return encodeValue(found, this.#writer);
+    }
+    this.#answerBytes = resultBytes(answer);
+    if (this.#answerBytes > grantBytes) return this.#answerBytes;
     encodeOtherAnswer(answer, this.#writer);
     return null;
   }

@@ -1,21 +1,43 @@
 /**
  * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry,
- * so that it sees no later write. Reads that need several steps take turns in the background. Shard thread.
+ * so that it sees no later write. Reads that need several steps take turns in the background.
+ *
+ * Every result passes `#finish`, which sends none beyond its grant. Such a read is *deferred*: main learns the size
+ * that it needs, and resumes it with a larger grant. A read of one key then sees the state in which it arrived, so it
+ * keeps its place in the order of its connection. Other reads have no such place, and see the present. Shard thread.
  */
-import type { ReadOf } from "../../bridge/read-request-format.ts";
+import type { WantedKey } from "../../bridge/gets-format.ts";
+import { outlivesFence, type ReadOf, type ReadRequest } from "../../bridge/read-request-format.ts";
 import { encodeIndexAnswer } from "../../bridge/index-read-format.ts";
 import type { ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
+import { owningBucket } from "../../core/companions.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { BeyondGrant, metered } from "../../core/read-meter.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { NearestQuery } from "../../indexing/index-reads.ts";
 import type { ShardIndex } from "../../indexing/upkeep-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
 import { Gets } from "./gets.ts";
-import { answerRead, type Walk } from "./reads.ts";
+import { answerDeferred, answerRead, type Walk } from "./reads.ts";
 import type { Recovered } from "../recovery.ts";
+import type { ReadState } from "../store/read-points.ts";
 
 type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
+
+/** A resumed read with a larger grant runs in a background step, so that new requests pass it. */
+const AT_ONCE_BYTES_MAX = 256 * 1024;
+const DROPPED = errorResult("FENCED", "the bucket was emptied or dropped during the read");
+
+interface Task {
+  requestId: number;
+  grantBytes: number;
+  readonly read: ReadRequest;
+  readonly nowMs: number;
+  /** Set once a read of one key has been deferred. */
+  state: ReadState | null;
+}
 
 /** The vector indexes of the shard (vectors/shard-vectors.ts). */
 interface Vectors {
@@ -30,7 +52,10 @@ export class ReadRequests {
   readonly #reply: (reply: ShardReply) => void;
   /** Ordered by index, then by arrival. */
   readonly #waiting: Read[] = [];
-  readonly #walks: { readonly requestId: number; readonly walk: Walk }[] = [];
+  readonly #walks: { readonly task: Task; readonly walk: Walk | null }[] = [];
+  /** By their tickets. */
+  readonly #deferred = new Map<number, Task>();
+  #lastTicket = 0;
   /** Made at its first use, so that an unused shard stays small. */
   #gets: Gets | null = null;
 
@@ -63,35 +88,58 @@ export class ReadRequests {
     for (const read of waiting.splice(0, count)) this.#answer(read);
   }
 
+  resume({ ticket, requestId, grantBytes }: Extract<ShardRequest, { type: "resumeRead" }>): void {
+    const task = this.#deferred.get(ticket)!;
+    this.#deferred.delete(ticket);
+    task.requestId = requestId;
+    task.grantBytes = grantBytes;
+    if (grantBytes === 0) task.state?.release();
+    else if (grantBytes <= AT_ONCE_BYTES_MAX) this.#repeat(task);
+    else this.#walks.push({ task, walk: null });
+  }
+
   /** One step of the long read that has waited longest. True if there is more to do. */
   step(): boolean {
     const next = this.#walks.shift();
-    if (next !== undefined) this.#run(next.requestId, () => next.walk.step() ?? next.walk);
+    if (next === undefined) return false;
+    const { task, walk } = next;
+    if (walk === null) this.#repeat(task);
+    else this.#run(task, () => walk.step() ?? walk);
     return this.#walks.length > 0;
   }
 
   #answer(request: Read): void {
     const { requestId } = request;
-    const { store } = this.#parts;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
-    if (request.type === "read") {
-      const { read } = request;
-      return read.type === "index"
-        ? this.#readIndex(requestId, read, nowMs)
-        : this.#run(requestId, () => answerRead(this.#parts, read, nowMs));
-    }
+    if (request.type === "read")
+      return this.#begin({ requestId, grantBytes: request.grantBytes, read: request.read, nowMs, state: null }, nowMs);
+    const { keys } = request;
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
-    this.#gets.answer(store, request.keys, nowMs, (bytes, tail, isLast) =>
-      this.#reply({ type: "values", requestId, bytes, tail, isLast }),
-    );
+    this.#gets.answer(this.#parts.store, keys, nowMs, {
+      send: (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }),
+      defer: (place, wanted, neededBytes) =>
+        this.#defer({ requestId, grantBytes: 0, read: readOf(wanted, keys), nowMs, state: null }, neededBytes, place),
+    });
   }
 
-  #readIndex(requestId: number, { bucket, query }: ReadOf<"index">, nowMs: number): void {
+  #begin(task: Task, nowMs: number): void {
+    const { read } = task;
+    if (read.type === "index") this.#readIndex(task, read, nowMs);
+    else this.#run(task, () => answerRead(this.#parts, read, nowMs));
+  }
+
+  #repeat(task: Task): void {
+    const { read, state, nowMs } = task;
+    if (isOfOneKey(read)) this.#run(task, () => answerDeferred(this.#parts, read, state!, nowMs));
+    else if (!outlivesFence(read) && this.#parts.context.fences.has(owningBucket(read.bucket)))
+      this.#finish(task, DROPPED);
+    else this.#begin(task, this.#readingMs(nowMs));
+  }
+
+  #readIndex(task: Task, { bucket, query }: ReadOf<"index">, nowMs: number): void {
     if (query.kind === "graph" || query.kind === "walk")
-      return this.#vectors.search(bucket, query, nowMs, (result) =>
-        this.#reply({ type: "readResult", requestId, result }),
-      );
-    this.#run(requestId, () => {
+      return this.#vectors.search(bucket, query, nowMs, (result) => this.#finish(task, result));
+    this.#run(task, () => {
       const answer = this.#parts.applier.indexes.answer(bucket, query, nowMs);
       const withRoom = (index: ShardIndex) => ({
         ...index,
@@ -101,15 +149,33 @@ export class ReadRequests {
     });
   }
 
-  #run(requestId: number, read: () => Result | Walk): void {
-    let result: Result | Walk;
+  #run(task: Task, read: () => Result | Walk): void {
+    let outcome: Result | Walk | BeyondGrant;
     try {
-      result = read();
+      outcome = metered(task.grantBytes, read);
     } catch (cause) {
-      result = this.#failure(cause);
+      outcome = this.#failure(cause);
     }
-    if ("step" in result) this.#walks.push({ requestId, walk: result });
-    else this.#reply({ type: "readResult", requestId, result });
+    if (outcome instanceof BeyondGrant) this.#defer(task, outcome.neededBytes);
+    else if ("step" in outcome) this.#walks.push({ task, walk: outcome });
+    else this.#finish(task, outcome);
+  }
+
+  #finish(task: Task, result: Result): void {
+    const byteCount = resultBytes(result);
+    // A result of the present may have grown by its next run.
+    if (byteCount > task.grantBytes) return this.#defer(task, isOfOneKey(task.read) ? byteCount : 2 * byteCount);
+    task.state?.release();
+    this.#reply({ type: "readResult", requestId: task.requestId, result });
+  }
+
+  #defer(task: Task, neededBytes: number, place = 0): void {
+    const { store } = this.#parts;
+    const { read, requestId, nowMs } = task;
+    if (isOfOneKey(read)) task.state ??= store.readPoints.keepState(read.bucket, store.lastStamp, nowMs);
+    const ticket = ++this.#lastTicket;
+    this.#deferred.set(ticket, task);
+    this.#reply({ type: "readDeferred", requestId, place, ticket, neededBytes });
   }
 
   /** Damage fails only the read that meets it. */
@@ -124,4 +190,15 @@ export class ReadRequests {
     const { stampHigh, stampLow } = this.#parts.applier;
     return Math.max(nowMs === 0 ? this.#clock.wallMs() : nowMs, stampMilliseconds(stampHigh, stampLow));
   }
+}
+
+function isOfOneKey(read: ReadRequest): read is ReadOf<"get" | "stamped"> {
+  return read.type === "get" || read.type === "stamped";
+}
+
+function readOf({ bucket, metadataOnly, isStamped, start, end }: WantedKey, keys: Uint8Array): ReadRequest {
+  const key = keys.slice(start, end);
+  return isStamped
+    ? { type: "stamped", bucket, key, metadataOnly, isWatched: false }
+    : { type: "get", bucket, key, metadataOnly };
 }

@@ -7,9 +7,10 @@ import { unreachable } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { Random } from "../../core/random.ts";
+import { willCopy } from "../../core/read-meter.ts";
 import { stampBefore, stampMs, stampOf } from "../../core/stamp.ts";
 import type { ReadOf, ReadRequest } from "../../bridge/read-request-format.ts";
-import { readCollection } from "../../keys/collections/reading.ts";
+import { type PageReader, readCollection } from "../../keys/collections/reading.ts";
 import { answerQuery } from "../../keys/query.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { FOUND_RECEIPTS } from "../../record/receipt-format.ts";
@@ -18,11 +19,12 @@ import { errorResult, integerResult, NIL, type PageResult, type Result, stampedR
 import { isCollection, isVisible, typeName, type VersionCursor } from "../../record/version.ts";
 import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
-import { pageReader } from "../collection-versions.ts";
+import { meteredPages, pageReader, storedPage } from "../collection-versions.ts";
 import { answerBackupRead } from "./backup-reads.ts";
 import type { CommandContext } from "../command-context.ts";
 import { answerPast, pagesAt } from "../past/past-reads.ts";
 import type { Recovered } from "../recovery.ts";
+import type { ReadState } from "../store/read-points.ts";
 import { findGarbage } from "./garbage-walk.ts";
 import { estimateKeys } from "./key-estimate.ts";
 import { readPages } from "./page-reads.ts";
@@ -38,6 +40,7 @@ const SAMPLE_BYTES_MAX = 1024 * 1024;
 const SAMPLE_DEPTH_MAX = 48;
 
 const PAST_GONE = errorResult("UNAVAILABLE", "the leader was lost before it answered the read; it is safe to retry");
+const STATE_GONE = errorResult("UNAVAILABLE", "the replica was repaired during the read; it is safe to retry");
 const VOID_MARK = integerResult(0);
 
 type GetRequest = Omit<ReadOf<"get">, "type"> & { readonly isStamped: boolean };
@@ -101,8 +104,25 @@ function get(store: VersionStore, read: GetRequest, nowMs: number, valueBytesMax
   const { bucket, key } = read;
   if (!store.findKey(bucket, key)) return NIL;
   if (!isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
-  if (isCollection(store.kind)) return readCollection(store, read, pageReader(store, bucket, nowMs, valueBytesMax));
-  return foundString(store, read);
+  if (!isCollection(store.kind)) return foundString(store, read);
+  return readCollection(store, read, meteredPages(store, pageReader(store, bucket, nowMs, valueBytesMax)));
+}
+
+/** Answers a deferred read of one key in the state in which it arrived. */
+export function answerDeferred(
+  { store, context: { valueBytesMax } }: Recovered,
+  read: ReadOf<"get" | "stamped">,
+  state: ReadState,
+  nowMs: number,
+): Result {
+  const { bucket, key } = read;
+  const stamp = state.stampFor(bucket, key);
+  if (stamp === null) return STATE_GONE;
+  if (!store.findAsOf(bucket, key, stamp) || !isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
+  const request = { ...read, isStamped: read.type === "stamped" };
+  if (!isCollection(store.kind)) return foundString(store, request);
+  const page: PageReader["page"] = (_, id, number) => storedPage(store, bucket, id, number, stamp);
+  return readCollection(store, request, meteredPages(store, { clockMs: nowMs, valueBytesMax, page }));
 }
 
 function getBefore({ store, fences, valueBytesMax }: CommandContext, read: ReadOf<"before">): Result {
@@ -113,13 +133,15 @@ function getBefore({ store, fences, valueBytesMax }: CommandContext, read: ReadO
     return read.isWatched ? VOID_MARK : NIL;
   const request = { ...read, query: read.query ?? undefined };
   if (!isCollection(store.kind)) return foundString(store, request);
-  return readCollection(store, request, pagesAt(store, bucket, { stamp, isPinned: true }, valueBytesMax));
+  const pages = pagesAt(store, bucket, { stamp, isPinned: true }, valueBytesMax);
+  return readCollection(store, request, meteredPages(store, pages));
 }
 
 /** The result for the version that the store has just found. */
 function foundString(store: VersionStore, { metadataOnly, query, isStamped }: GetRequest): Result {
   const answer = query === undefined ? null : answerQuery(query, store);
   if (answer !== null) return answer;
+  if (!metadataOnly) willCopy(store.valueEnd - store.valueStart);
   const value = metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(store.valueStart, store.valueEnd);
   if (isStamped) return stampedResult(store, value);
   return { kind: "version", valueBytes: store.valueEnd - store.valueStart, expiryMs: store.expiryMs, value };

@@ -13,6 +13,7 @@ import { ShardIterator } from "./shard-iterator.ts";
 import type { HeldReadPoint } from "../store/read-points.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { withKeyType } from "../../core/key-types.ts";
+import { willCopy } from "../../core/read-meter.ts";
 
 /** Removed keys that one step passes: about a millisecond. */
 const PASSED_MAX = 4096;
@@ -113,6 +114,7 @@ export class ScanWalk {
       this.#byteCount += iterator.key.length + value.length;
       const isFull = this.#entries.length >= entriesMax || this.#byteCount > bytesMax;
       if (this.#entries.length > 0 && isFull) return false;
+      willCopy(iterator.key.length + value.length, bytesMax);
       const entry = { key: iterator.key.slice(), expiryMs: iterator.expiryMs, value: value.slice() };
       this.#entries.push(withKeyType(entry, iterator.keyType));
       if (isReverse) iterator.previous();

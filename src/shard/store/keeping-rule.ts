@@ -11,7 +11,7 @@ export function keepingRule(store: VersionStore, atMs: number, fences: ReadonlyS
   const { from } = pins;
   const stamps = [...pins.stamps, ...receipts.keptStamps()];
   return {
-    fences: new Set([...fences].filter((bucket) => !pins.holdsFenced(bucket))),
+    fences: new Set([...fences].filter((bucket) => !store.holdsFenced(bucket))),
     expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
     retention: {
       readPoints: [...local, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),

@@ -8,10 +8,11 @@
  * for the job has expired for the read point, whose time is later.
  *
  * Read points are limited in number and age. One that is too old protects nothing any more, and reads through it are
- * refused. They are in memory only, so a restart ends them. Shard thread.
+ * refused. They are in memory only, so a restart ends them. The states of deferred reads (reads/read-requests.ts) have
+ * neither limit, because they end with their reads. Shard thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { isAbove, type Stamp, stampMs, stampNumber, stampOfNumber } from "../../core/stamp.ts";
+import { isAbove, laterStamp, type Stamp, stampMs, stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type ByteRange, bytesIn } from "../../record/command-format.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
@@ -42,12 +43,31 @@ interface Taken {
   readonly late: LateWrites | null;
 }
 
+/** The state of one bucket in which a deferred read has arrived. */
+export interface ReadState {
+  /** The stamp as of which the key and its pages are read; null if the state is lost. */
+  stampFor(bucket: number, key: Uint8Array): Stamp | null;
+  release(): void;
+}
+
+/** The deferred reads that have arrived between two writes. */
+interface SharedState {
+  readonly stamp: Stamp;
+  readonly late: LateWrites;
+  nowMs: number;
+  readCount: number;
+}
+
 export class ReadPoints {
   readonly #clock: Clock;
   readonly #limits: ReadPointLimits;
   readonly #changed: () => void;
   /** In the order of their creation, which is that of their stamps. */
   readonly #live: Taken[] = [];
+  readonly #states = new Set<SharedState>();
+  #newestState: SharedState | null = null;
+  /** The number of deferred reads in each bucket. */
+  readonly #readCounts = new Map<number, number>();
   #isEnded = false;
 
   /** `changed` is called when the newest stamp to keep changes. */
@@ -71,7 +91,31 @@ export class ReadPoints {
 
   /** The stamp of the newest read point: overwritten versions may be read at or below it. Null if there is none. */
   get newestStamp(): Stamp | null {
-    return this.#live.at(-1)?.stamp ?? null;
+    const stamp = this.#live.at(-1)?.stamp ?? null;
+    const state = this.#newestState;
+    return state === null ? stamp : laterStamp(stamp ?? state.stamp, state.stamp);
+  }
+
+  /** Keeps the present state, whose last stamp is `stamp`, for a read that judges expiry by `nowMs`. */
+  keepState(bucket: number, stamp: Stamp, nowMs: number): ReadState {
+    const newest = this.#newestState;
+    const isSame = newest !== null && this.#states.has(newest) && !isAbove(stamp, newest.stamp) && newest.late.isEmpty;
+    const state = isSame ? newest : { stamp, late: new LateWrites(stamp), nowMs, readCount: 0 };
+    state.nowMs = Math.min(state.nowMs, nowMs);
+    state.readCount += 1;
+    this.#states.add(state);
+    this.#newestState = state;
+    this.#readCounts.set(bucket, (this.#readCounts.get(bucket) ?? 0) + 1);
+    if (!isSame) this.#changed();
+    return {
+      stampFor: (of, key) => (this.#states.has(state) ? state.late.stampFor(of, key) : null),
+      release: () => this.#releaseState(state, bucket),
+    };
+  }
+
+  /** Whether a deferred read needs the bucket, even if it has been fenced since. */
+  holdsBucket(bucket: number): boolean {
+    return this.#readCounts.has(bucket);
   }
 
   /**
@@ -95,17 +139,20 @@ export class ReadPoints {
   /** A two-phase commit writes this key. */
   noteCommitted(stamp: Stamp, bucket: number, key: ByteRange): void {
     for (const { late } of this.#live) late?.note(stamp, bucket, bytesIn(key));
+    for (const { late } of this.#states) late.note(stamp, bucket, bytesIn(key));
   }
 
   /** The data have been replaced, so no earlier moment is readable any more. */
   end(): void {
     this.#isEnded = true;
     this.#live.length = 0;
+    this.#states.clear();
   }
 
   /** Ends all read points, because only the present state of some keys is known after a repair. */
   forgetPast(): void {
     this.#live.length = 0;
+    this.#states.clear();
     this.#changed();
   }
 
@@ -123,12 +170,23 @@ export class ReadPoints {
   /** The moments whose versions a job beginning now has to keep, in no order. */
   keptStamps(): readonly Stamp[] {
     this.#endOld();
-    return this.#live.flatMap(({ stamp, late }) => [stamp, ...(late?.stamps ?? [])]);
+    return [...this.#live, ...this.#states].flatMap(({ stamp, late }) => [stamp, ...(late?.stamps ?? [])]);
   }
 
   /** Keys that expired at or before this moment are invisible to all readers of the past. */
   get oldestMoment(): number {
-    return this.#live.reduce((oldest, { nowMs }) => Math.min(oldest, nowMs), Number.POSITIVE_INFINITY);
+    const points = [...this.#live, ...this.#states];
+    return points.reduce((oldest, { nowMs }) => Math.min(oldest, nowMs), Number.POSITIVE_INFINITY);
+  }
+
+  #releaseState(state: SharedState, bucket: number): void {
+    const count = this.#readCounts.get(bucket)! - 1;
+    if (count > 0) this.#readCounts.set(bucket, count);
+    else this.#readCounts.delete(bucket);
+    if (--state.readCount === 0) this.#states.delete(state);
+    if (this.#states.size > 0) return;
+    this.#newestState = null;
+    if (!this.#isEnded) this.#changed();
   }
 
   #release(taken: Taken): void {
@@ -162,6 +220,10 @@ export class LateWrites {
 
   constructor(snapshot: Stamp) {
     this.#snapshot = snapshot;
+  }
+
+  get isEmpty(): boolean {
+    return this.#byKey.size === 0;
   }
 
   /** Further moments whose versions have to be kept. */

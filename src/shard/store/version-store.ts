@@ -164,6 +164,11 @@ export class VersionStore implements FoundValue {
     return this.readPoints.take(this.lastStamp);
   }
 
+  /** Whether the versions of a fenced bucket are still needed. */
+  holdsFenced(bucket: number): boolean {
+    return this.pins.holdsFenced(bucket) || this.readPoints.holdsBucket(bucket);
+  }
+
   /** Reports all later writes of the bucket to the observer. */
   observe(bucket: number, observer: WriteObserver): void {
     this.writeOpen();

@@ -292,7 +292,9 @@ function* allHits(bucket: string, options: object): Task<readonly Hit[] | null> 
 
 /** Calls a function of server/find/ as a port does. */
 export function call<Value>(bucket: string, work: (asker: Asker) => Waiting<Value>): Task<Value | ErrorResult> {
-  return asked((node) => work({ actor: actorAt(node), bucket, isAbandoned: () => false }));
+  return asked((node) =>
+    work({ actor: actorAt(node), bucket, grant: node.memory.open("passing"), isAbandoned: () => false }),
+  );
 }
 
 function actorAt(coordinator: Coordinator): Actor {

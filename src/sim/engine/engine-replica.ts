@@ -11,6 +11,7 @@ import type { ReadRequest, ShardBoot, ShardReply, ShardRequest } from "../../bri
 import { SharedState } from "../../bridge/shared-state.ts";
 import { concatBytes } from "../../core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../core/ids.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import type { Result } from "../../record/result.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -358,7 +359,14 @@ export class EngineReplica {
     for (const bucket of model.openBuckets) {
       for (const key of ALL_KEYS) {
         const read = { type: "get", bucket, key, metadataOnly: false } as const;
-        const request = { type: "read", requestId: 0, minIndex: logIndex(0), nowMs, read } as const;
+        const request = {
+          type: "read",
+          requestId: 0,
+          minIndex: logIndex(0),
+          nowMs,
+          grantBytes: UNCHARGED.freeBytes,
+          read,
+        } as const;
         reads.push({ requestId: this.#send(request), read });
       }
     }

@@ -7,6 +7,7 @@
  * `engine-witness.ts` has the invariants. Durations are not checked, except that all work must end.
  */
 import { type LogIndex, logIndex } from "../../core/ids.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import { Random } from "../../core/random.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { ALL_KEYS, randomKey } from "./engine-command.ts";
@@ -166,7 +167,14 @@ export class EngineSim {
 
   sendRead(read: ReadRequest, minIndex: number): void {
     const requestId = this.witness.sentRead(read, minIndex);
-    this.host.send({ type: "read", requestId, minIndex: minIndex as LogIndex, nowMs: this.host.wallMs, read });
+    this.host.send({
+      type: "read",
+      requestId,
+      minIndex: minIndex as LogIndex,
+      nowMs: this.host.wallMs,
+      grantBytes: UNCHARGED.freeBytes,
+      read,
+    });
   }
 
   randomRead(): void {

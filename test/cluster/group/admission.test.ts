@@ -8,9 +8,10 @@ import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { nodeId } from "../../../src/core/ids.ts";
+import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
-import { keyRead, LeadingGroup, put, routerOver } from "../leading-group.ts";
+import { keyRead, LeadingGroup, linkOver, put, routerOver } from "../leading-group.ts";
 
 const SESSION = 7;
 const KEY = rangeOf(utf8("k"));
@@ -31,7 +32,7 @@ const WAYS = {
   "from a peer"(leading, work) {
     const [body, reply] = [new ByteWriter(), new ByteWriter()];
     const line = { frame: (_to, _type, _shard, write) => write(reply) ?? true, backlogBytes: () => 0 };
-    const server = new ForwardServer(leading.group, nodeId(2), SESSION, line, () => undefined);
+    const server = new ForwardServer(leading.group, nodeId(2), SESSION, linkOver(line));
     body.u32(SESSION);
     body.u32(0);
     body.u64(1);
@@ -99,9 +100,9 @@ test("a read closes the entry that holds its own write, so a later write comes a
   const { admission, self } = new LeadingGroup().group;
   const waiter = { resolve: () => undefined };
   const first = admission.write(put(KEY, KEY), waiter, 0);
-  admission.get(keyRead(KEY), { minIndex: 0, asker: self, proof: "round" }, waiter, 0);
+  admission.get(keyRead(KEY), { minIndex: 0, asker: self, proof: "round", grant: UNCHARGED }, waiter, 0);
   expect(admission.write(put(KEY, KEY), waiter, 0)).toBe(first);
-  admission.get(keyRead(KEY), { minIndex: first, asker: self, proof: "round" }, waiter, 0);
+  admission.get(keyRead(KEY), { minIndex: first, asker: self, proof: "round", grant: UNCHARGED }, waiter, 0);
   expect(admission.write(put(KEY, KEY), waiter, 0)).toBe(first + 1);
 });
 

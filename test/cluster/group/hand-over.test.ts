@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
+import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { NIL, type Result } from "../../../src/record/result.ts";
 import { OwnDisk } from "../../../src/cluster/link/disk-latency.ts";
 import { LeadingGroup, keyRead, put } from "../leading-group.ts";
@@ -50,7 +51,7 @@ test("a read that is confirmed is answered although the shard gets round to it a
   const said: string[] = [];
   const waiter = { resolve: (_tag: number, { kind }: Result) => void said.push(kind) };
   const key = { bytes: utf8("k"), start: 0, end: 1 };
-  group.admission.get(keyRead(key), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 1);
+  group.admission.get(keyRead(key), { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED }, waiter, 1);
   leading.turn();
   leading.confirm(leading.round);
   leading.turn();

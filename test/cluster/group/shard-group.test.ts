@@ -5,6 +5,7 @@ import { Write } from "../../../src/cluster/api/write.ts";
 import { TokenTable } from "../../../src/core/token-table.ts";
 import { EMPTY_BYTES, utf8, viewOf } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
+import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { HybridClock } from "../../../src/core/stamp.ts";
 import { encode } from "@msgpack/msgpack";
 import { CommandType } from "../../../src/record/command-format.ts";
@@ -31,9 +32,19 @@ test("a read that comes after a round was begun is not confirmed by it", () => {
   const waiter = recorder();
   const readAgain = {
     resolve: () =>
-      group.admission.get(keyRead(range("b")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 2),
+      group.admission.get(
+        keyRead(range("b")),
+        { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED },
+        waiter,
+        2,
+      ),
   };
-  group.admission.get(keyRead(range("a")), { minIndex: 0, asker: group.self, proof: "round" }, readAgain, 1);
+  group.admission.get(
+    keyRead(range("a")),
+    { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED },
+    readAgain,
+    1,
+  );
   leading.turn();
   leading.confirm(leading.round());
   group.drive();
@@ -41,7 +52,12 @@ test("a read that comes after a round was begun is not confirmed by it", () => {
   // The second read was asked for when the first one was answered, in the first drive, and its round has left in the
   // second. The answer to that round and a third read arrive together.
   leading.confirm(leading.round());
-  group.admission.get(keyRead(range("c")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 3);
+  group.admission.get(
+    keyRead(range("c")),
+    { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED },
+    waiter,
+    3,
+  );
   leading.turn();
   expect(waiter.said).toEqual(["2:nil"]);
   leading.confirm(leading.round());
@@ -52,11 +68,21 @@ test("a read that comes after a round was begun is not confirmed by it", () => {
 test("reads given up for their age leave no gate behind that later ones would wait at for ever", () => {
   const { group, clock, ...leading } = lead();
   const waiter = recorder();
-  group.admission.get(keyRead(range("a")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 1);
+  group.admission.get(
+    keyRead(range("a")),
+    { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED },
+    waiter,
+    1,
+  );
   group.executeReads();
   clock.nowMs += 10_000;
   group.tick(5000);
-  group.admission.get(keyRead(range("b")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 2);
+  group.admission.get(
+    keyRead(range("b")),
+    { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED },
+    waiter,
+    2,
+  );
   leading.turn();
   leading.confirm(leading.round());
   leading.turn();
@@ -69,7 +95,12 @@ test("a read handed over by a voter needs no round, and asks for the turn in whi
   const waiter = recorder();
   const rounds = leading.round;
   leading.wakeCount = 0;
-  group.admission.get(keyRead(range("a")), { minIndex: 0, asker: nodeId(2), proof: "round" }, waiter, 1);
+  group.admission.get(
+    keyRead(range("a")),
+    { minIndex: 0, asker: nodeId(2), proof: "round", grant: UNCHARGED },
+    waiter,
+    1,
+  );
   expect(leading.wakeCount).toBe(1);
   leading.turn();
   expect(waiter.said).toEqual(["1:nil"]);
@@ -81,7 +112,12 @@ test("a read that waits for its own write is given up when another leads: its in
   const [writer, reader] = [recorder(), recorder()];
   leading.holdReads();
   const index = group.admission.write(put(range("k"), range("v")), writer, 1);
-  group.admission.get(keyRead(range("k")), { minIndex: index, asker: group.self, proof: "round" }, reader, 2);
+  group.admission.get(
+    keyRead(range("k")),
+    { minIndex: index, asker: group.self, proof: "round", grant: UNCHARGED },
+    reader,
+    2,
+  );
   leading.turn();
   leading.confirm(leading.round());
   leading.turn();
@@ -138,7 +174,7 @@ test("a read waits for a write of its connection until that one's outcome is sai
     const asked = requests.length;
     group.admission.read(
       { kind: "read", read: { type: "sample", bucket: 1, random: 0 } },
-      { minIndex: own, asker: group.self, proof: "round" },
+      { minIndex: own, asker: group.self, proof: "round", grant: UNCHARGED },
       recorder(),
       2,
     );
@@ -161,7 +197,12 @@ test("a read does not go on waiting for a write of unknown outcome: later reads 
     const own = group.admission.write(put(range("k"), value), waiter, 1);
     leading.turn();
     const read = (tag: number): void =>
-      group.admission.get(keyRead(range("k")), { minIndex: own, asker: group.self, proof: "round" }, waiter, tag);
+      group.admission.get(
+        keyRead(range("k")),
+        { minIndex: own, asker: group.self, proof: "round", grant: UNCHARGED },
+        waiter,
+        tag,
+      );
     clock.nowMs += 3000;
     read(2);
     if (!isGathered) leading.turn();
@@ -229,7 +270,12 @@ test("24: a read waits until everything that was committed when it came is appli
   leading.turn();
   leading.acknowledge();
   expect([writer.said, group.commitIndex > group.appliedIndex]).toEqual([["1:ok"], true]);
-  group.admission.get(keyRead(range("k")), { minIndex: 0, asker: group.self, proof: "round" }, reader, 2);
+  group.admission.get(
+    keyRead(range("k")),
+    { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED },
+    reader,
+    2,
+  );
   leading.turn();
   leading.confirm(leading.round);
   leading.turn();
@@ -342,7 +388,12 @@ test("a shard that fails leaves nobody waiting: proposed is unknown, not propose
   group.admission.write(put(range("a"), range("1")), waiter, 1);
   leading.turn();
   group.admission.write(put(range("b"), range("1")), waiter, 2);
-  group.admission.get(keyRead(range("c")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 3);
+  group.admission.get(
+    keyRead(range("c")),
+    { minIndex: 0, asker: group.self, proof: "round", grant: UNCHARGED },
+    waiter,
+    3,
+  );
   say({ type: "failed", code: "IO", message: "the disk is gone" });
   expect(waiter.said.sort()).toEqual(["1:UNKNOWN_OUTCOME", "2:UNAVAILABLE", "3:UNAVAILABLE"]);
   expect([failures, group.accepting]).toEqual([["IO"], false]);
@@ -581,7 +632,12 @@ test("more reads in one turn than a batch holds are all answered", () => {
   const leading = new LeadingGroup();
   const waiter = recorder();
   for (let tag = 0; tag < 1000; tag++) {
-    leading.group.admission.get(keyRead(range("a")), { minIndex: 0, asker: nodeId(2), proof: "round" }, waiter, tag);
+    leading.group.admission.get(
+      keyRead(range("a")),
+      { minIndex: 0, asker: nodeId(2), proof: "round", grant: UNCHARGED },
+      waiter,
+      tag,
+    );
   }
   leading.turn();
   expect(waiter.said).toEqual(Array.from({ length: 1000 }, (_, tag) => `${tag}:nil`));

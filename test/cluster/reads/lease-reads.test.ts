@@ -7,6 +7,7 @@ import { PROOF_OF } from "../../../src/cluster/reads/pending-reads.ts";
 import { raftTimes } from "../../../src/cluster/api/cluster-settings.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { NO_NODE, nodeId } from "../../../src/core/ids.ts";
+import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { NIL, type Result } from "../../../src/record/result.ts";
 import { LeadingGroup, routerOver, keyRead } from "../leading-group.ts";
 
@@ -114,9 +115,14 @@ test("26: a leader that hands over has no lease", () => {
 test("an index is told at once to who makes a majority with the leader, and to others after a round, lease or not", () => {
   const { waiter, leading } = onLease();
   const { group } = leading;
-  group.admission.read({ kind: "index" }, { minIndex: 0, asker: nodeId(2), proof: "round" }, waiter, 1);
+  group.admission.read(
+    { kind: "index" },
+    { minIndex: 0, asker: nodeId(2), proof: "round", grant: UNCHARGED },
+    waiter,
+    1,
+  );
   expect(waiter.said).toEqual(["1:integer"]);
-  group.admission.read({ kind: "index" }, { minIndex: 0, asker: NO_NODE, proof: "round" }, waiter, 2);
+  group.admission.read({ kind: "index" }, { minIndex: 0, asker: NO_NODE, proof: "round", grant: UNCHARGED }, waiter, 2);
   leading.turn();
   expect(waiter.said).toEqual(["1:integer"]);
   leading.confirm(leading.round);
@@ -207,7 +213,7 @@ function onLease() {
     leading.wakeCount = 0;
     leading.group.admission.get(
       keyRead(range("k")),
-      { minIndex: 0, asker: leading.group.self, proof: PROOF_OF[mode] },
+      { minIndex: 0, asker: leading.group.self, proof: PROOF_OF[mode], grant: UNCHARGED },
       waiter,
       tag,
     );

@@ -28,7 +28,7 @@ class FakeReplica implements FollowingGroup {
     return bucket === this.fenced;
   }
 
-  getApplied({ key }, index: number, waiter: Waiter, tag: number): void {
+  getApplied({ key }, { minIndex: index }, waiter: Waiter, tag: number): void {
     this.read.push(`${String.fromCharCode(...key.bytes.subarray(key.start, key.end))}@${index}`);
     this.#open.push(() => waiter.resolve(tag, NIL));
   }
@@ -75,7 +75,7 @@ function setUp() {
   };
   const stale = (staleMs: number): boolean => {
     const key = utf8("s");
-    return reads.readStale({ bucket: 1, key: rangeOf(key), metadataOnly: false }, staleMs, { resolve }, 0);
+    return reads.readStale({ bucket: 1, key: rangeOf(key), metadataOnly: false }, { staleMs }, { resolve }, 0);
   };
   return { replica, clock, said, forwarded, resumed, readers, reads, get, write, learn, stale };
 }

@@ -1,4 +1,6 @@
-/** What a member forwards is let into a log only if a member would send it: what is there stops every replica, or none. */
+/**
+ * What a member forwards is let into a log only if a member would send it: what is there stops every replica, or none.
+ */
 import { describe, expect, test } from "bun:test";
 import { decodeForwarded } from "../../../src/cluster/routing/forward-format.ts";
 import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
@@ -8,7 +10,7 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { nodeId, SESSION_BUCKET, SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { CommandReader, CommandType, writeCommandBlob } from "../../../src/record/command-format.ts";
 import { decodeResult } from "../../../src/record/result-format.ts";
-import { LeadingGroup } from "../leading-group.ts";
+import { LeadingGroup, linkOver } from "../leading-group.ts";
 
 const REQUEST = 5;
 const SESSION = 77;
@@ -77,7 +79,7 @@ test("a value that no memtable can take is answered with an error and does not c
     },
   };
   const { group } = new LeadingGroup();
-  const server = new ForwardServer(group, nodeId(1), SESSION, line, () => undefined);
+  const server = new ForwardServer(group, nodeId(1), SESSION, linkOver(line));
   const body = new ByteWriter();
   body.u32(SESSION);
   body.u32(0);

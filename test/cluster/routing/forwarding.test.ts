@@ -13,13 +13,14 @@ import { Write } from "../../../src/cluster/api/write.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { NO_NODE, nodeId, term } from "../../../src/core/ids.ts";
+import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { Random } from "../../../src/core/random.ts";
 import type { Role } from "../../../src/raft/ready.ts";
 import { CommandType, copyOf } from "../../../src/record/command-format.ts";
 import { NIL, OK, type Result } from "../../../src/record/result.ts";
 import type { FrameType } from "../../../src/wire/peer-frame-format.ts";
-import { LeadingGroup } from "../leading-group.ts";
-import { longTest, scaled } from "../../scale.ts";
+import { LeadingGroup, linkOver } from "../leading-group.ts";
+import { scaled } from "../../scale.ts";
 
 const LEADER = nodeId(2);
 const ASKER = nodeId(1);
@@ -121,6 +122,7 @@ function write(waiter: Waiter, ordering: ConnectionOrdering | null = null, deadl
     shard: 0,
     work,
     bucket: null,
+    grant: UNCHARGED,
     ordering,
     afterOwnWrite: false,
     readMode: ordering?.readMode ?? "linearizable",
@@ -136,7 +138,7 @@ function read(waiter: Waiter): Operation {
   const get = { type: "get", bucket: 1, key: utf8("k"), metadataOnly: false } as const;
   const work = { kind: "read", read: get } as const;
   const rest = { shard: 0, bucket: null, ordering: null, afterOwnWrite: true, staleMs: 0, deadlineMs: 1e9 };
-  return { sequence: number, work, waiter, tag: number, readMode: "linearizable", ...rest };
+  return { sequence: number, work, waiter, tag: number, readMode: "linearizable", grant: UNCHARGED, ...rest };
 }
 
 function setUp(group = new FakeGroup()) {
@@ -177,7 +179,7 @@ function setUp(group = new FakeGroup()) {
     nowMs = atMs;
     forwarder.expire(atMs);
   };
-  const server = new ForwardServer(group, ASKER, SESSION, back, () => undefined);
+  const server = new ForwardServer(group, ASKER, SESSION, linkOver(back));
   const deliver = (): void => {
     for (const frame of there.frames.splice(0)) server.onForward(frame);
     server.flush();
@@ -228,31 +230,6 @@ test("a forwarded write comes with its version, unless a member runs an older bu
   reply();
   const written = { kind: "written", stampHigh: 7, result: OK };
   expect(results).toEqual([{ ...written, stampLow: 1 }, OK, { ...written, stampLow: 3 }]);
-});
-
-longTest("long values wait for room on the way back, let short answers pass, and are refused beyond a bound", () => {
-  const { back, group, forwarder, pump, deliver, reply } = setUp();
-  // The leader lends these bytes, as a memtable does.
-  const value = new Uint8Array(8 * 1024 * 1024);
-  const fills = [...Array<number>(20).fill(1), ...Array.from({ length: 13 }, (_, i) => i + 2)];
-  const unread = [...fills];
-  group.read = (_work, _terms, waiter, tag) => {
-    waiter.resolve(tag, { kind: "version", valueBytes: value.length, expiryMs: 0, value: value.fill(unread.shift()!) });
-    return null;
-  };
-  const answers: unknown[] = [];
-  const resolve = (_tag: number, result: Result) =>
-    answers.push(result.kind === "version" ? result.value.at(-1) : result.kind === "error" ? result.code : result.kind);
-  for (const _ of fills) forwarder.hold(read({ resolve }));
-  forwarder.hold(write({ resolve }));
-  pump(LEADER, false);
-  deliver();
-  group.answer(1);
-  for (deliver(); back.frames.length > 0; deliver()) {
-    expect(back.backlogBytes()).toBeLessThan(3 * value.length);
-    reply();
-  }
-  expect(answers).toEqual([1, 1, "OVERLOADED", "ok", ...fills.slice(2, -1)]);
 });
 
 test("in any order of events: one answer, one execution, the order of arrival", () => {

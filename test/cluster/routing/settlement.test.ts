@@ -16,12 +16,13 @@ import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { bytesIn, CommandReader, CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { FOUND_RECEIPTS, roundId } from "../../../src/record/receipt-format.ts";
 import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
 import { encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
-import { LeadingGroup, put } from "../leading-group.ts";
+import { LeadingGroup, linkOver, put } from "../leading-group.ts";
 
 const SESSION = 77;
 const COMMITTED = 10;
@@ -80,7 +81,7 @@ class Asker {
     for (const tag of names) {
       const operation = { sequence: ++this.#sequence, work: workOf(tag), bucket: null, ordering: this.#ordering };
       this.operations[tag] = operation;
-      this.forwarder.hold({ ...operation, readMode: "linearizable", tag, deadlineMs: 5000 });
+      this.forwarder.hold({ ...operation, readMode: "linearizable", grant: UNCHARGED, tag, deadlineMs: 5000 });
     }
   }
 
@@ -232,7 +233,7 @@ function serving() {
     }
     return true;
   };
-  const server = new ForwardServer(leading.group, 2, SESSION, { frame, backlogBytes: () => 0 }, () => undefined);
+  const server = new ForwardServer(leading.group, 2, SESSION, linkOver({ frame, backlogBytes: () => 0 }));
   const send = (head, write): void => {
     const body = new ByteWriter();
     encodeFrameHead({ session: SESSION, followedTerm: 0, term: leading.group.term, confirmed: 1, ...head }, body);

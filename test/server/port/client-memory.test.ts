@@ -1,16 +1,24 @@
 /** The limit of all clients' memory costs nothing while it is kept. */
 import { expect, test } from "bun:test";
+import { MemoryPool } from "../../../src/core/memory-pool.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 import { ClientMemory } from "../../../src/server/port/client-memory.ts";
 
 test("connections are inspected once a turn beyond the limit, and never below it", () => {
   const deferred: (() => void)[] = [];
   const clock = { soon: (run: () => void) => void deferred.push(run) } as Clock;
-  const holder = { heldBytes: 100, countedBytes: 0, abort: () => memory.forget(holder) };
-  const memory: ClientMemory = new ClientMemory(100, () => [holder], clock);
+  const pool = new MemoryPool(100, clock);
+  const holder = {
+    requestBytes: 100,
+    countedBytes: 0,
+    grant: pool.open("connection"),
+    settle() {},
+    abort: () => memory.forget(holder),
+  };
+  const memory: ClientMemory = new ClientMemory(100, pool, () => [holder], clock);
   memory.count(holder);
   expect(deferred).toHaveLength(0);
-  holder.heldBytes = 101;
+  holder.requestBytes = 101;
   memory.count(holder);
   memory.count(holder);
   expect(deferred).toHaveLength(1);

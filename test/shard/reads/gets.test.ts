@@ -7,6 +7,7 @@ import { ShardGets } from "../../../src/cluster/reads/shard-gets.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
+import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { Random } from "../../../src/core/random.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
@@ -27,10 +28,11 @@ function together(harness, reads, minIndex = 0) {
   const gets = new ShardGets();
   const keys = new ByteWriter();
   for (const [i, { type, bucket, key, metadataOnly }] of reads.entries()) {
-    gets.add({ resolve: (tag, result) => (answers[tag] = said(result)) }, i);
+    gets.add({ resolve: (tag, result) => (answers[tag] = said(result)) }, i, { grant: UNCHARGED, sequence: i });
     WantedKey.encode(
       murmur3(key, 0, key.length, bucket),
       { bucket, metadataOnly, isStamped: type === "stamped", key: rangeOf(key) },
+      UNCHARGED.freeBytes,
       keys,
     );
   }

@@ -23,7 +23,7 @@ export const PLANTED_EXPIRY_BUGS = {
   "a read judges expiry past a pending EXPIRE": bug("cluster/writes/proposer", "&& mayExtend(write.type)", "&& false"),
   "a follower judges expiry when the leader's answer arrives": bug(
     "cluster/routing/follower-reads",
-    "minIndex, waiter, 0, limitMs);",
-    "minIndex, waiter, 0);",
+    "{ minIndex, grant, sequence, limitMs }",
+    "{ minIndex, grant, sequence }",
   ),
 };

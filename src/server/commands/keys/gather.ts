@@ -152,6 +152,7 @@ abstract class Gather implements Waiter {
       if (this.#error === null) this.write(reply);
       else reply.error(this.#error);
     };
+    this.portions.end?.();
     this.client.answer(this.#tag, write, this.readBytes);
   }
 }

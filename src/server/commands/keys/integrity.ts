@@ -15,7 +15,7 @@ import {
   type IntegrityQuestion,
   nonceFrom,
 } from "../../integrity/integrity-answers.ts";
-import { bytesIn } from "../../port/read-estimate.ts";
+import { bytesIn } from "../../port/value-bytes.ts";
 
 const READS_BUCKET = {
   rights: { kind: "bucket", rights: INTEGRITY_RIGHTS },

@@ -4,11 +4,12 @@
  */
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { assert } from "../../../core/assert.ts";
+import type { Grant } from "../../../core/memory-pool.ts";
 import { type Done, type Result, errorResult } from "../../../record/result.ts";
 import type { CommandClient, ConnectedClient, Portions } from "../../command/command-client.ts";
 import { withGoneNamed } from "../../command/texts.ts";
+import { valueBytesOf } from "../../port/value-bytes.ts";
 import { ValueReply } from "../../command/row-command.ts";
-import { valueBytesOf } from "../../port/read-estimate.ts";
 import { ReplyShape, writeResult } from "../../command/reply-shape.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import { WRONG_TYPE } from "../../../keys/key-context.ts";
@@ -18,7 +19,7 @@ const SEVERAL_COLLECTIONS = "ERR READ AT reads one collection at a time; read ea
 
 /** Times to live are counted from `timeMs`, the time of the view. */
 export function pastClient(client: ConnectedClient, view: PastView, timeMs: number): CommandClient {
-  const read = pacedReads(view, client.session.bucket, client.limits.outputBytesMax);
+  const read = pacedReads(view, client.session.bucket, client.limits.outputBytesMax, client.grant);
   const readFor: CommandClient["readFor"] = (request, keyIndex, metadataOnly, waiter, tag) => {
     if (!metadataOnly) client.share.willRead();
     read(request.copy(keyIndex), metadataOnly, (result) => waiter.resolve(tag, withoutStamp(result, metadataOnly)));
@@ -49,7 +50,7 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
       if (!isCall(query.encoded)) return readFor(request, keyIndex, false, reply, tag);
       client.share.willRead();
       const done: Done = (result) => reply.resolve(tag, withoutStamp(result, false));
-      view.call(client.session.bucket, request.copy(keyIndex), query.encoded, done);
+      view.call(client.session.bucket, request.copy(keyIndex), query.encoded, done, client.grant);
     },
     portions: () => withoutTransaction(client.portions()),
     write: neverWrites,
@@ -62,10 +63,9 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
 const OPEN_READS_MAX = 32;
 
 /**
- * Reads a few keys at a time. The size of a value is known only when it has been read, and a thousand long values at
- * once would exhaust the memory. After `bytesMax` the remaining reads fail without being sent.
+ * Reads a few keys at a time. After `bytesMax` the remaining reads fail without being sent.
  */
-function pacedReads(view: PastView, bucket: BucketRef, bytesMax: number) {
+function pacedReads(view: PastView, bucket: BucketRef, bytesMax: number, grant: Grant) {
   const waiting: [key: Uint8Array, metadataOnly: boolean, done: (result: Result) => void][] = [];
   let openCount = 0;
   let readBytes = 0;
@@ -80,7 +80,7 @@ function pacedReads(view: PastView, bucket: BucketRef, bytesMax: number) {
       pump();
     };
     openCount += 1;
-    view.get(bucket, key, metadataOnly, { resolve }, 0);
+    view.get(bucket, key, metadataOnly, { resolve }, 0, grant);
   };
   // Answers may come during the call, so this is a loop and no recursion.
   const pump = (): void => {
@@ -102,6 +102,7 @@ function withoutTransaction(portions: Portions): Portions {
     areShared: portions.areShared,
     charge: (micros) => portions.charge(micros),
     noteValue: (byteCount) => portions.noteValue(byteCount),
+    end: () => portions.end?.(),
     later: (next) => portions.later(next),
   };
 }

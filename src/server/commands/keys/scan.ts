@@ -37,6 +37,8 @@ export const SCAN_COMMANDS: readonly CommandEntry[] = [
       docs: "generic 1.0.0 O(1)", tips: "request_policy:all_shards nondeterministic_output" }),
 ];
 
+/** The memory of a kept key besides its bytes. */
+const KEPT_KEY_BYTES = 64;
 const SCAN_COUNT_DEFAULT = 10;
 const SCAN_COUNT_MAX = 10_000;
 
@@ -152,17 +154,23 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
 function* matchingKeys(client: ConnectedClient, pattern: Uint8Array): Waiting<Uint8Array[]> {
   const found: Uint8Array[] = [];
   const bytesMax = client.port.settings.outputBytesMax;
+  const grant = client.grant.openRequest();
   let byteCount = 0;
   const collect = (page: PageResult): boolean => {
     for (const key of page.keys) {
       byteCount += key.length + REPLY_KEY_BYTES;
       found.push(key.slice());
     }
+    grant.keep(page.keys.length * KEPT_KEY_BYTES);
     return byteCount <= bytesMax;
   };
   const { coordinator, session, share: pace } = client;
-  const walk = { coordinator, bucket: session.bucket, pattern, pace, level: levelOf(client) };
-  yield* walkKeys({ ...walk, mode: "keys" }, collect);
+  const walk = { coordinator, bucket: session.bucket, pattern, pace, level: levelOf(client), grant };
+  try {
+    yield* walkKeys({ ...walk, mode: "keys" }, collect);
+  } finally {
+    grant.close();
+  }
   if (byteCount > bytesMax) throw invalidArgument("the keys do not fit into one reply, use SCAN");
   return found;
 }

@@ -70,7 +70,8 @@ export class SearchRun {
     );
     const returned = given.hasContent ? (given.returned ?? usual) : [];
     this.#columns = returned.map((one) => this.#column(one));
-    this.#asker = index.on === "json" ? asker : { ...asker, hashFields: this.#hashFields(returned) };
+    const keeping = { ...asker, keptBytes: () => this.byteCount };
+    this.#asker = index.on === "json" ? keeping : { ...keeping, hashFields: this.#hashFields(returned) };
   }
 
   *run(): Waiting<ReplyValue> {
@@ -81,13 +82,15 @@ export class SearchRun {
       ...rows.flatMap(({ id, content }) => (content === undefined ? [id] : [id, content])),
     ];
     const results = (): ReplyValue => rows.map(({ id, content }) => ({ id, extra_attributes: content, values: [] }));
-    return (to) =>
+    return (to) => {
+      to.reserve(this.byteCount);
       writeReply(
         to,
         to.version === 2
           ? flat()
           : { attributes: [], format: "STRING", results: results(), total_results: total, warning: [] },
       );
+    };
   }
 
   /** Returns the number of all matches. */
@@ -139,6 +142,8 @@ export class SearchRun {
       searchedBytes = 0;
       yield (resume) => this.#client.port.clock.after(0, resume);
     }
+    const { grant } = this.#asker;
+    grant.keep(this.byteCount - grant.keptBytes);
   }
 
   #add(hit: Hit): void {

@@ -38,7 +38,10 @@ function answer(caller: Caller, request: FindRequest): Promise<BinaryReply> {
   if (type === "find" || type === "countFound" || type === "nearest") return caller.ask(request);
   return caller.adminWith({
     shownAs: request,
-    start: (actor, isAbandoned) => findRequest({ actor, bucket, isAbandoned }, request, optionsOf(request)),
+    start: (actor, isAbandoned) => {
+      const grant = actor.coordinator.memory.open("passing");
+      return findRequest({ actor, bucket, grant, isAbandoned }, request, optionsOf(request));
+    },
   });
 }
 

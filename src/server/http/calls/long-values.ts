@@ -41,7 +41,7 @@ export class LongValue {
   constructor(name: string, bytes: Uint8Array, memory: ClientMemory) {
     this.name = name;
     this.countedBytes = 2 * bytes.length;
-    memory.add(this.countedBytes);
+    memory.addShared(this.countedBytes);
     this.bytes = new Uint8Array(bytes);
     OF_STAND_IN.set(this.standIn, this);
   }
@@ -63,13 +63,13 @@ export class LongValue {
     const moreBytes = encoded.length - (this.#encoded.size === 0 ? this.bytes.length : 0);
     this.#encoded.set(form, encoded);
     this.countedBytes += moreBytes;
-    memory.add(moreBytes);
+    memory.addShared(moreBytes);
     return encoded;
   }
 
   /** A suspended route may still have the stand-in, which must not keep the bytes alive. */
   free(memory: ClientMemory): void {
-    memory.add(-this.countedBytes);
+    memory.addShared(-this.countedBytes);
     this.bytes = EMPTY_BYTES;
     this.#encoded.clear();
   }
@@ -97,12 +97,6 @@ export class LongValues {
   constructor(shared: Map<string, LongValue>, memory: ClientMemory) {
     this.#shared = shared;
     this.#memory = memory;
-  }
-
-  /** Its part of the memory that it shares with others. */
-  get sharedBytes(): number {
-    const values = [...this.#waiting, ...this.#sending.map(({ value }) => value)];
-    return values.reduce((sum, { countedBytes, holderCount }) => sum + countedBytes / holderCount, 0);
   }
 
   /** A copy of a short value, or a stand-in for a long one. */

@@ -5,6 +5,7 @@
  */
 import { noteAllocated } from "../../../core/bytes/allocation.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
+import type { Grant } from "../../../core/memory-pool.ts";
 import { NO_REQUEST } from "../../../wire/binary-format.ts";
 import type { ErrorReply } from "../../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
@@ -13,16 +14,16 @@ import type { ConnectionLogin } from "../../access/connection-login.ts";
 import type { BinaryPort } from "../../binary/binary-connection.ts";
 import { BinarySession } from "../../binary/binary-session.ts";
 import { LoginGuard } from "../../binary/guard.ts";
-import { failure, formOf } from "../../binary/replies.ts";
+import { failure } from "../../binary/replies.ts";
 import type { ReplySink } from "../../binary/pending-requests.ts";
 import { mayWrite } from "../../binary/rights.ts";
 import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
 import type { PortClient } from "../../connection/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
-import { bytesIn } from "../../port/read-estimate.ts";
 import { errorReply } from "../../command/texts.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { Pace, TurnTaker } from "../../port/turn-shares.ts";
+import { bytesIn } from "../../port/value-bytes.ts";
 import type { Exchange } from "../exchange.ts";
 import { codeOfDoubt, thrown } from "../http-reply.ts";
 import type { LongValues } from "./long-values.ts";
@@ -31,10 +32,7 @@ const REQUEST_ID = 1;
 /** Costs in the units of connection-share.ts. */
 const HTTP_COST = 40;
 const ARGUMENTS_PER_OPERATION = 4;
-/** Reserved for a page of a scan or a history: two copies of a long value, or this much if that is less. */
-const WALK_BYTES = 32 * 1024 * 1024;
 export const TOO_MANY_REQUESTS = failure("RATE_LIMITED", "too many requests a second; it was not executed");
-const NO_MEMORY = failure("OVERLOADED", "clients hold too much memory (clientMemoryBytes) for this reply");
 
 export class SessionCall implements PortClient, ReplySink, TurnTaker {
   /** The client port does not list it. */
@@ -42,6 +40,8 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   readonly commandCount = 1;
   /** Credits limit the replies. */
   readonly isFull = false;
+  /** The exchange counts a result from its delivery on. */
+  readonly readGrant: Grant;
   readonly #port: BinaryPort;
   readonly #exchange: Exchange;
   readonly #request: BinaryRequest;
@@ -50,11 +50,10 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   readonly #share: ConnectionShare;
   readonly #replies: BinaryReply[] = [];
   #wake: (() => void) | null = null;
-  /** Ends the reservation for the next reply; null: there is none. */
-  #unreserve: (() => void) | null = null;
   #state: "waiting" | "running" | "ended" = "waiting";
 
   constructor(port: BinaryPort, login: ConnectionLogin, exchange: Exchange, request: BinaryRequest) {
+    this.readGrant = port.memory.pool.open("passing");
     this.#port = port;
     this.#exchange = exchange;
     this.#request = request;
@@ -93,8 +92,8 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   end(): void {
     if (this.#state === "ended") return;
     this.#state = "ended";
-    this.#unreserve?.();
     this.#session.end();
+    this.readGrant.close();
     this.#share.end();
     this.#port.forget(this);
   }
@@ -123,14 +122,12 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     const { coordinator, shares, clock } = this.#port;
     if (this.#state === "running") {
       if (!shares.hasShare(this.#share.tenant)) return this.#share.wait();
-      if (!this.#hasRoom()) return;
       return this.#session.handle(NO_REQUEST, { type: "credit", target: REQUEST_ID, credits: 1 }, clock.monotonicMs());
     }
     if (coordinator.clients.congested) return this.#port.waitForRelief(this);
     const { isCounted } = this.#exchange;
     const { tenant } = this.#share;
     if (!(isCounted ? shares.hasShare(tenant) : shares.admits(tenant))) return this.#share.wait();
-    if (!this.#hasRoom()) return;
     const request = this.#request;
     const operationCount = "operations" in request ? request.operations.length : 1;
     this.#share.worked(HTTP_COST + operationCount);
@@ -157,21 +154,12 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
 
   reply(_id: number, reply: BinaryReply): void {
     if (this.#state === "ended") return;
-    const { memory, traffic } = this.#port;
+    const { traffic } = this.#port;
     if (reply.type === "error") traffic.noteError(errorReply(reply.code, ""));
     const byteCount = bytesIn(reply);
-    const { connection, longValues } = this.#exchange;
-    if (byteCount > LONG_REPLY_BYTES) {
-      connection.commons.readRoom.noteLongReply(byteCount);
-      // Watches share what the node has read.
-      if (reply.type !== "changes") noteAllocated(byteCount);
-    }
-    this.#unreserve?.();
-    this.#unreserve = null;
-    if (byteCount > LONG_REPLY_BYTES && memory.isOver) {
-      const dropped = failure("TOO_LARGE", `it was done, but ${NO_MEMORY.message}`);
-      return this.#deliver(mayWrite(this.#request) ? dropped : NO_MEMORY);
-    }
+    const { longValues } = this.#exchange;
+    // Watches share what the node has read.
+    if (byteCount > LONG_REPLY_BYTES && reply.type !== "changes") noteAllocated(byteCount);
     this.#share.sent(byteCount);
     const heldBefore = longValues.byteCount;
     const isOwned =
@@ -201,26 +189,13 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     return "credits" in this.#request;
   }
 
-  /** False if the next step has to wait for its reservation; then `takeTurn` is called again. */
-  #hasRoom(): boolean {
-    if (this.#unreserve !== null) return true;
-    const { readRoom } = this.#exchange.connection.commons;
-    const { type } = this.#request;
-    // Reads of keys are frequent, so they reserve nothing until a long reply has been seen.
-    const isWalk =
-      type === "scan" ? !this.#request.keysOnly : ["versions", "ledgerRecords", "find", "nearest"].includes(type);
-    if (!isWalk && (readRoom.expectedBytes === 0 || !bringsValues(this.#request))) return true;
-    const leastBytes = isWalk ? Math.min(WALK_BYTES, 2 * this.#port.settings.valueBytesMax) : 0;
-    this.#unreserve = readRoom.reserve(leastBytes, () => this.takeTurn());
-    return false;
-  }
-
   /** A reply of a stream takes the place of the one before. */
   #countResult(byteCount: number): void {
     const exchange = this.#exchange;
     const before = exchange.resultBytes;
-    exchange.resultBytes = byteCount + (this.#isStream ? this.#session.scans.heldBytes : before);
-    if (Math.max(before, exchange.resultBytes) > LONG_REPLY_BYTES) exchange.connection.changed();
+    exchange.resultBytes = byteCount + (this.#isStream ? 0 : before);
+    exchange.scanBytes = this.#session.scans.heldBytes;
+    if (Math.max(before, exchange.resultBytes, exchange.scanBytes) > LONG_REPLY_BYTES) exchange.connection.changed();
   }
 
   #fail(error: ErrorReply): void {
@@ -234,12 +209,6 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     this.#replies.push(reply);
     this.#wake?.();
   }
-}
-
-function bringsValues(request: BinaryRequest): boolean {
-  if (request.type === "operation") return formOf(request.operation).bringsValue;
-  if (request.type === "prove") return true;
-  return request.type === "batch" && request.operations.some((operation) => formOf(operation).bringsValue);
 }
 
 function isLong({ value }: { readonly value: Uint8Array }): boolean {

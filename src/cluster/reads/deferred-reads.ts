@@ -1,0 +1,78 @@
+/**
+ * Reads that the shard has deferred because their results exceed their grants (shard/reads/read-requests.ts). Each
+ * waits for room, and is then resumed under the proof that it had. The wait has no deadline: under pressure a client
+ * waits. Main thread only.
+ */
+import type { ShardLink, ShardReply } from "../../bridge/shard-protocol.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Result } from "../../record/result.ts";
+import { ABANDONED } from "../api/operation.ts";
+import { type DeferredRead, LEADER_LOST, type PendingReads } from "./pending-reads.ts";
+
+type Deferral = Extract<ShardReply, { type: "readDeferred" }>;
+
+/** Later operations of the shard wait until a deposed leader has answered its reads (routing/forwarder.ts). */
+const DEPOSED_GRACE_MS = 500;
+
+export class DeferredReads {
+  readonly #reads: Pick<PendingReads, "ask">;
+  readonly #link: Pick<ShardLink, "send">;
+  readonly #clock: Clock;
+  readonly #wake: () => void;
+  /** By the shard's tickets. */
+  readonly #waiting = new Map<number, DeferredRead>();
+
+  /** `wake` asks for a turn, in which the link is flushed. */
+  constructor(reads: Pick<PendingReads, "ask">, link: Pick<ShardLink, "send">, clock: Clock, wake: () => void) {
+    this.#reads = reads;
+    this.#link = link;
+    this.#clock = clock;
+    this.#wake = wake;
+  }
+
+  get count(): number {
+    return this.#waiting.size;
+  }
+
+  /** `read` is null if it has failed before. */
+  add({ ticket, neededBytes }: Deferral, read: DeferredRead | null): void {
+    if (read === null) return this.#resume(ticket, 0, 0);
+    const { waiter, tag, gate } = read;
+    this.#waiting.set(ticket, read);
+    waiter.release();
+    if (gate?.state === "failed") return this.#fail(ticket, LEADER_LOST);
+    waiter.grant.wait(neededBytes, waiter.sequence, (isReserved) => {
+      if (!isReserved) return this.#fail(ticket, ABANDONED);
+      if (!this.#waiting.delete(ticket)) return waiter.grant.release(neededBytes);
+      waiter.reservedBytes = neededBytes;
+      this.#resume(ticket, this.#reads.ask(waiter, tag, gate, false, this.#clock.monotonicMs(), 0), neededBytes);
+    });
+  }
+
+  /** The reads that find no room soon fail, and are repeated at the next leader. */
+  leaderLost(): void {
+    const tickets = [...this.#waiting.keys()];
+    if (tickets.length === 0) return;
+    this.#clock.after(DEPOSED_GRACE_MS, () => {
+      for (const ticket of tickets) this.#fail(ticket, LEADER_LOST);
+    });
+  }
+
+  /** The shard has failed, or has other data now. */
+  failAll(failure: Result): void {
+    for (const ticket of [...this.#waiting.keys()]) this.#fail(ticket, failure);
+  }
+
+  #fail(ticket: number, failure: Result): void {
+    const read = this.#waiting.get(ticket);
+    if (read === undefined) return;
+    this.#waiting.delete(ticket);
+    this.#resume(ticket, 0, 0);
+    read.waiter.resolve(read.tag, failure);
+  }
+
+  #resume(ticket: number, requestId: number, grantBytes: number): void {
+    this.#link.send({ type: "resumeRead", ticket, requestId, grantBytes });
+    this.#wake();
+  }
+}

@@ -1,0 +1,54 @@
+/** The bytes that one read has reserved, which end with its result (core/memory-pool.ts). Main thread only. */
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import type { ReadGrant } from "../../core/memory-pool.ts";
+import type { Result } from "../../record/result.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
+import type { Waiter } from "../api/request.ts";
+
+/** The usual limit of a page whose request names none. */
+const PAGE_BYTES = 512 * 1024;
+
+/** The reader for which a read is made. */
+export interface ReadAccount {
+  readonly grant: ReadGrant;
+  /** The place of the read among those of its grant. */
+  readonly sequence: number;
+}
+
+export class Reservation implements Waiter, ReadAccount {
+  readonly grant: ReadGrant;
+  readonly sequence: number;
+  reservedBytes: number;
+  readonly #waiter: Waiter;
+
+  constructor({ grant, sequence }: ReadAccount, reservedBytes: number, waiter: Waiter) {
+    this.grant = grant;
+    this.sequence = sequence;
+    this.reservedBytes = reservedBytes;
+    this.#waiter = waiter;
+  }
+
+  /** The longest result that the read may bring. */
+  get grantBytes(): number {
+    return Math.max(this.reservedBytes, this.grant.freeBytes);
+  }
+
+  resolve(tag: number, result: Result): void {
+    this.grant.end(this.reservedBytes, resultBytes(result));
+    this.reservedBytes = 0;
+    this.#waiter.resolve(tag, result);
+  }
+
+  /** Gives the bytes back, because they have not been enough or the read will be repeated. */
+  release(): void {
+    this.grant.release(this.reservedBytes);
+    this.reservedBytes = 0;
+  }
+}
+
+/** The bytes to offer a read of many keys. A page ends with the entry that exceeds its limit. 0 for a single key. */
+export function pageBytesOf(read: ReadRequest): number {
+  if (read.type === "get" || read.type === "stamped" || read.type === "before") return 0;
+  if (read.type === "past" && (read.query.kind === "get" || read.query.kind === "call")) return 0;
+  return 2 * Math.max(PAGE_BYTES, "bytesMax" in read ? read.bytesMax : 0);
+}

@@ -1,0 +1,196 @@
+/**
+ * The grants of forwarded reads (Feature.readGrants). The result takes memory on both nodes, so it needs room on both:
+ *
+ *   asker    read with its offer ─▶            ◀─ needs n ── waits in its pool ── grant n ─▶          ◀─ result
+ *   leader                  defers the read ──┘                         waits for the peer's window ──┘
+ *
+ * The leader repeats `needs` for as long as the read is deferred. That renews the asker's deadline, and replaces a
+ * grant that could not be sent. Main thread only.
+ */
+import { type Grant, type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
+import type { Result } from "../../record/result.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
+import type { Operation } from "../api/operation.ts";
+import { pageBytesOf } from "../reads/reservation.ts";
+
+interface AskedRead {
+  readonly operation: Operation;
+  reservedBytes: number;
+  /** The size of a result that has arrived, and waits for that of an earlier read. */
+  keptBytes: number;
+  isWaiting: boolean;
+}
+
+/** The asker's side: the memory of the reads of one round, by their numbers. Most reads are too small to be listed. */
+export class AskedReads {
+  readonly #reads = new Map<number, AskedRead>();
+  readonly #sendGrant: (number: number, byteCount: number) => void;
+
+  /** A grant of 0 tells the leader that the client has gone. */
+  constructor(sendGrant: (number: number, byteCount: number) => void) {
+    this.#sendGrant = sendGrant;
+  }
+
+  /** Returns the longest result that the leader may send without asking; 0 for an operation that is no read. */
+  offer(number: number, operation: Operation): number {
+    const { work, grant } = operation;
+    if (work.kind !== "read") return 0;
+    const byteCount = grant.offer(pageBytesOf(work.read));
+    if (byteCount > 0) this.#readOf(number, operation).reservedBytes = byteCount;
+    return Math.max(byteCount, grant.freeBytes);
+  }
+
+  /** The leader has deferred the read. With 0 it only waits for room of its own. */
+  needs(number: number, operation: Operation, byteCount: number): void {
+    const read = this.#readOf(number, operation);
+    if (byteCount === 0 || read.isWaiting) return;
+    if (byteCount <= read.reservedBytes) return this.#sendGrant(number, read.reservedBytes);
+    const { grant, sequence } = operation;
+    grant.release(read.reservedBytes);
+    read.reservedBytes = 0;
+    read.isWaiting = true;
+    grant.wait(byteCount, sequence, (isReserved) => {
+      const reservedBytes = isReserved ? byteCount : 0;
+      if (this.#reads.get(number) !== read) return grant.release(reservedBytes);
+      read.isWaiting = false;
+      read.reservedBytes = reservedBytes;
+      this.#sendGrant(number, reservedBytes);
+    });
+  }
+
+  /** The result waits for an earlier read, which may need the room that a reservation would block. */
+  hold(number: number, operation: Operation, result: Result): void {
+    const { grant } = operation;
+    const byteCount = resultBytes(result);
+    if (byteCount <= grant.freeBytes && !this.#reads.has(number)) return;
+    const read = this.#readOf(number, operation);
+    grant.keep(byteCount);
+    grant.release(read.reservedBytes);
+    read.reservedBytes = 0;
+    read.keptBytes = byteCount;
+  }
+
+  /** Call it directly before the result is delivered. */
+  end(number: number, result: Result): void {
+    const read = this.#reads.size === 0 ? undefined : this.#reads.get(number);
+    if (read === undefined) return;
+    this.#reads.delete(number);
+    read.operation.grant.keep(-read.keptBytes);
+    read.operation.grant.end(read.reservedBytes, resultBytes(result));
+  }
+
+  /** The round is settled, so its reads are repeated or have failed. */
+  clear(): void {
+    for (const { operation, reservedBytes, keptBytes } of this.#reads.values()) {
+      operation.grant.keep(-keptBytes);
+      operation.grant.release(reservedBytes);
+    }
+    this.#reads.clear();
+  }
+
+  #readOf(number: number, operation: Operation): AskedRead {
+    return this.#reads.getOrInsert(number, { operation, reservedBytes: 0, keptBytes: 0, isWaiting: false });
+  }
+}
+
+interface DeferredRead {
+  /** The bytes that the asker has yet to grant; 0 if it has. */
+  neededBytes: number;
+  readonly granted: (isGranted: boolean) => void;
+}
+
+/** The leader's side: the deferred reads of one peer in one shard, by their request ids. */
+export class ServedReads {
+  /** The account of the peer in this node's pool. */
+  readonly peer: Grant;
+  readonly #deferred = new Map<number, DeferredRead>();
+  readonly #sendNeeds: (requestId: number, byteCount: number) => void;
+
+  constructor(peer: Grant, sendNeeds: (requestId: number, byteCount: number) => void) {
+    this.peer = peer;
+    this.#sendNeeds = sendNeeds;
+  }
+
+  get count(): number {
+    return this.#deferred.size;
+  }
+
+  /** Waits until the asker has granted `neededBytes`, and then until the peer's window has room for `byteCount`. */
+  defer(requestId: number, neededBytes: number, byteCount: number, done: (isReserved: boolean) => void): void {
+    const isCurrent = (): boolean => this.#deferred.get(requestId) === read;
+    const end = (isReserved: boolean): void => {
+      const isWanted = isCurrent();
+      if (isWanted) this.#deferred.delete(requestId);
+      else if (isReserved) this.peer.release(byteCount);
+      done(isReserved && isWanted);
+    };
+    const granted = (isGranted: boolean): void => (isGranted ? this.peer.wait(byteCount, 0, end) : end(false));
+    const read = { neededBytes, granted };
+    this.#deferred.set(requestId, read);
+    if (neededBytes === 0) granted(true);
+    else this.#sendNeeds(requestId, neededBytes);
+  }
+
+  /** Takes the asker's grant. A repeated one has no effect. */
+  granted(requestId: number, byteCount: number): void {
+    const read = this.#deferred.get(requestId);
+    if (read === undefined || read.neededBytes === 0 || (byteCount > 0 && byteCount < read.neededBytes)) return;
+    read.neededBytes = 0;
+    read.granted(byteCount > 0);
+  }
+
+  repeatNeeds(): void {
+    for (const [requestId, { neededBytes }] of this.#deferred) this.#sendNeeds(requestId, neededBytes);
+  }
+
+  /** The asker waits for none of them any more. */
+  clear(): void {
+    const reads = [...this.#deferred.values()];
+    this.#deferred.clear();
+    for (const { neededBytes, granted } of reads) if (neededBytes > 0) granted(false);
+  }
+}
+
+/** The grant of one forwarded read at the leader: the asker's grant, within the window of the peer. */
+export class ServedGrant implements ReadGrant {
+  readonly freeBytes: number;
+  readonly #reads: ServedReads;
+  readonly #requestId: number;
+  readonly #isAwaited: () => boolean;
+  #grantedBytes: number;
+
+  /** `isAwaited` tells whether the round of the read is still open. */
+  constructor(reads: ServedReads, requestId: number, grantedBytes: number, isAwaited: () => boolean) {
+    this.freeBytes = Math.min(grantedBytes, reads.peer.freeBytes);
+    this.#reads = reads;
+    this.#requestId = requestId;
+    this.#grantedBytes = grantedBytes;
+    this.#isAwaited = isAwaited;
+  }
+
+  offer(pageBytes: number): number {
+    const { peer } = this.#reads;
+    if (this.#grantedBytes <= this.freeBytes) return 0;
+    // The asker's offer is the best guess, unless the read is one that its node does not count.
+    return peer.offer(this.#grantedBytes < UNCHARGED.freeBytes ? this.#grantedBytes : pageBytes);
+  }
+
+  take(byteCount: number): boolean {
+    return byteCount <= this.#grantedBytes && this.#reads.peer.take(byteCount);
+  }
+
+  wait(byteCount: number, _sequence: number, done: (isReserved: boolean) => void): void {
+    if (!this.#isAwaited()) return done(false);
+    const neededBytes = byteCount > this.#grantedBytes ? byteCount : 0;
+    this.#grantedBytes = Math.max(this.#grantedBytes, byteCount);
+    this.#reads.defer(this.#requestId, neededBytes, byteCount, done);
+  }
+
+  end(reservedBytes: number, resultBytes: number): void {
+    this.#reads.peer.end(reservedBytes, resultBytes);
+  }
+
+  release(reservedBytes: number): void {
+    this.#reads.peer.release(reservedBytes);
+  }
+}

@@ -1,0 +1,457 @@
+/**
+ * The memory of a node for the results of reads, from the store to the socket. Each reader has a *grant*, its account
+ * in the pool. A read reserves bytes there before its result is copied, and waits while there is no room.
+ *
+ *   reserved ──result──▶ output ──socket──▶ free       Reserved bytes and output are *moving*: they end by themselves.
+ *                 └────▶ kept ──last read──▶ output    Kept bytes end only if their request gets further room.
+ *
+ *   - Waiting grants are served in turn, and each has at most a window of moving bytes.
+ *   - A request of several reads has a grant of its own, which shares the window of its connection.
+ *   - An eighth of the pool is a reserve for grants that hold little.
+ *   - If waiting would free no room, one grant may overdraw the pool until its request is answered. So a request
+ *     larger than the pool runs alone, and requests that each keep a part cannot block each other.
+ *
+ * docs/internals/memory-pool.md follows a read through it. Main thread only.
+ */
+import { noteAllocated } from "./bytes/allocation.ts";
+import { awaited, type Waiting } from "./waiting.ts";
+
+/** A result of this size needs no reservation, because it takes about as much memory as its request. */
+const FREE_BYTES = 1024;
+/** A grant that holds at most this may use the reserve. */
+const SMALL_BYTES = 64 * 1024;
+/** Both shrink with a pool below this size, which only the simulator has. */
+const FULL_SCALE_BYTES = 1024 * 1024;
+const RESERVE_SHARE = 1 / 8;
+/** The moving bytes of one grant, beyond which its reads wait. */
+const WINDOW_BYTES_MAX = 16 * 1024 * 1024;
+const WINDOW_SHARE = 1 / 4;
+/** With so few moving bytes, waiting for them makes no room. */
+const STILL_SHARE = 1 / 4;
+/** Reads of unknown size get an offer only while the pool is this empty, so that offers never make others wait. */
+const OFFERS_SHARE = 1 / 2;
+/** The margin of an offer over the size of recent results. */
+const OFFER_FACTOR = 1.25;
+const EXPECTED_BYTES_AT_FIRST = 128 * 1024;
+/** A grant that makes no use of its overdraft for this time may be waiting for another one, and loses it. */
+const STALL_MS = 1000;
+const WATCH_MS = 250;
+
+/** What the store's side of a read needs of a grant. */
+export interface ReadGrant {
+  /** A result up to this size needs no reservation. */
+  readonly freeBytes: number;
+  /**
+   * Reserves bytes for a read whose size is unknown, and returns their number. It may be 0. A read of many keys gives
+   * the usual size of its page, and any other 0.
+   */
+  offer(pageBytes: number): number;
+  /** Reserves the bytes if there is room now. */
+  take(byteCount: number): boolean;
+  /**
+   * Calls `done` with true when the bytes are reserved, or with false if the reader has gone. The
+   * reads of a grant are served in the order of `sequence`.
+   */
+  wait(byteCount: number, sequence: number, done: (isReserved: boolean) => void): void;
+  /** Ends a reservation, directly before a result of `resultBytes` is delivered. */
+  end(reservedBytes: number, resultBytes: number): void;
+  /** Ends a reservation that has brought no result. */
+  release(reservedBytes: number): void;
+}
+
+/** A grant in which a result can also wait for others. */
+export type KeepingGrant = ReadGrant & Pick<Grant, "keep">;
+
+/** For reads that must never wait: the node's own records, and reads whose memory another grant covers. */
+export const UNCHARGED: KeepingGrant = {
+  freeBytes: 2 ** 31,
+  offer: () => 0,
+  take: () => true,
+  wait: (_bytes, _sequence, done) => done(true),
+  end: () => undefined,
+  release: () => undefined,
+  keep: () => undefined,
+};
+
+/**
+ * What becomes of a delivered result.
+ *
+ *   passing     It is not counted any more: its receiver drops it, or counts it in another grant.
+ *   request     It is kept until `close`.
+ *   connection  It is output until the next `settle`.
+ *   peer        The same. Its reads wait only for its window, because two full nodes would wait for each other.
+ */
+export type GrantKind = "passing" | "request" | "connection" | "peer";
+
+interface PoolClock {
+  monotonicMs(): number;
+  soon(run: () => void): void;
+  after(delayMs: number, run: () => void): unknown;
+}
+
+interface WaitingRead {
+  readonly byteCount: number;
+  readonly sequence: number;
+  readonly done: (isReserved: boolean) => void;
+}
+
+export class Grant implements ReadGrant {
+  /** The bytes for which its reads wait. */
+  waitingBytes = 0;
+  /** Its owner may ask for a window below that of the pool. */
+  windowBytesMax = WINDOW_BYTES_MAX;
+  readonly kind: GrantKind;
+  readonly #pool: MemoryPool;
+  /** The connection of a request. */
+  readonly #parent: Grant | null;
+  /** The open requests of a connection, the oldest first, and the bytes that they hold. */
+  #requests: Set<Grant> | null = null;
+  #requestBytes = 0;
+  /** The size of recent results; -1 before the first. */
+  #recentBytes = -1;
+  #isClosed = false;
+  #reservedBytes = 0;
+  #outputBytes = 0;
+  /** Replies that cannot leave before an earlier one. */
+  #queuedBytes = 0;
+  #keptBytes = 0;
+  #waiting: WaitingRead[] | null = null;
+
+  constructor(pool: MemoryPool, kind: GrantKind, parent: Grant | null = null) {
+    this.#pool = pool;
+    this.#parent = parent;
+    this.kind = kind;
+  }
+
+  /** The grant for one request of this connection. The caller closes it. */
+  openRequest(): Grant {
+    const request = new Grant(this.#pool, "request", this);
+    this.#requests ??= new Set();
+    this.#requests.add(request);
+    return request;
+  }
+
+  /** The likely size of the next result. It saves waits, and no limit depends on it. */
+  get expectedBytes(): number {
+    return this.#recentBytes < 0 ? EXPECTED_BYTES_AT_FIRST : this.#recentBytes;
+  }
+
+  get keptBytes(): number {
+    return this.#keptBytes;
+  }
+
+  get freeBytes(): number {
+    return this.#pool.freeBytes;
+  }
+
+  get heldBytes(): number {
+    return this.#reservedBytes + this.#outputBytes + this.#queuedBytes + this.#keptBytes;
+  }
+
+  get outputBytes(): number {
+    return this.#outputBytes;
+  }
+
+  /** Whether its window has room for another result. The oldest request of a connection waits only for the socket. */
+  get hasWindow(): boolean {
+    const parent = this.#parent;
+    const windowBytes = (parent ?? this).#windowBytes;
+    if (this.#reservedBytes + this.#outputBytes + this.#queuedBytes >= windowBytes) return false;
+    if (parent === null || parent.#outputBytes + parent.#requestBytes < windowBytes) return true;
+    return parent.#outputBytes < windowBytes && parent.#requests!.values().next().value === this;
+  }
+
+  /** Whether a result is on its way to the reader. */
+  get isReading(): boolean {
+    return this.#reservedBytes > 0;
+  }
+
+  /** Whether it has a request that has got a part of its results. */
+  get isInsideRequest(): boolean {
+    return this.#reservedBytes > 0 || this.#queuedBytes + this.#keptBytes > this.#pool.smallBytes;
+  }
+
+  offer(pageBytes: number): number {
+    const firstBytes = this.#pool.smallBytes >> 1;
+    const recentBytes = (this.#parent ?? this).#recentBytes;
+    const likelyBytes = Math.ceil(recentBytes * OFFER_FACTOR) + (pageBytes === 0 ? 0 : firstBytes);
+    const wantedBytes = recentBytes < 0 ? pageBytes || firstBytes : Math.min(likelyBytes, pageBytes || likelyBytes);
+    if (wantedBytes <= this.freeBytes || !this.#mayTake) return 0;
+    const byteCount = this.#pool.mayOffer(this, wantedBytes) ? wantedBytes : Math.min(wantedBytes, firstBytes);
+    if (!this.#pool.mayOffer(this, byteCount)) return 0;
+    this.#change(byteCount, 0, 0, 0);
+    return byteCount;
+  }
+
+  take(byteCount: number): boolean {
+    if (!this.#mayTake || !this.#pool.admits(this, byteCount)) return false;
+    this.#change(byteCount, 0, 0, 0);
+    return true;
+  }
+
+  wait(byteCount: number, sequence: number, done: (isReserved: boolean) => void): void {
+    this.#waiting ??= [];
+    const place = this.#waiting.findLastIndex((earlier) => earlier.sequence <= sequence) + 1;
+    this.#waiting.splice(place, 0, { byteCount, sequence, done });
+    this.waitingBytes += byteCount;
+    this.#pool.enqueue(this);
+  }
+
+  end(reservedBytes: number, resultBytes: number): void {
+    (this.#parent ?? this).note(resultBytes);
+    this.#pool.chargedBytes += resultBytes;
+    if (reservedBytes > 0) noteAllocated(resultBytes);
+    const heldBytes = this.#isClosed || this.kind === "passing" ? 0 : resultBytes;
+    if (this.kind === "request") this.#change(-reservedBytes, 0, 0, heldBytes);
+    else this.#change(-reservedBytes, heldBytes, 0, 0);
+  }
+
+  release(reservedBytes: number): void {
+    this.#change(-reservedBytes, 0, 0, 0);
+  }
+
+  /** Learns the size of a result. The expected size rises at once and falls slowly. */
+  note(resultBytes: number): void {
+    if (resultBytes >= this.#recentBytes) this.#recentBytes = resultBytes;
+    else this.#recentBytes -= (this.#recentBytes - resultBytes) >> 3;
+  }
+
+  /** Counts results that a request keeps until it has all of them. A negative number gives them back. */
+  keep(byteCount: number): void {
+    if (!this.#isClosed) this.#change(0, 0, 0, byteCount);
+  }
+
+  /** Keeps more bytes if there is room for them now. */
+  tryKeep(byteCount: number): boolean {
+    if (!this.#mayTake || !this.#pool.admits(this, byteCount)) return false;
+    this.keep(byteCount);
+    return true;
+  }
+
+  /** Keeps more bytes once there is room for them, unless the reader goes. */
+  *keepInTurn(byteCount: number): Waiting {
+    if (this.tryKeep(byteCount) || !(yield* awaited<boolean>((done) => this.wait(byteCount, 0, done)))) return;
+    this.#change(-byteCount, 0, 0, this.#isClosed ? 0 : byteCount);
+  }
+
+  /** Sets the measured memory of replies: those that the socket may take, and those that wait for an earlier one. */
+  settle(outputBytes: number, queuedBytes: number): void {
+    if (this.#isClosed || (outputBytes === this.#outputBytes && queuedBytes === this.#queuedBytes)) return;
+    this.#change(0, outputBytes - this.#outputBytes, queuedBytes - this.#queuedBytes, 0);
+  }
+
+  /** The reader has gone, or has all its results. Reservations still end with their reads. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#change(0, -this.#outputBytes, -this.#queuedBytes, -this.#keptBytes);
+    if (this.#parent !== null) this.#parent.#requests!.delete(this);
+    for (const request of this.#requests ?? []) request.close();
+    if (this.#waiting !== null) this.#pool.serveSoon();
+  }
+
+  // ── for the pool ──
+
+  /** The size of the first waiting read; 0 if there is none, or if it waits for the grant's own window. */
+  get dueBytes(): number {
+    // The first waiting read may be the one behind which the others are queued.
+    const isFirst = this.#parent === null && this.#reservedBytes === 0 && this.#outputBytes < this.#windowBytes;
+    return this.hasWindow || isFirst ? (this.#waiting?.[0]?.byteCount ?? 0) : 0;
+  }
+
+  get isWaiting(): boolean {
+    return this.#waiting !== null;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Ends the wait of the first read. */
+  serveFirst(): void {
+    const { byteCount, done } = this.#waiting!.shift()!;
+    if (this.#waiting!.length === 0) this.#waiting = null;
+    this.waitingBytes -= byteCount;
+    if (!this.#isClosed) this.#change(byteCount, 0, 0, 0);
+    done(!this.#isClosed);
+  }
+
+  get #windowBytes(): number {
+    const { smallBytes, capacityBytes } = this.#pool;
+    return Math.max(2 * smallBytes, Math.min(WINDOW_BYTES_MAX, this.windowBytesMax, capacityBytes * WINDOW_SHARE));
+  }
+
+  get #mayTake(): boolean {
+    return this.#waiting === null && !this.#isClosed && this.hasWindow;
+  }
+
+  #change(reserved: number, output: number, queued: number, kept: number): void {
+    const before = this.heldBytes;
+    this.#reservedBytes += reserved;
+    this.#outputBytes += output;
+    this.#queuedBytes += queued;
+    this.#keptBytes += kept;
+    if (this.#parent !== null) this.#parent.#requestBytes += reserved + output + queued + kept;
+    this.#pool.changed(this, before, reserved + output);
+  }
+}
+
+export class MemoryPool {
+  /** The bytes that all grants hold. */
+  grantedBytes = 0;
+  /** The reads that wait for room, and all that have waited. */
+  waitingCount = 0;
+  waitCount = 0;
+  /** The bytes of all results so far, except for short ones that have needed no reservation. */
+  chargedBytes = 0;
+  /** Called regularly while reads wait for room or the pool is overdrawn. */
+  onShortage: () => void = () => undefined;
+  freeBytes = 0;
+  smallBytes = 0;
+  readonly #clock: PoolClock;
+  #capacityBytes = 0;
+  #movingBytes = 0;
+  /** The bytes of the grants that hold little. */
+  #reserveUsedBytes = 0;
+  /** The grants with waiting reads, the next one first. */
+  readonly #queue = new Set<Grant>();
+  /** A grant waits for the pool, and not only for its own window. Others must not pass it. */
+  #isShort = false;
+  #isReserveShort = false;
+  #overdrawer: Grant | null = null;
+  /** When the overdrawer was last active, and when the queue last advanced. */
+  #overdrawnMs = 0;
+  #servedMs = 0;
+  #isServeDue = false;
+  #isWatching = false;
+
+  constructor(capacityBytes: number, clock: PoolClock) {
+    this.#clock = clock;
+    this.resize(capacityBytes);
+  }
+
+  get capacityBytes(): number {
+    return this.#capacityBytes;
+  }
+
+  /** Whether only small requests find room. */
+  get isFull(): boolean {
+    return this.#isShort || this.grantedBytes > this.#commonBytes;
+  }
+
+  resize(capacityBytes: number): void {
+    const scale = Math.min(1, capacityBytes / FULL_SCALE_BYTES);
+    this.#capacityBytes = capacityBytes;
+    this.freeBytes = Math.ceil(FREE_BYTES * scale);
+    this.smallBytes = Math.ceil(SMALL_BYTES * scale);
+    if (this.#queue.size > 0) this.serveSoon();
+  }
+
+  open(kind: GrantKind): Grant {
+    return new Grant(this, kind);
+  }
+
+  // ── for grants ──
+
+  mayOffer(grant: Grant, byteCount: number): boolean {
+    if (grant.kind === "peer" || this.#fitsReserve(grant, byteCount)) return true;
+    return !this.#isShort && this.grantedBytes + byteCount <= this.#capacityBytes * OFFERS_SHARE;
+  }
+
+  admits(grant: Grant, byteCount: number): boolean {
+    if (grant.kind === "peer" || this.#fitsReserve(grant, byteCount)) return true;
+    return !this.#isShort && this.grantedBytes + byteCount <= this.#commonBytes;
+  }
+
+  enqueue(grant: Grant): void {
+    if (this.#queue.size === 0) this.#servedMs = this.#clock.monotonicMs();
+    this.#queue.add(grant);
+    this.waitingCount += 1;
+    this.waitCount += 1;
+    this.serveSoon();
+    this.#watchLater();
+  }
+
+  /** The grant held `before`, and its moving bytes have changed by `movingChange`. */
+  changed(grant: Grant, before: number, movingChange: number): void {
+    const after = grant.heldBytes;
+    this.grantedBytes += after - before;
+    this.#movingBytes += movingChange;
+    this.#reserveUsedBytes += (after <= this.smallBytes ? after : 0) - (before <= this.smallBytes ? before : 0);
+    if (this.grantedBytes > this.#commonBytes) this.#watchLater();
+    if (grant === this.#overdrawer) this.#overdrawnMs = this.#clock.monotonicMs();
+    if (this.#queue.size === 0 || (movingChange >= 0 && after >= before)) return;
+    if (before > this.smallBytes || this.#isReserveShort || grant.isWaiting || grant.kind === "request")
+      this.serveSoon();
+  }
+
+  serveSoon(): void {
+    if (this.#isServeDue) return;
+    this.#isServeDue = true;
+    this.#clock.soon(() => this.#serve());
+  }
+
+  get #commonBytes(): number {
+    return this.#capacityBytes * (1 - RESERVE_SHARE);
+  }
+
+  #fitsReserve(grant: Grant, byteCount: number): boolean {
+    const isSmall = grant.heldBytes + byteCount <= this.smallBytes;
+    return isSmall && this.#reserveUsedBytes + byteCount <= this.#capacityBytes * RESERVE_SHARE;
+  }
+
+  #serve(): void {
+    this.#isServeDue = false;
+    this.#isShort = false;
+    this.#isReserveShort = false;
+    const nowMs = this.#clock.monotonicMs();
+    const overdrawer = this.#overdrawer;
+    if (overdrawer !== null && (!overdrawer.isInsideRequest || nowMs - this.#overdrawnMs > STALL_MS))
+      this.#overdrawer = null;
+    for (const grant of [...this.#queue]) {
+      const { waitingCount } = this;
+      while (grant.isWaiting && (grant.isClosed || this.#isDue(grant, nowMs))) {
+        this.waitingCount -= 1;
+        grant.serveFirst();
+      }
+      if (this.waitingCount === waitingCount && grant.isWaiting) continue;
+      this.#queue.delete(grant);
+      if (grant.isWaiting) this.#queue.add(grant);
+    }
+  }
+
+  /** Whether the first waiting read of the grant is served now. If it lacks room, later grants wait behind it. */
+  #isDue(grant: Grant, nowMs: number): boolean {
+    const byteCount = grant.dueBytes;
+    if (byteCount === 0) return false;
+    if (this.admits(grant, byteCount)) {
+      if (!this.#isShort) this.#servedMs = nowMs;
+      return true;
+    }
+    if (this.#overdrawer === null && !this.#isShort && this.#isStill(nowMs)) this.#overdrawer = grant;
+    if (this.#overdrawer === grant && !grant.isReading) {
+      this.#servedMs = nowMs;
+      return true;
+    }
+    this.#isShort = true;
+    this.#isReserveShort ||= grant.heldBytes + byteCount <= this.smallBytes;
+    return false;
+  }
+
+  /** Whether waiting makes no room: little is moving, or it moves too slowly. */
+  #isStill(nowMs: number): boolean {
+    if (this.#movingBytes <= this.#capacityBytes * STILL_SHARE) return true;
+    return nowMs - this.#servedMs > STALL_MS && this.grantedBytes <= this.#capacityBytes;
+  }
+
+  #watchLater(): void {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    this.#clock.after(WATCH_MS, () => {
+      this.#isWatching = false;
+      if (this.isFull) this.onShortage();
+      if (this.#queue.size > 0) this.serveSoon();
+      if (this.#queue.size > 0 || this.isFull) this.#watchLater();
+    });
+  }
+}
