@@ -1,6 +1,7 @@
 /** The loads that need the most memory. Each one stores its data once, and its clients know their exact answers. */
 import { type Argument, encodeRequest } from "../../src/cli/resp/request.ts";
 import { connect } from "../../src/client.ts";
+import { KeptJobs } from "../../test/process/collections/kept-jobs.ts";
 import { converse, type Exchange, exchangeOf } from "./exchange.ts";
 
 /** Starts one client. It rejects if an answer is missing or wrong. */
@@ -20,6 +21,7 @@ const KEPT_COUNT = 1_000;
 const FINDS_AT_ONCE = 200;
 const FIND_MS_MAX = 300_000;
 const QUORUM_KEY_COUNT = 40;
+const JOB_COUNT = 10_000;
 const MSET_BYTES = 821_000;
 const ARRAY_FIELDS = [..."abcdefgh"];
 
@@ -117,11 +119,28 @@ async function indexedMset(port: number): Promise<Client> {
   };
 }
 
-export const LOADS: Readonly<Record<string, Load>> = {
+/** BullMQ removes its jobs in each of three ways, with one script each time. */
+async function removeJobs(port: number): Promise<Client> {
+  let queueCount = 0;
+  return async () => {
+    for (const way of ["removeOnComplete", "clean", "drain"] as const) {
+      await using jobs = new KeptJobs(port, `queue-${queueCount++}`, JOB_COUNT);
+      await jobs[way]();
+    }
+  };
+}
+
+/** The loads that also run together. */
+export const COMBINED_LOADS: Readonly<Record<string, Load>> = {
   zset: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: sortedSet },
   search: { clientCount: 100, planMib: 256, nodeCount: 1, prepare: search },
   lrange: { clientCount: 100, planMib: 256, nodeCount: 1, prepare: listRange },
   find: { clientCount: 1, planMib: 256, nodeCount: 1, prepare: find },
   exists: { clientCount: 200, planMib: 512, nodeCount: 3, prepare: quorumExists },
   mset: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: indexedMset },
+};
+
+export const LOADS: Readonly<Record<string, Load>> = {
+  ...COMBINED_LOADS,
+  jobs: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: removeJobs },
 };

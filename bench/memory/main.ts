@@ -3,9 +3,10 @@
  * peak includes the storing of the data. The exit code is 1 if a row misses a bound.
  *
  *   bun bench/memory/main.ts [LOAD… | all] [--clients 10] [--plan 256|512] [--nodes 3] [--follower] [--minutes 30]
- *                            [--from CHECKOUT] [--node-flags "--workers 0"]
+ *                            [--from CHECKOUT] [--node-flags="--workers 0"]
  *
- *   LOAD         zset, search, lrange, find, exists or mset. `all` runs them at once. The default is each, and then all.
+ *   LOAD         zset, search, lrange, find, exists, mset or jobs. `all` runs the first six at once. The default is
+ *                each, and then all.
  *   --clients    multiplies the number of clients
  *   --follower   The clients use a node that does not lead.
  *   --minutes    repeats the load on the same nodes, and prints a row each minute
@@ -15,7 +16,7 @@ import { parseArgs } from "node:util";
 import { processorMicros } from "../support/processes.ts";
 import { type Nodes, startNodes } from "../support/servers.ts";
 import { printTable } from "../support/table.ts";
-import { type Client, LOADS } from "./loads.ts";
+import { type Client, COMBINED_LOADS, LOADS } from "./loads.ts";
 import { Observer, SMALL_KEY, SMALL_VALUE } from "./observer.ts";
 
 const MIB = 1024 * 1024;
@@ -73,7 +74,7 @@ async function runClients(clients: readonly (() => Promise<void>)[], endMs: numb
 
 /** Prints the rows of one load, and returns whether all are within the bounds. */
 async function measure(name: string): Promise<boolean> {
-  const loads = name === "all" ? Object.values(LOADS) : [LOADS[name]!];
+  const loads = name === "all" ? Object.values(COMBINED_LOADS) : [LOADS[name]!];
   const planMib = Number(values.plan ?? Math.max(...loads.map((load) => load.planMib)));
   const nodeCount = values.follower === true ? 3 : Math.max(...loads.map((load) => load.nodeCount));
   using nodes = await start(Number(values.nodes ?? nodeCount), planMib);

@@ -74,7 +74,17 @@ export class Workspace {
 
   /** Provides the state of a key; null: it is absent. The bytes must not change afterwards. */
   load(bucket: string, key: Uint8Array, version: StampedResult | null): void {
-    this.#of(bucket).loaded.versions.set(byteString(key), version);
+    this.loadNamed(bucket, byteString(key), version);
+  }
+
+  loadNamed(bucket: string, name: string, version: StampedResult | null): void {
+    this.#of(bucket).loaded.versions.set(name, version);
+  }
+
+  /** Whether the key was loaded as absent, and has not been written since. */
+  isStillAbsent(bucket: string, name: string): boolean {
+    const { loaded, evaluation } = this.#of(bucket);
+    return loaded.versions.get(name) === null && !evaluation.changes.versions.has(name);
   }
 
   /** Whether the key is loaded or written. Every operation but a plain put needs that of all its keys. */

@@ -13,6 +13,7 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { bytesOf } from "./conversions.ts";
 import { type Haste, KeyView, NO_MEMORY } from "./key-view.ts";
+import { IN_PARTS } from "./listings.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
 import type { Job } from "../command/scripting.ts";
@@ -21,6 +22,8 @@ import type { Job } from "../command/scripting.ts";
 const OUTPUT_BYTES = 1024 * 1024;
 /** A job is slow when it has lasted this share of `scriptStallMs`. */
 const SLOW_SHARE = 1 / 4;
+/** The guesses of a running script are checked after so many slices without a new one. */
+const QUIET_SLICES_MAX = 4;
 /** So many light jobs fit into that time. */
 const LIGHT_JOBS_MIN = 50;
 /** Limit of a script's duration with all its waits, beyond twice its own time. */
@@ -30,8 +33,9 @@ const MODEST_BYTES = 64 * 1024;
 /** The scheduler paces longer work. As a debt it would stall all connections of the tenant. */
 const CHARGED_MS_MAX = 1;
 
-function stopped(reason: string): Result {
-  return errorResult("INVALID_ARGUMENT", `the script was stopped: ${reason}; nothing was done`);
+function stopped(reason: string, advice?: string): Result {
+  const message = `the script was stopped: ${reason}; nothing was done`;
+  return errorResult("INVALID_ARGUMENT", advice === undefined ? message : `${message}; ${advice}`);
 }
 
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
@@ -48,6 +52,9 @@ export class Batch implements Stage {
   readonly #onSlow: () => void;
   #slow: SlowJob | null = null;
   #spentMs = 0;
+  /** The unchecked guesses after the last slice, and the slices in a row that have added none. */
+  #guessCount = 0;
+  #quietSliceCount = 0;
 
   /** `onSlow`: the first job has become slow, and stays the only one. */
   constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, onSlow: () => void) {
@@ -62,7 +69,7 @@ export class Batch implements Stage {
    */
   *run(jobs: readonly Job[]): Waiting<Result | null> {
     yield* this.#runJobs(jobs);
-    yield* this.view.checkGuesses();
+    if (this.view.failure !== KILLED) yield* this.view.checkGuesses();
     return this.view.failure;
   }
 
@@ -121,9 +128,10 @@ export class Batch implements Stage {
         return { kind: "bytes", bytes: bytesOf(run.reply) };
       }
       const ageMs = scheduler.host.clock.monotonicMs() - beganMs;
-      view.failure ??= stop instanceof Halt ? stopped(stop.reason) : this.#overrun(spentMs, ageMs);
+      view.failure ??= stop instanceof Halt ? stopped(stop.reason, IN_PARTS) : this.#overrun(spentMs, ageMs);
+      if (view.failure === null && stop !== "waiting") yield* this.#checkStaleGuesses();
       // One long step may be a pause of the process.
-      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) yield* this.#becomeSlow(run);
+      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run);
       if (view.failure === null) yield* this.#suspend(run, stop === "waiting" ? run.awaited : null);
     }
     return view.failure;
@@ -131,14 +139,22 @@ export class Batch implements Stage {
 
   #overrun(spentMs: number, ageMs: number): Result | null {
     const { scriptTimeMs } = this.scheduler.host.settings;
-    if (spentMs > scriptTimeMs) return stopped(`it ran for more than its time limit of ${scriptTimeMs} ms`);
+    if (spentMs > scriptTimeMs) return stopped(`it ran for more than its time limit of ${scriptTimeMs} ms`, IN_PARTS);
     return ageMs > 2 * scriptTimeMs + WAIT_MS_MAX ? stopped("it waited too long for keys or for other scripts") : null;
   }
 
-  *#becomeSlow({ caller }: ScriptRun): Waiting {
-    // A wrong guess may be the reason for an endless loop.
-    yield* this.view.checkGuesses();
-    if (this.view.failure !== null) return;
+  /**
+   * A wrong guess may be the reason for an endless loop. A script that still finds new keys continues, because its next
+   * run is the last one only if this one has named them all.
+   */
+  *#checkStaleGuesses(): Waiting {
+    const count = this.view.uncheckedGuessCount;
+    this.#quietSliceCount = count === this.#guessCount ? this.#quietSliceCount + 1 : 0;
+    this.#guessCount = count;
+    if (this.#quietSliceCount >= QUIET_SLICES_MAX) yield* this.view.checkGuesses();
+  }
+
+  #becomeSlow({ caller }: ScriptRun): void {
     if (this.results.length > 0 || caller.guest !== undefined) this.view.failure = DELAYS_OTHERS;
     else if (this.#slow === null) {
       this.#slow = { user: caller.login.principal.name, isKilled: false };

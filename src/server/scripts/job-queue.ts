@@ -25,6 +25,7 @@ import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
 import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
+import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
 import type { Caller, Job } from "../command/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
@@ -59,7 +60,7 @@ const OF_ONE_JOB: readonly ErrorCode[] = [
 ];
 const CONTENDED = errorResult(
   "UNAVAILABLE",
-  `the keys of the script were changed during each of ${CONFLICTS_MAX} runs; nothing was done`,
+  `the keys of the script were changed during each of ${CONFLICTS_MAX} runs; nothing was done; ${IN_PARTS}`,
 );
 
 type Notes = readonly Note[] | undefined;

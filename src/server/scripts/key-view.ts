@@ -4,14 +4,14 @@
  * fails.
  *
  * Where this node leads, the view *peeks* into the memtables, so a key costs no wait. An undeclared key that is in no
- * memtable is *guessed* to be absent. One read checks all guesses after the run. Main thread only.
+ * memtable is *guessed* to be absent. So is one that cannot be peeked, once the view has waited for many keys one by
+ * one. The guesses are checked together after the run. Main thread only.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { isLiveLedger, type Ordering } from "../../cluster/api/request.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { Peeks } from "../../cluster/script-routes.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
-import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { type Waiting, awaited } from "../../core/waiting.ts";
 import type { Call } from "../../keys/collections/commands.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
@@ -39,6 +39,8 @@ const UNMEASURED_BYTES_MAX = 256 * 1024 * 1024;
 const PEEKS_AT_ONCE = 2048;
 /** A batch takes no further job after so many keys, so that its commit still fits into one command. */
 const FULL_KEYS = (3 / 4) * TRANSACTION_OPERATIONS_MAX;
+/** After so many waits for undeclared keys, a second run with all keys at hand costs less than further waits. */
+const KEY_WAITS_MAX = 32;
 const FIRST_LENGTHS = 32;
 /** Longer values are reserved in the memory of all scripts. */
 const SHORT_VALUE_BYTES = 64 * 1024;
@@ -73,7 +75,8 @@ export class KeyView {
   predecessor: Predecessor | null = null;
   readonly #peeks: Peeks | null;
   #missingPage: MissingPage | null = null;
-  #mayGuess: boolean;
+  readonly #mayGuess: boolean;
+  #keyWaitCount = 0;
   #hasPeeked = false;
   readonly #scheduler: ScriptScheduler;
   readonly #host: ScriptHost;
@@ -119,23 +122,24 @@ export class KeyView {
     );
   }
 
-  /** Like `has`, for a key with one character for each byte. */
-  hasNamed(bucket: string, name: string): boolean {
-    return this.workspace.hasNamed(bucket, name) || this.has(bucket, bytesOf(name));
+  /** Whether the workspace has the key. If not, it is added to `missing`. */
+  has(bucket: string, key: Uint8Array): boolean {
+    return this.hasNamed(bucket, byteString(key));
   }
 
-  /** Whether the workspace has the key. If not, it is added to `missing`. */
-  has(bucket: string, given: Uint8Array): boolean {
+  /** Like `has`, for a key with one character for each byte. */
+  hasNamed(bucket: string, name: string): boolean {
     const { workspace } = this;
-    if (workspace.has(bucket, given)) return true;
-    const fetched =
-      this.#fetched.get(bucket)?.get(byteString(given)) ?? this.#peek(bucket, slabCopy(given), this.#mayGuess);
-    if (fetched === undefined) {
-      this.missing.push({ bucket, key: slabCopy(given) });
+    if (workspace.hasNamed(bucket, name)) return true;
+    const fetched = this.#fetched.get(bucket)?.get(name);
+    const key = fetched?.key ?? bytesOf(name);
+    const version =
+      fetched === undefined ? this.#accept(key, this.#peek(bucket, key, this.#mayGuess)) : fetched.version;
+    if (version === undefined) {
+      this.missing.push({ bucket, key });
       return false;
     }
-    const { key, version } = fetched;
-    workspace.load(bucket, key, version);
+    workspace.loadNamed(bucket, name, version);
     const isAbsent = version === null || (version.expiryMs !== 0 && version.expiryMs <= workspace.nowMs);
     this.#conditions.push(conditionOn({ bucket, key }, isAbsent ? null : version));
     return true;
@@ -163,6 +167,7 @@ export class KeyView {
   *fetchMissing(): Waiting {
     const page = this.#missingPage;
     this.#missingPage = null;
+    if (page === null) this.#keyWaitCount += 1;
     if (page === null) return yield* this.fetch(distinctKeys(this.missing.splice(0)));
     const { workspace } = this;
     const failure = yield* awaited<Result | null>((done) =>
@@ -176,30 +181,36 @@ export class KeyView {
     const keys: BucketKey[] = [];
     for (let i = 0; i < wanted.length && this.failure === null; i++) {
       if (i > 0 && i % PEEKS_AT_ONCE === 0) yield (resume) => this.#host.clock.soon(resume);
-      if (this.#peek(wanted[i]!.bucket, wanted[i]!.key, false) === undefined) keys.push(wanted[i]!);
+      const { bucket, key } = wanted[i]!;
+      const peeked = this.#peek(bucket, key, false);
+      if (peeked === undefined) keys.push(wanted[i]!);
+      else this.#take(bucket, key, peeked);
     }
     if (keys.length * this.#host.settings.valueBytesMax > UNMEASURED_BYTES_MAX) yield* this.#measure(keys);
-    const take = ({ bucket, key }: BucketKey, result: Result): void =>
-      void this.#take(bucket, key, ownedResult(result));
+    const take = ({ bucket, key }: BucketKey, result: Result): void => this.#take(bucket, key, ownedResult(result));
     for (let first = 0; first < keys.length && this.failure === null; first += READS_AT_ONCE) {
       if (first > 0) yield (resume) => this.#host.clock.soon(resume);
       yield (resume) => this.#read(keys.slice(first, first + READS_AT_ONCE), false, take, resume);
     }
   }
 
-  #peek(bucket: string, key: Uint8Array, mayGuess: boolean): Fetched | undefined {
+  #peek(bucket: string, key: Uint8Array, mayGuess: boolean): Result | undefined {
     const { coordinator } = this.#host;
     const written = this.predecessor?.find(bucket, key, coordinator);
-    const found = written ?? this.#peeks?.peek(coordinator.buckets.ref(bucket), key) ?? null;
+    const unpeeked = this.#keyWaitCount < KEY_WAITS_MAX ? null : "unseen";
+    const found = written ?? this.#peeks?.peek(coordinator.buckets.ref(bucket), key) ?? unpeeked;
     if (found === null || (found === "unseen" && !mayGuess)) return undefined;
     if (found === "unseen") this.#guessed.push({ bucket, key });
     else this.#hasPeeked = true;
-    return this.#take(bucket, key, typeof found === "string" ? NIL : found);
+    return typeof found === "string" ? NIL : found;
   }
 
-  /** Ends the guessing. If a guess was wrong, MISREAD replaces any other failure, which may be its consequence. */
+  get uncheckedGuessCount(): number {
+    return this.#guessed.length;
+  }
+
+  /** If a guess was wrong, MISREAD replaces any other failure, which may be its consequence. */
   *checkGuesses(): Waiting {
-    this.#mayGuess = false;
     const take = (key: BucketKey, result: Result): void => {
       if (result.kind !== "nil") this.coldKeys.push(key);
     };
@@ -319,14 +330,21 @@ export class KeyView {
     return new Set([...this.listings.ranges, ...this.usedKeys()].map(({ bucket }) => bucket));
   }
 
-  /** The result owns its bytes. Returns undefined if the view has failed. */
-  #take(bucket: string, key: Uint8Array, result: Result): Fetched | undefined {
-    if (result.kind === "error") this.failure ??= result;
+  /** Keeps a version until a script uses it. The result owns its bytes. */
+  #take(bucket: string, key: Uint8Array, result: Result): void {
     const name = byteString(key);
     const ofBucket = this.#fetched.get(bucket) ?? new Map<string, Fetched>();
-    if (this.failure !== null || ofBucket.has(name)) return ofBucket.get(name);
+    if (result.kind !== "error" && ofBucket.has(name)) return;
+    const version = this.#accept(key, result);
+    if (version !== undefined) this.#fetched.set(bucket, ofBucket.set(name, { key, version }));
+  }
+
+  /** Counts a version towards the limits. Returns undefined if there is no result, or if the view has failed. */
+  #accept(key: Uint8Array, result: Result | undefined): StampedResult | null | undefined {
+    if (result?.kind === "error") this.failure ??= result;
+    if (result === undefined || this.failure !== null) return undefined;
     const valueBytes = result.kind === "stamped" ? result.value.length : 0;
-    this.count(name.length + valueBytes);
+    this.count(key.length + valueBytes);
     if (valueBytes > SHORT_VALUE_BYTES) {
       this.#longBytes += valueBytes;
       this.#reserve(this.#longBytes);
@@ -335,9 +353,7 @@ export class KeyView {
     const version = result.kind === "stamped" ? result : null;
     if (version !== null && version.expiryMs !== 0)
       this.#firstExpiryMs = Math.min(this.#firstExpiryMs, version.expiryMs);
-    const fetched = { key, version };
-    this.#fetched.set(bucket, ofBucket.set(name, fetched));
-    return fetched;
+    return version;
   }
 
   count(byteCount: number): void {

@@ -6,15 +6,21 @@ import { catching, type Waiting } from "../../core/waiting.ts";
 import type { BucketKey, Overlay } from "../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { errorResult, type PageResult, type Result } from "../../record/result.ts";
-import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
+import { type Condition, type RangeCondition, TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import { type KeyWalk, walkKeys } from "../scan/key-walk.ts";
 import { bytesOf } from "./conversions.ts";
 
-export const KEYS_MAX = 50_000;
+/** Each key that was read is a condition of the commit. */
+export const KEYS_MAX = TRANSACTION_KEYS_MAX;
+/** SCAN returns more keys in pages, so that a script can still read all that it gets. */
+const OPTIONAL_KEYS_MAX = 50_000;
 const LISTINGS_MAX = 64;
+/** The advice in each refusal of a script that does too much. Most such scripts are those of a job queue. */
+export const IN_PARTS = "do the work in parts, for example remove the jobs of BullMQ with queue.clean(0, 10000, state)";
 export const TOO_MUCH = errorResult(
   "TOO_LARGE",
-  `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; nothing was done`,
+  `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; ` +
+    `nothing was done; ${IN_PARTS}`,
 );
 
 /** Listed keys count towards the limits of the view (key-view.ts). */
@@ -72,8 +78,8 @@ export class Listings {
    */
   *fetch(bucket: string, prefix: string, isOptional: boolean): Waiting {
     const name = `${bucket}/${prefix}`;
-    const keys =
-      this.#tooLong.has(name) || this.ranges.length === LISTINGS_MAX ? null : yield* this.#list(bucket, prefix);
+    const isHopeless = (isOptional && this.#tooLong.has(name)) || this.ranges.length === LISTINGS_MAX;
+    const keys = isHopeless ? null : yield* this.#list(bucket, prefix, isOptional ? OPTIONAL_KEYS_MAX : KEYS_MAX);
     if (keys === null) {
       this.#tooLong.add(name);
       if (!isOptional) this.#view.failure ??= TOO_MUCH;
@@ -88,21 +94,22 @@ export class Listings {
   }
 
   /** Null if they do not fit. */
-  *#list(bucket: string, prefix: string): Waiting<readonly string[] | null> {
+  *#list(bucket: string, prefix: string, keysMax: number): Waiting<readonly string[] | null> {
     const coordinator = this.#coordinator;
     const keys: string[] = [];
     let byteCount = 0;
+    const fits = (): boolean => keys.length <= keysMax && this.#view.fits(keys.length, byteCount);
     const onPage = (page: PageResult): boolean => {
       for (const key of page.keys) {
         keys.push(byteString(key));
         byteCount += KEY_OVERHEAD_BYTES + key.length;
       }
-      return this.#view.failure === null && this.#view.fits(keys.length, byteCount);
+      return this.#view.failure === null && fits();
     };
     const pattern = bytesOf(`${prefix.replace(/[*?[\\]/g, "\\$&")}*`);
     const walk: KeyWalk = { coordinator, bucket: coordinator.buckets.ref(bucket), pattern, mode: "keys", pace: null };
     const error = yield* catching(walkKeys(walk, onPage));
     if (error !== undefined) this.#view.failure ??= errorResult(error.code, error.message);
-    return this.#view.fits(keys.length, byteCount) ? keys : null;
+    return fits() ? keys : null;
   }
 }

@@ -28,6 +28,8 @@ import { hasArity } from "../../keys/command.ts";
 const ARGUMENT_STEPS = 40;
 const NOT_IN_SCRIPTS = "ERR This Redis command is not allowed from script";
 const KEY_HANDLERS = new Map(COMMANDS_ON_KEYS.map(({ name, handler }) => [name, handler]));
+/** An absent key changes neither the effect nor the reply of these commands. */
+const COUNTING_COMMANDS = new Set(["del", "unlink", "exists"]);
 /** One for the thread. */
 const REQUEST = new RequestArguments();
 /** The same words as strings. */
@@ -81,13 +83,22 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
   // care.
   if (collection !== undefined) client.call({ row: collection, args: texts });
   else if (takesManyKeys(entry) && entry.keys[2] === 1) {
-    for (let i = entry.keys[0]; i < REQUEST.count; i++) view.has(client.bucketName, REQUEST.view(i));
+    for (let i = entry.keys[0]; i < REQUEST.count; i++) view.hasNamed(client.bucketName, texts[i]!);
+    if (COUNTING_COMMANDS.has(entry.name)) dropAbsentKeys(client);
   }
   if (collection === undefined && !view.isMissing) handler(client, REQUEST);
   const { excess, refusal } = view.workspace;
   view.failure ??= refusal;
   if (excess !== null) throw new Halt("it writes more than the longest value, or reads more than four of them");
   return view.isMissing ? () => fetchAndRepeat(program, args) : client.reply;
+}
+
+/** Job queues delete six keys for each job, of which most jobs have only the first. The first key always stays. */
+function dropAbsentKeys({ view, bucketName }: ScriptProgram["client"]): void {
+  const { starts, ends, count } = REQUEST;
+  REQUEST.count = 2;
+  for (let i = 2; i < count; i++)
+    if (!view.workspace.isStillAbsent(bucketName, texts[i]!)) REQUEST.push(starts[i]!, ends[i]!);
 }
 
 function* fetchAndRepeat(program: ScriptProgram, args: Args): Task<Value> {

@@ -39,7 +39,7 @@ beforeAll(async () => {
     if (!isFirst) break;
     const client = await connect(1);
     await client.mset(Array.from({ length: 8 }, (_, i) => [`link:${i}`, `link:${i + 1}`]).flat());
-    await client.mset("cold", "a", "ready", "yes");
+    await client.mset("cold", "a", "ready", "yes", "awaited", "yes");
     await client.call("FLUSH");
     client.disconnect();
     await db.close();
@@ -136,4 +136,19 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
       finish({ kind: "results", results: [caller.login, steps[0].script.sha] });
     if (answerCount !== 1) throw new Error(`seed ${seed}, round ${round}: ${answerCount} answers`);
   }
+});
+
+test("DEL and EXISTS count the keys that a script has written among absent ones", async () => {
+  const client = await connect(6);
+  await client.set("stored", 1);
+  const script = `redis.call('get', 'new') redis.call('set', 'new', 1)
+    local keys = {'none', 'new', 'nothing', 'stored', 'new'}
+    return {redis.call('exists', unpack(keys)), redis.call('del', unpack(keys)), redis.call('del', unpack(keys))}`;
+  expect(await client.eval(script, 0)).toEqual([3, 2, 0]);
+});
+
+test("a loop that a wrong guess has made endless runs again long before its time limit", async () => {
+  const client = await connect(1);
+  await client.config("SET", "scriptTimeMs", 600_000);
+  expect(await client.eval("while not redis.call('get', 'awaited') do end return 1", 0)).toBe(1);
 });
