@@ -157,6 +157,7 @@ export class ClusterNode implements NodeParts {
           log.info("peer connected", { peer: this.health.nameOf(peer) });
           this.health.hasNews = true;
           this.quorum.connected();
+          this.peerCalls.connected(peer);
           this.turns.wake();
         },
         onJoin: (body, say, isNamed) => this.membership.joins.asked(body, say, isNamed),

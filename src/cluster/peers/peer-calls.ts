@@ -29,7 +29,7 @@ export interface Peer {
 
 export interface Asking<Question> extends Peer {
   readonly question: Question;
-  /** The question is sent again after this time. Without it, a question that cannot be sent fails at once. */
+  /** The question is sent again after this time, and on a new connection. Without it, one that cannot be sent fails. */
   readonly repeatMs?: number;
   /** Whether to give up now. */
   isOver(waitedMs: number): boolean;
@@ -91,6 +91,11 @@ export class PeerCalls {
     if (to.node !== this.#node.identity.nodeId) return this.#send(to, call.frames[0], call.question, question);
     this.#handlers.get(call)?.(question as never, to, (answer) => this.#answered(call, to, answer));
     return true;
+  }
+
+  /** Repeats the questions to this peer at the next check, because the last connection may have lost them. */
+  connected(peer: NodeId): void {
+    for (const open of this.#open) if (open.asking.node === peer) open.lastSentMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Throws PROTOCOL if the frame does not parse. */

@@ -47,6 +47,16 @@ test("a question that cannot be sent fails at once, unless it is repeated", () =
   expect(events).toEqual(["1: none", "ask 2", "2: none"]);
 });
 
+test("a new connection repeats the questions to its peer without their delay", () => {
+  const { ask, peerCalls, pass, events } = asker();
+  ask(1, { repeatMs: 400 });
+  ask(2, { repeatMs: 400, node: 3 });
+  ask(3);
+  peerCalls.connected(2);
+  for (const ms of [20, 20]) pass(ms);
+  expect(events).toEqual(["ask 1", "ask 2", "ask 3", "ask 1"]);
+});
+
 test("a node that stops ends its questions", () => {
   const { ask, turns, pass, events } = asker();
   ask(1);
