@@ -54,8 +54,9 @@ import {
 
 /** The lease is this share of `requestTimeoutMs`, so operations that meet a lost coordinator's locks still succeed. */
 const LEASE_SHARE = 0.4;
-/** The lease grows by this much for each part, and for each MiB. */
-const PART_LEASE_MS = 100;
+/** The lease grows by this much for each MiB and for each part. With a short timeout, a part adds only this share. */
+const STEP_LEASE_MS = 100;
+const PART_LEASE_SHARE = 0.02;
 const MIB = 1024 * 1024;
 /** The smallest memtable has room for this, however short the longest value is. */
 const PART_BYTES_MIN = 16 * 1024;
@@ -148,9 +149,9 @@ export class Attempt {
 
   /** Sets the lease, before the first lock. */
   allowFor(partCount: number, byteCount: number): void {
-    this.#leaseMs = Math.ceil(
-      LEASE_SHARE * this.node.settings.requestTimeoutMs + (partCount + byteCount / MIB) * PART_LEASE_MS,
-    );
+    const { requestTimeoutMs } = this.node.settings;
+    const partMs = Math.min(STEP_LEASE_MS, PART_LEASE_SHARE * requestTimeoutMs);
+    this.#leaseMs = Math.ceil(LEASE_SHARE * requestTimeoutMs + partCount * partMs + (byteCount / MIB) * STEP_LEASE_MS);
   }
 
   /** Numbers the parts, locks them and fills in what they have found. */
