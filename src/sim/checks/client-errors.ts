@@ -18,9 +18,11 @@ export const OF_NETWORK: readonly ErrorCode[] = [
 /** A node refuses newer commands with these codes until it has heard the features of all members. */
 const OF_FOUNDING: readonly ErrorCode[] = ["CROSS_SHARD", "CONFIG", "INVALID_ARGUMENT"];
 
-/** The codes that the requests of each kind of client can get from a healthy cluster. */
+/**
+ * The codes that the requests of each kind of client can get from a healthy cluster. A client that empties its
+ * bucket gets FENCED if the time of a request is up or its connection has ended, which failover-promise.ts judges.
+ */
 const OF_REQUESTS = {
-  // A request on an emptied bucket ends with FENCED if its time is up or its connection has ended.
   keys: ["FENCED", "BUCKET_EXISTS", "NO_BUCKET", "NO_KEY", "CONFLICT", "NOT_AN_INTEGER", "SESSION_GONE"],
   bank: ["CONFLICT", "DEADLOCK", "ABORTED", "SESSION_GONE", "HISTORY_GONE"],
   branch: ["BUCKET_EXISTS"],
@@ -29,8 +31,8 @@ const OF_REQUESTS = {
   chronicle: ["HISTORY_GONE", "INVALID_ARGUMENT"],
   quorum: ["BUCKET_EXISTS"],
   "quorum resets": ["BUCKET_EXISTS", "NO_BUCKET"],
-  indexes: ["BUCKET_EXISTS", "DUPLICATE", "NO_INDEX", "SESSION_GONE", "CONFLICT"],
-  proofs: ["BUCKET_EXISTS", "APPEND_ONLY", "NO_KEY", "SESSION_GONE"],
+  indexes: ["FENCED", "BUCKET_EXISTS", "DUPLICATE", "NO_INDEX", "SESSION_GONE", "CONFLICT"],
+  proofs: ["FENCED", "BUCKET_EXISTS", "APPEND_ONLY", "NO_KEY", "SESSION_GONE"],
   // The model judges whether a command had to be refused with INVALID_ARGUMENT, NO_KEY or WRONGTYPE.
   collections: [
     "BUCKET_EXISTS",
