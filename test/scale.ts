@@ -15,3 +15,8 @@ export function scaled(fullCount: number): number {
 export function longTest(name: string, body: () => unknown, timeoutMs?: number): void {
   if (IS_FULL_SCALE) test(name, body, timeoutMs);
 }
+
+/** `test.each` for expensive tests. */
+export function longTestEach(rows: readonly unknown[]): (name: string, body: (...row: never[]) => unknown) => void {
+  return IS_FULL_SCALE ? test.each(rows) : () => undefined;
+}

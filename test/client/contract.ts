@@ -25,6 +25,7 @@ import { queries } from "./find-contract.ts";
 import { histories, snapshots } from "./past-contract.ts";
 import { ranges } from "./ranges-contract.ts";
 import { writtenVersions } from "./written-versions.ts";
+import { longTest } from "../scale.ts";
 
 const HUNDRED = Array.from({ length: 100 }, (_, i) => `k${i}`);
 
@@ -415,7 +416,7 @@ function versions(newBucket: NewBucket, db: Current): void {
 }
 
 function crowds(newBucket: NewBucket, db: Current): void {
-  test("one scan too many is told the limit at once, and has room when another ends", async () => {
+  longTest("one scan too many is told the limit at once, and has room when another ends", async () => {
     const bucket = db().bucket(await newBucket(), { codec: text });
     // More than fits into the pages that are sent ahead.
     const long = "x".repeat(100_000);
@@ -441,7 +442,7 @@ function crowds(newBucket: NewBucket, db: Current): void {
     for (const scan of open) await scan.return?.();
   });
 
-  test("200 short scans at once all succeed", async () => {
+  longTest("200 short scans at once all succeed", async () => {
     const bucket = db().bucket<number>(await newBucket());
     await bucket.putMany(Array.from({ length: 600 }, (_, i) => [`k${i}`, i] as const));
     const scans = Array.from({ length: 200 }, (_, i) =>

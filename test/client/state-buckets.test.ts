@@ -5,6 +5,7 @@ import { verifyHead, verifyProof } from "../../src/proofs/verifier.ts";
 import { SLOT_BYTES } from "../../src/shard/integrity/trie-slots.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { StateModel } from "../shard/integrity/state-model.ts";
+import { longTest } from "../scale.ts";
 
 async function stateIn(db, name: string, options = {}) {
   await db.buckets.create(name, { integrity: "state", ...options });
@@ -36,7 +37,7 @@ test.each([{}, { changes: "1h", history: "1h" }])("the root follows every way to
   await expectRootOf(db, state, { new: "1" });
 });
 
-test("after a start the paths are as before", async () => {
+longTest("after a start the paths are as before", async () => {
   using place = temporaryDirectory();
   const entries = Array.from({ length: 5000 }, (_, i) => [`k${i}`, "v"]);
   const before = await open({ path: place.path });
@@ -49,7 +50,7 @@ test("after a start the paths are as before", async () => {
   expect(await state.prove("k1")).toMatchObject({ value: btoa("new"), path });
 });
 
-test("a proof waits while thousands of expired keys are removed", async () => {
+longTest("a proof waits while thousands of expired keys are removed", async () => {
   await using db = await open({ path: ":memory:" });
   const state = await stateIn(db, "state");
   await state.root();
@@ -59,7 +60,7 @@ test("a proof waits while thousands of expired keys are removed", async () => {
   await expectRootOf(db, state, {});
 });
 
-test("proofs that are asked together share their heads, also with long values", async () => {
+longTest("proofs that are asked together share their heads, also with long values", async () => {
   await using db = await open({ path: ":memory:" });
   const state = await stateIn(db, "state");
   const entries = Array.from({ length: 100 }, (_, i) => [`k${i}`, `${i}`.repeat(i < 8 ? 100_000 : 1)]);

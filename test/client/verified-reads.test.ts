@@ -5,6 +5,7 @@ import { open } from "../../src/embedded.ts";
 import * as verifier from "../../src/verify.ts";
 import { base64, keyList, ledger, signer, SIGNERS, TRUST } from "../proofs/model.ts";
 import { documentReply, lyingProxy } from "./lying-proxy.ts";
+import { longTest } from "../scale.ts";
 
 const VERIFY = { verify: true };
 let node, address, trust;
@@ -108,7 +109,7 @@ describe.each(["ledger", "state"])("a %s", (integrity) => {
     }
   });
 
-  test("a replaced bucket is refused until its origin is accepted", async () => {
+  longTest("a replaced bucket is refused until its origin is accepted", async () => {
     const own = await filled(integrity);
     await using remote = await behindProxy(own.name);
     const { db, bucket } = remote;
@@ -159,7 +160,7 @@ test.each([
   expect(second.reason).toBeInstanceOf(ProofError);
 });
 
-test("many verified reads of a growing ledger all succeed, and the head only grows", async () => {
+longTest("many verified reads of a growing ledger all succeed, and the head only grows", async () => {
   const own = await filled("ledger");
   await using remote = await behindProxy(own.name);
   const { db, bucket } = remote;

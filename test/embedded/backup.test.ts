@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CancelledError, InvalidArgumentError, NoBucketError, open, ShuttingDownError } from "../../src/embedded.ts";
+import { longTest } from "../scale.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "edb-embedded-backup-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -12,7 +13,7 @@ const tool = (...args: string[]) =>
   Bun.$`${process.execPath} ${join(import.meta.dir, "../../src/main.ts")} ${args}`.quiet();
 const failure = (call: Promise<unknown>) => call.catch((cause) => cause);
 
-test("a backup shows one moment of every kind of bucket, and the command line restores it", async () => {
+longTest("a backup shows one moment of every kind of bucket, and the command line restores it", async () => {
   const location = join(directory, "whole");
   const db = await open({ path: join(directory, "source"), shards: 2 });
   await db.buckets.create("plain");

@@ -89,7 +89,7 @@ longTest("of transactions over two buckets and plain puts, one gets a unique val
   expect(await users.indexes.verify("by")).toMatchObject({ ok: true, entries: 10 });
 });
 
-test("stored duplicates fail a build, which can begin again", async () => {
+longTest("stored duplicates fail a build, which can begin again", async () => {
   await served.database.buckets.create("late", { placement: "single" });
   const bucket = served.database.bucket("late");
   const create = () => bucket.indexes.create("by", { fields: { mail: "string" }, unique: true });

@@ -126,7 +126,7 @@ describe("the manifest", () => {
     expect(() => Manifest.open(disk, "d", stranger)).toThrow("another cluster or shard");
   });
 
-  test("begins a new file when it has grown, and keeps one", () => {
+  longTest("begins a new file when it has grown, and keeps one", () => {
     const disk = new MemoryDisk();
     const manifest = started(disk);
     for (let i = 0; i < 2000; i++) {

@@ -3,6 +3,7 @@ import { keyDistribution } from "../../../src/cli/bench/key-distribution.ts";
 import { Random } from "../../../src/core/random.ts";
 import { FakeServer } from "../fake-server.ts";
 import { runMain } from "../run-main.ts";
+import { longTest } from "../../scale.ts";
 
 interface Result {
   readonly ops: number;
@@ -57,7 +58,7 @@ describe("bench", () => {
     expect(result.misses).toBeLessThan(gets.length);
   });
 
-  test("counts reads that find nothing", async () => {
+  longTest("counts reads that find nothing", async () => {
     await using server = await FakeServer.start();
     const { result } = await bench(server, "--ops", "500", "--reads", "1");
     expect(result).toMatchObject({ ops: 500, misses: 500 });
@@ -78,7 +79,7 @@ describe("bench", () => {
     });
   });
 
-  test("counts what a lost connection costs and goes on", async () => {
+  longTest("counts what a lost connection costs and goes on", async () => {
     await using server = await FakeServer.start();
     server.behave = (_, ordinal) => (ordinal === 100 ? "hangUp" : "normal");
     const { result } = await bench(server, "--ops", "400", "--clients", "2", "--pipeline", "1");
@@ -86,7 +87,7 @@ describe("bench", () => {
     expect(result.ops).toBe(399);
   });
 
-  test("runs for a time instead of a count, by the wall clock", async () => {
+  longTest("runs for a time instead of a count, by the wall clock", async () => {
     await using server = await FakeServer.start();
     const { result } = await bench(server, "--seconds", "0.3", "--clients", "2");
     expect(result.seconds).toBeGreaterThanOrEqual(0.3);

@@ -6,6 +6,7 @@ import { Catalog } from "../../../src/cluster/catalog/catalog.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../../src/record/result.ts";
+import { longTest } from "../../scale.ts";
 
 const UNAVAILABLE = errorResult("UNAVAILABLE", "no leader could be reached; the operation was not executed");
 
@@ -192,7 +193,7 @@ test("a thousand clients that empty one bucket at once empty it twice: those tha
   expect(counts).toEqual({ fence: 6, renewBucket: 2, dropBucket: 0, pagedKeys: 0 });
 });
 
-test("dropping 10,000 buckets at once takes one fence a bucket and shard", () => {
+longTest("dropping 10,000 buckets at once takes one fence a bucket and shard", () => {
   const { admin, counts, pending, answerAll } = slowCatalog(2, true);
   const said: string[] = [];
   for (let i = 0; i < 10_000; i++) admin.drop(`bucket${i}`, ({ kind }) => said.push(kind));

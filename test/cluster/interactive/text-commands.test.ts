@@ -5,6 +5,7 @@ import * as bytes from "../../../src/core/bytes/bytes.ts";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
 import { type TextClient, textClient, until } from "./text-client.ts";
+import { longTestEach } from "../../scale.ts";
 
 let db: Awaited<ReturnType<typeof open>>;
 let address: string;
@@ -25,7 +26,7 @@ test("a tracking client does not keep what it has read inside a transaction", as
   expect(await peer.take(2)).toEqual(["uncommitted", "> invalidate cached"]);
 });
 
-test.each(["", " REV"])("RANGE%s looks at each own write of a transaction about once", async (direction) => {
+longTestEach(["", " REV"])("RANGE%s looks at each own write of a transaction about once", async (direction) => {
   using peer = new RespPeer(Number(address.split(":")[1]));
   const keys = Array.from(
     { length: 1500 },

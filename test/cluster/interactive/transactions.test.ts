@@ -4,6 +4,7 @@ import { type Bucket, connect, type Database, type Transaction, type Transaction
 import { Random } from "../../../src/core/random.ts";
 import { open } from "../../../src/embedded.ts";
 import { newSeed } from "../../seed.ts";
+import { longTest, longTestEach } from "../../scale.ts";
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`);
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
@@ -131,7 +132,7 @@ describe.each([1, 4])("%d shards", (shards) => {
     expect(attempts).toBe(2);
   });
 
-  test.each([false, true])("many on one key end in few attempts; with tx.lock: %p", async (isLocking) => {
+  longTestEach([false, true])("many on one key end in few attempts; with tx.lock: %p", async (isLocking) => {
     const bucket = await newBucket({ n: 0 });
     const add = async (tx: Transaction): Promise<number> => {
       const own = tx.bucket(bucket);
@@ -209,7 +210,7 @@ describe.each([1, 4])("%d shards", (shards) => {
     expect(await db.transaction((tx) => tx.bucket(bucket).increment("k"))).toBe(1);
   });
 
-  test("beyond a limit nothing is done, even if the function ignores the error", async () => {
+  longTest("beyond a limit nothing is done, even if the function ignores the error", async () => {
     const bucket = await newBucket();
     const long = "x".repeat(9 * 1024 * 1024);
     const excesses: [string, (tx: Transaction) => Promise<unknown>][] = [

@@ -17,6 +17,7 @@ import { decodeScore, encodeScore } from "../../../src/record/collections/sorted
 import { idText } from "../../../src/record/collections/stream-format.ts";
 import { eventCode } from "../../../src/record/notice-format.ts";
 import { newStore, times } from "./memory-store.ts";
+import { longTest } from "../../scale.ts";
 
 const SEED = 32;
 
@@ -55,7 +56,7 @@ test("ranks, counts and ranges of a large sorted set read a few pages", () => {
     expect([line, store.run(line), store.pageReads < 16]).toEqual([line, reply, true]);
 });
 
-test("a command far beyond its limit is refused before it has read much", () => {
+longTest("a command far beyond its limit is refused before it has read much", () => {
   const store = newStore();
   store.run(`geoadd z ${times(4_000, (i) => `1 ${i / 100} m${i}`).join(" ")}`);
   for (let i = 0; i < 1_000; i++) store.run(`xadd s * field ${"v".repeat(20)}`);

@@ -12,6 +12,7 @@ import {
 import { CommandType } from "../../../src/record/command-format.ts";
 import type { Result } from "../../../src/record/result.ts";
 import { command, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
+import { longTest } from "../../scale.ts";
 
 const USER = { id: 0, hash: "h", enabled: true, roles: ["reader"], grants: [], revision: 0 };
 const ROLE = { grants: [{ bucket: "*", prefix: utf8("a:"), rights: 1 }], revision: 0 };
@@ -101,7 +102,7 @@ test("only shard 0 has users", () => {
   expect(harness.run(found("user/ann")).map(said)).toEqual(["INVALID_ARGUMENT"]);
 });
 
-test("removals that fill a memtable continue in the next one", () => {
+longTest("removals that fill a memtable continue in the next one", () => {
   using harness = new ShardHarness();
   const keys = Array.from({ length: 600 }, (_, i) => `user/${String(i).padStart(60, "u")}`);
   const run = (commands: readonly TestCommand[]): string[] => {

@@ -10,6 +10,7 @@ import { encodeLimits, LIMITS_KEY } from "../../../src/record/system/limits-form
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { VersionStore } from "../../../src/shard/store/version-store.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
+import { longTest } from "../../scale.ts";
 
 const SESSION = 0x1f_ffff_ffff_fffe;
 const TTL_MS = 10_000;
@@ -246,7 +247,7 @@ test("sessions are counted only when there may be too many, and exactly then", (
   expect(said(shard.run(close(5003), close(5003), open(5004), open(5005)))).toBe("ok ok ok OVERLOADED");
 });
 
-test("where memtables fill up in the middle of entries, each command is carried out once all the same", () => {
+longTest("where memtables fill up in the middle of entries, each command is carried out once all the same", () => {
   using shard = new ShardHarness({ memtableBytes: 64 * KIB });
   shard.run(open());
   let sequence = 0;

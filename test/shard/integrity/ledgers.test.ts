@@ -10,6 +10,7 @@ import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { repair, Replicas } from "../repair/replicas.ts";
 import { BUCKET, KIB, put, ShardHarness, SILENT, testOptions } from "../shard-harness.ts";
 import { StoppedTables } from "../stopped-tables.ts";
+import { longTest } from "../../scale.ts";
 
 const CREATE = {
   type: CommandType.setBucket,
@@ -26,7 +27,7 @@ function transaction(keys: string[]) {
   return { type: CommandType.transaction, key: utf8(keys[0]), value };
 }
 
-test("a command whose first records were flushed before a crash numbers them once", () => {
+longTest("a command whose first records were flushed before a crash numbers them once", () => {
   using harness = new ShardHarness();
   harness.run(CREATE);
   const keys: string[] = [];

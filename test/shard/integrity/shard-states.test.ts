@@ -12,7 +12,7 @@ import { SLOT_BYTES } from "../../../src/shard/integrity/trie-slots.ts";
 import { repair, Replica, Replicas } from "../repair/replicas.ts";
 import { BUCKET, command, KIB, put, testOptions, u32 } from "../shard-harness.ts";
 import { StateModel } from "./state-model.ts";
-import { scaled } from "../../scale.ts";
+import { longTestEach, scaled } from "../../scale.ts";
 
 const SEPARATED = {
   ...testOptions("").tree,
@@ -64,7 +64,7 @@ function randomWrite(random, nowMs) {
 
 const SEEDS = Array.from({ length: scaled(3) }, (_, i) => i + 1);
 
-test.each(SEEDS)("the root and the paths are those of the content, through restarts, seed %d", (seed) => {
+longTestEach(SEEDS)("the root and the paths are those of the content, through restarts, seed %d", (seed) => {
   const random = new Random(seed);
   using shard = new Replica(seed === 2 ? { tree: SEPARATED } : {});
   // The settings arrive after the first writes.

@@ -5,6 +5,7 @@ import { Random } from "../../../src/core/random.ts";
 import { StateTrie } from "../../../src/shard/integrity/state-trie.ts";
 import { TrieSlots } from "../../../src/shard/integrity/trie-slots.ts";
 import { StateModel, storedOf } from "./state-model.ts";
+import { longTest } from "../../scale.ts";
 
 function filled(slots: TrieSlots, prefix: string, count: number): StateTrie {
   const trie = new StateTrie(slots);
@@ -82,7 +83,7 @@ test("queued keys give the model's root, and a put wins whether it comes before 
   expect(slots.keyCount).toBe(0);
 });
 
-test("a key takes at most 130 bytes, also after overwrites, deletes and a dropped trie", () => {
+longTest("a key takes at most 130 bytes, also after overwrites, deletes and a dropped trie", () => {
   const count = 3 * 4096 - 10;
   const slots = new TrieSlots();
   const kept = filled(slots, "kept", 1);

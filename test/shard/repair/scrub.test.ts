@@ -12,6 +12,7 @@ import type { ShardOptions } from "../../../src/shard/shard-options.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { readTableFile } from "../../../src/storage/table/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, u32 } from "../shard-harness.ts";
+import { longTest } from "../../scale.ts";
 
 const DIRECTORY = "/shard-test";
 const SCRUBBED: Partial<ShardOptions> = { scrubBytesPerSecond: 1_000_000, scrubIntervalMs: 3_600_000 };
@@ -249,32 +250,35 @@ test("a command met by new damage during the replay of a start does not keep the
   expect(pathsOf(disk, ".quarantine").length).toBe(1);
 });
 
-test("compactions leave quarantined tables alone: none is read, moved or removed, and all that is left stays readable", () => {
-  const disk = newDisk();
-  using harness = openShard(disk, SCRUBBED);
-  fillTables(harness);
-  const path = firstTable(disk);
-  damageBlocks(disk, path);
-  scrub(harness);
-  const damagedBytes = disk.readWhole(path);
-  const expected = new Map<string, string>();
-  for (let round = 0; round < 8; round++) {
-    for (const letter of ["a", "b", "c"]) {
-      for (let i = 0; i < 40; i++) {
-        const key = `${letter}${String(i * 5).padStart(3, "0")}`;
-        expected.set(key, `${round}`.repeat(100));
-        harness.run(put(key, `${round}`.repeat(100)));
+longTest(
+  "compactions leave quarantined tables alone: none is read, moved or removed, and all that is left stays readable",
+  () => {
+    const disk = newDisk();
+    using harness = openShard(disk, SCRUBBED);
+    fillTables(harness);
+    const path = firstTable(disk);
+    damageBlocks(disk, path);
+    scrub(harness);
+    const damagedBytes = disk.readWhole(path);
+    const expected = new Map<string, string>();
+    for (let round = 0; round < 8; round++) {
+      for (const letter of ["a", "b", "c"]) {
+        for (let i = 0; i < 40; i++) {
+          const key = `${letter}${String(i * 5).padStart(3, "0")}`;
+          expected.set(key, `${round}`.repeat(100));
+          harness.run(put(key, `${round}`.repeat(100)));
+        }
       }
+      harness.maintain("flush");
+      harness.settle();
     }
-    harness.maintain("flush");
-    harness.settle();
-  }
-  harness.reopen();
-  for (const [key, value] of expected) expect([key, harness.get(key)]).toEqual([key, value]);
-  expect(disk.readWhole(path)).toEqual(damagedBytes);
-  expect(codeOf(get(harness, "a001"))).toBe("CORRUPTION");
-  expect(harness.shard.stopped).toBe(false);
-});
+    harness.reopen();
+    for (const [key, value] of expected) expect([key, harness.get(key)]).toEqual([key, value]);
+    expect(disk.readWhole(path)).toEqual(damagedBytes);
+    expect(codeOf(get(harness, "a001"))).toBe("CORRUPTION");
+    expect(harness.shard.stopped).toBe(false);
+  },
+);
 
 test("damage met by a compaction stops that compaction and nothing else; a whole one is refused", () => {
   const disk = newDisk();

@@ -98,7 +98,7 @@ test("an installed snapshot changes the graph, and later writes still reach it",
   expect(nearestTo(to, -5)).toBe("new");
 });
 
-test("damaged entries keep the graph from answering until they are repaired", () => {
+longTest("damaged entries keep the graph from answering until they are repaired", () => {
   using replicas = new Replicas(2);
   const [whole, broken] = replicas.all;
   replicas.write(...CREATE);
@@ -126,7 +126,7 @@ test("overwriting a value that is damaged removes its vector", () => {
   expect([shard.quarantined, figure(shard, "vectorCount")]).toEqual([1, 1]);
 });
 
-test("expired vectors leave the graph without a search", () => {
+longTest("expired vectors leave the graph without a search", () => {
   using shard = new Replica();
   shard.run(...CREATE);
   shard.settle();
