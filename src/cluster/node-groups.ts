@@ -18,7 +18,7 @@ import type { Lane } from "./routing/lane.ts";
 import type { Subsystem, Tick } from "./subsystem.ts";
 
 export function groupOptions(node: NodeParts, shard: number, voters: readonly NodeId[]): GroupOptions {
-  const { identity, times, settings, catalog, limits } = node;
+  const { identity, times, settings, catalog, limits, features } = node;
   return {
     shard,
     id: identity.nodeId,
@@ -33,6 +33,7 @@ export function groupOptions(node: NodeParts, shard: number, voters: readonly No
     logRetainBytes: settings.logRetainBytes,
     tailBytesMax: settings.tailBytesMax,
     catalog,
+    features,
     usage: { quotas: catalog, shardCount: identity.shardCount, limits: limits.of(shard) },
   };
 }

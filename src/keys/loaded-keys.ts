@@ -15,6 +15,8 @@ export interface Surroundings {
   /** Whether two keys of a bucket lie in one shard. */
   areTogether(bucket: string, key: Uint8Array, other: Uint8Array): boolean;
   onlyStrings(bucket: string): OnlyStrings | null;
+  /** See `KeyVersions`. */
+  allowsBulk(): boolean;
   /** A page that needs no read, or null. It must not be older than the loaded head. */
   peekPage?(bucket: string, key: string, id: string, number: number): Uint8Array | null;
   /** The present time, if keys expire by another. */
@@ -73,6 +75,10 @@ export class LoadedKeys implements KeyState {
 
   get clockMs(): number | undefined {
     return this.#terms.surroundings.clockMs?.();
+  }
+
+  get allowsBulk(): boolean {
+    return this.#terms.surroundings.allowsBulk();
   }
 
   isLedger(): boolean {

@@ -14,7 +14,7 @@ import { isCollection, isVisible, typeName, VersionKind } from "../record/versio
 import { ChangingValue } from "./changing-value.ts";
 import { writeRow } from "./command-table.ts";
 import { Collection, countedBytes } from "./collections/collection.ts";
-import { Keyspace } from "./collections/keyspace.ts";
+import { COPYING, Keyspace } from "./collections/keyspace.ts";
 import { type KeyVersion, type StoredCollection, storedCollection } from "./collections/versions.ts";
 import { type FoundValue, type KeyContext, Refusal, type SeveralKeysContext, WRONG_TYPE } from "./key-context.ts";
 import { notIn, type OnlyStrings } from "./collections/only-strings.ts";
@@ -42,6 +42,8 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
   areTogether(key: Uint8Array, other: Uint8Array): boolean;
   /** Two u32 that no other transaction on these keys gets: the stamp of its command, or random ones. */
   seed(): readonly [number, number];
+  /** See `KeyVersions`. */
+  readonly allowsBulk: boolean;
   /** The time for commands on collections, if keys expire by another. */
   readonly clockMs?: number | undefined;
 }
@@ -192,7 +194,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     const { expiryMs } = this;
     const stored = this.#foundCollection();
     if (stored === null) return { value: this.#found?.value?.share() ?? this.#foundValue(), expiryMs };
-    const collection = new Collection(name, stored.kind, stored, new Keyspace(this));
+    const collection = new Collection(name, stored.kind, stored, new Keyspace(this, COPYING));
     return { value: keepsPages ? collection.renamed(newName) : collection.copied(newName), expiryMs };
   }
 
@@ -220,6 +222,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
 
   get clockMs(): number {
     return this.#outer.clockMs ?? this.nowMs;
+  }
+
+  get allowsBulk(): boolean {
+    return this.#outer.allowsBulk;
   }
 
   onlyStrings(): OnlyStrings | null {

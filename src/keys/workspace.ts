@@ -32,7 +32,12 @@ import { type PendingVersion, patchOf } from "./transaction-context.ts";
 const AHEAD_GROWTH = 4;
 const AHEAD_PAGES_MAX = 4096;
 /** For a workspace that gets no commands on collections. */
-const NOWHERE: Surroundings = { random: new Random(1), areTogether: () => false, onlyStrings: () => null };
+const NOWHERE: Surroundings = {
+  random: new Random(1),
+  areTogether: () => false,
+  onlyStrings: () => null,
+  allowsBulk: () => false,
+};
 
 interface PlainWrite {
   readonly bucket: string;

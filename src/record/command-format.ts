@@ -217,6 +217,11 @@ export const MODIFIER_KEEPTTL = 8;
 export const MODIFIER_PERSIST = 16;
 export const MODIFIER_GT = 32;
 export const MODIFIER_LT = 64;
+/**
+ * On a transaction or a command on collections: trees are built and trimmed in bulk, which gives other pages. The
+ * leader sets it once all members have the feature, so every replica and every replay decides alike.
+ */
+export const MODIFIER_BULK = 128;
 
 const SAFE_MAX = Number.MAX_SAFE_INTEGER;
 const BUCKET_OFFSET = 16;

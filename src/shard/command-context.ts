@@ -15,13 +15,15 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import { NewVersion } from "../bridge/memtable/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
-import { CommandReader } from "../record/command-format.ts";
+import { CommandReader, MODIFIER_BULK } from "../record/command-format.ts";
 import type { KeyPlace, WritePlace } from "../record/system/commit-lists-format.ts";
 import { decodePatch, isPatch, type Patch } from "../record/collections/patch-format.ts";
 import { FOREIGN_ORIGIN, isCollection, isVisible } from "../record/version.ts";
 import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./store/fences.ts";
 import { type KeyContext, Refusal, WRONG_TYPE } from "../keys/key-context.ts";
+import type { TransactionContext } from "../keys/transaction-context.ts";
+import type { Result } from "../record/result.ts";
 import { storedPage, writePatch } from "./collection-versions.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
@@ -29,6 +31,14 @@ import { type OnlyStrings, onlyStringsIn } from "../keys/collections/only-string
 
 /** One for the thread. */
 const NAME = new Uint8Array(1024);
+
+/** What a command has computed, while it waits for a memtable with room. */
+export interface WaitingOutcome {
+  readonly stampHigh: number;
+  readonly stampLow: number;
+  readonly changes: TransactionContext;
+  readonly result: Result;
+}
 
 export class CommandContext implements KeyContext {
   readonly command = new CommandReader();
@@ -44,6 +54,7 @@ export class CommandContext implements KeyContext {
   wantsResults = false;
   /** The room that the present command has reserved for its result in a session, beyond the usual. */
   longResultBytes = 0;
+  waiting: WaitingOutcome | null = null;
   /** Reports damage that fails only a result. */
   onReadDamage: (cause: EnvelopeError) => void = () => undefined;
   /** Whether this shard keeps the catalog. */
@@ -64,6 +75,10 @@ export class CommandContext implements KeyContext {
   /** Milliseconds of the command's stamp: the only time there is. */
   get nowMs(): number {
     return stampMilliseconds(this.command.stampHigh, this.command.stampLow);
+  }
+
+  get allowsBulk(): boolean {
+    return (this.command.modifiers & MODIFIER_BULK) !== 0;
   }
 
   isPresent(): boolean {

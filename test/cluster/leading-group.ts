@@ -58,6 +58,7 @@ const OPTIONS: GroupOptions = {
   logRetainBytes: 512 * 1024 * 1024,
   tailBytesMax: 8 * 1024 * 1024,
   usage: { quotas: new Catalog(0), shardCount: 1, limits: { valueBytesMax: 1 << 20 } },
+  features: { isAgreed: () => true },
 };
 
 export function put(key, value, durability = SYNC) {

@@ -18,6 +18,7 @@ import { encodeLogLoss } from "../../src/log/recovery/log-loss-format.ts";
 import { encodeQuarantine, QuarantineKind } from "../../src/log/recovery/quarantine-format.ts";
 import {
   CommandType,
+  MODIFIER_BULK,
   MODIFIER_GET,
   MODIFIER_GT,
   MODIFIER_KEEPTTL,
@@ -75,8 +76,8 @@ test("modifiers of commands, kinds of entries and of a manifest's frames", () =>
     .filter((line) => /^\| (modifier|bit) /.test(line))
     .map((line) => line.split("|").slice(2, -1));
   const modifiers = [MODIFIER_NX, MODIFIER_XX, MODIFIER_GET, MODIFIER_KEEPTTL, MODIFIER_PERSIST, MODIFIER_GT];
-  expect(names.map((name) => name.trim())).toEqual(["NX", "XX", "GET", "KEEPTTL", "PERSIST", "GT", "LT"]);
-  expect(bits.map(Number)).toEqual([...modifiers, MODIFIER_LT]);
+  expect(names.map((name) => name.trim())).toEqual(["NX", "XX", "GET", "KEEPTTL", "PERSIST", "GT", "LT", "BULK"]);
+  expect(bits.map(Number)).toEqual([...modifiers, MODIFIER_LT, MODIFIER_BULK]);
   const kindsIn = (heading) =>
     /kind: (.*)/
       .exec(sectionOf(DISK, heading))[1]

@@ -85,6 +85,8 @@ export const Feature = {
   receipts: 46,
   /** The member that Sentinels name as the master is an entry of the catalog. */
   masterName: 47,
+  /** Commands build and trim the trees of collections in bulk, and a trimmed sorted set may have stale entries. */
+  bulkTrees: 48,
   /** A forwarded read carries a grant of bytes, and the leader asks for more before it sends a longer result. */
   readGrants: 50,
 } as const;

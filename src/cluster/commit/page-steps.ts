@@ -6,17 +6,19 @@ import { MissingPage, type Surroundings } from "../../keys/loaded-keys.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
+import { Feature } from "../api/features.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 import { askShards, type Shards, type ShardWork } from "./steps.ts";
 import { onlyStringsIn } from "../../keys/collections/only-strings.ts";
 
-type Node = Pick<RoutingParts, "catalog" | "tokens" | "random">;
+type Node = Pick<RoutingParts, "catalog" | "tokens" | "random" | "features">;
 
-export function surroundingsOf({ catalog, tokens, random }: Node): Surroundings {
+export function surroundingsOf({ catalog, tokens, random, features }: Node): Surroundings {
   const shardOf = (bucket: string, key: Uint8Array): number => tokens.shardOf(catalog.ref(bucket), key, 0, key.length);
   return {
     random,
     areTogether: (bucket, key, other) => shardOf(bucket, key) === shardOf(bucket, other),
+    allowsBulk: () => features.isAgreed(Feature.bulkTrees),
     onlyStrings(bucket) {
       const { settings, schema } = catalog.ref(bucket);
       return onlyStringsIn(settings.integrity, (schema?.text ?? null) !== null);

@@ -13,8 +13,16 @@ import { outlivesFence, type ReadRequest } from "../../bridge/read-request-forma
 import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
+import { isCollectionWrite } from "../../keys/collections/writes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { type ByteRange, CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
+import {
+  type ByteRange,
+  CommandType,
+  encodedBytes,
+  fencedBucket,
+  MODIFIER_BULK,
+  rangeOf,
+} from "../../record/command-format.ts";
 import { endsCommit, isCommitStep, WaitPolicy } from "../../record/system/commit-format.ts";
 import { markIn } from "../../record/system/mark-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
@@ -24,10 +32,11 @@ import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
 import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
 import { StateRoom } from "../writes/state-room.ts";
 import { StepAdmission } from "./step-admission.ts";
+import { Feature } from "../api/features.ts";
 import { type Waiter, waiterOf } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
-import type { GroupContext, GroupEvents } from "./group-events.ts";
+import type { GroupContext, GroupEvents, GroupOptions } from "./group-events.ts";
 import type { GroupState } from "./group-state.ts";
 import { bucketOf, type Work } from "../api/operation.ts";
 import type { ShardLimits } from "../members/log-limits.ts";
@@ -53,6 +62,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   readonly #core: GroupCore;
   readonly #clock: Clock;
   readonly #events: GroupEvents;
+  readonly #features: GroupOptions["features"];
   readonly #usage: BucketUsage;
   readonly #stateRoom: StateRoom;
   readonly #load: ApplyLoad;
@@ -71,6 +81,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     this.#core = core;
     this.#clock = clock;
     this.#events = events;
+    this.#features = options.features;
     this.#limits = options.usage.limits;
     this.#watched = new WatchedKeys(options.catalog);
     this.#usage = new BucketUsage(this, clock, options.usage);
@@ -131,6 +142,8 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (fenced !== null) this.#watched.emptied(fenced);
     this.#group.indexes.admit(write);
     if (write.putCount > 0 && !this.#isWithinLimit(write)) write.putCount = 0;
+    const mayBuildTrees = isCollectionWrite(write.type) || (write.type === CommandType.transaction && !write.isLight);
+    if (mayBuildTrees && this.#features.isAgreed(Feature.bulkTrees)) write.modifiers |= MODIFIER_BULK;
     // These two change nothing, and only a leader computes their results. Without a receipt they are sent again.
     const isRepeatable = write.type === CommandType.prove || write.type === CommandType.checkUnique;
     const index = proposer.write(write, waiter, tag, isRepeatable ? null : receipt);

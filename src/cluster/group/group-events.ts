@@ -13,6 +13,7 @@ import type { FrameType } from "../../wire/peer-frame-format.ts";
 import type { PeerCalls } from "../peers/peer-calls.ts";
 import type { UsageLimits } from "../writes/bucket-usage.ts";
 import type { Catalog } from "../catalog/catalog.ts";
+import type { Features } from "../api/features.ts";
 import type { LeaderCall } from "../api/operation.ts";
 
 /** The options of the core, except those that the driver itself provides. */
@@ -23,6 +24,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   /** Bytes of flushed log that are retained for members that are behind. */
   readonly logRetainBytes: number;
   readonly usage: UsageLimits;
+  readonly features: Pick<Features, "isAgreed">;
   /** Without the catalog, emptying a bucket ends the watches of its absent keys. */
   readonly catalog?: Pick<Catalog, "isSameBucket" | "states">;
 };

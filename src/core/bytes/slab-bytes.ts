@@ -54,6 +54,12 @@ export function scratchBytes(byteCount: number): Uint8Array {
   return new Uint8Array(scratch!, scratchLeft, byteCount);
 }
 
+/** The arrays that `scratchBytes` has returned in the present call of `withScratch` stay valid after it. */
+export function keepScratch(): void {
+  scratch = null;
+  scratchLeft = 0;
+}
+
 /** Calls must not be nested. */
 export function withScratch<Value>(work: () => Value): Value {
   scratch ??= new ArrayBuffer(SCRATCH_BYTES);

@@ -21,14 +21,14 @@ export const HEAD_BYTES = 4096;
 export const PAGE_BYTES = 1024;
 const MERGED_BELOW_BYTES = PAGE_BYTES / 4;
 /** Inner pages with fewer entries stay whole, so that long keys cannot make a tree grow without end. */
-const SPLIT_CHILDREN_MIN = 4;
+export const SPLIT_CHILDREN_MIN = 4;
 
 export type Order = "hashed" | "sorted" | "positional";
 
 /** The pages of one collection. Each method may refuse the command. */
 export interface PageStore {
   read(number: number): Uint8Array;
-  /** The page must be a new array. */
+  /** The page must not be one that an earlier command has written. */
   write(number: number, page: Uint8Array): void;
   /** An unused number. */
   allocate(): number;
@@ -62,7 +62,10 @@ export function sortKey(order: Order, key: string): string {
   return order === "hashed" ? u32Text(memberHash(key)) + key : key;
 }
 
-/** Stores the new content of the child that `at` names. Returns the parent's new content, or null if it stays. */
+/**
+ * Stores the new content of the child that `at` names. Returns the parent's new content, or null if it keeps its
+ * children. The caller then adds the change to the counts in `at`.
+ */
 export function settleChild(
   tree: Shape,
   at: EntryCursor,
@@ -91,10 +94,8 @@ export function settleChild(
   }
   const isSparse = page.length < MERGED_BELOW_BYTES && change.byteChange < 0 && change.edge === null;
   const merged = isSparse ? mergeChild(tree, at, height, page) : null;
-  if (merged !== null) return merged;
-  pages.write(child, page);
-  if (order === "hashed" || (change.countChange === 0 && change.byteChange === 0)) return null;
-  return at.withChildGrown(change.countChange, change.byteChange);
+  if (merged === null) pages.write(child, page);
+  return merged;
 }
 
 /** The page of two cursors, with other entries instead of those from the first to the second. */
@@ -159,13 +160,14 @@ function split(order: Order, page: Uint8Array, height: number, firstKey: string,
 }
 
 /** The shortest prefix of `high` that sorts after `low`. */
-function shortestAbove(low: string, high: string): string {
+export function shortestAbove(low: string, high: string): string {
   let shared = 0;
   while (shared < low.length && low[shared] === high[shared]) shared += 1;
   return high.slice(0, shared + 1);
 }
 
-function childEntry(order: Order, { key, page }: Piece, number: number, height: number): string {
+/** The encoded entry of a page in its parent. */
+export function childEntry(order: Order, { key, page }: Piece, number: number, height: number): string {
   if (order === "hashed") return encodeChild(key, number);
   let [count, byteCount] = [0, 0];
   for (const at = new EntryCursor(page); at.next(); ) {

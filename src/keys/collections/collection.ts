@@ -90,9 +90,14 @@ export class Collection implements PageStore {
     return this.#isChanged || this.meta !== this.#head.meta;
   }
 
+  /** Whether it is a sorted set whose first tree still has removed members (sorted-sets/stale-entries.ts). */
+  get hasStale(): boolean {
+    return this.kind === VersionKind.zset && this.meta !== "";
+  }
+
   /** Only a stream exists without members. */
   get isGone(): boolean {
-    return this.first.count === 0 && this.kind !== VersionKind.stream;
+    return (this.hasStale ? this.second : this.first).count === 0 && this.kind !== VersionKind.stream;
   }
 
   read(number: number): Uint8Array {
@@ -171,8 +176,8 @@ export class Collection implements PageStore {
         pageBytes += countedBytes(page) - countedBytes(pages.get(number));
         pages.set(number, page);
       }
-    const { kind, meta, first, second } = this;
-    const head = encodeHead({ revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
+    const { kind, hasStale, meta, first, second } = this;
+    const head = encodeHead({ hasStale, revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
     return { kind, head, pages, pageBytes };
   }
 }

@@ -14,7 +14,7 @@ import { DUMP_COMMANDS } from "./dump.ts";
 import { ENCODING_COMMAND } from "./encoding.ts";
 import { HASH_COMMANDS } from "./hashes.ts";
 import { HYPERLOGLOG_COMMANDS } from "./hyperloglog.ts";
-import { Keyspace } from "./keyspace.ts";
+import { IN_PARTS, Keyspace, STORING } from "./keyspace.ts";
 import { LIST_COMMANDS } from "./lists.ts";
 import { SET_COMMANDS } from "./sets.ts";
 import { SORT_COMMANDS } from "./sort.ts";
@@ -97,7 +97,7 @@ export function runCall(versions: KeyVersions, call: Call | null): Result {
   if (bucket !== null && isWrite(call.row))
     return notIn(bucket, nameOf(call.row) === "restore" ? "RESTORE, which can write any type," : shownName(call.row));
   try {
-    const keys = new Keyspace(versions);
+    const keys = new Keyspace(versions, call.row.target === undefined ? IN_PARTS : STORING);
     const reply = call.row.run(keys, call.args);
     keys.willReply(replyBytes(reply));
     keys.commit();

@@ -1,6 +1,7 @@
 /** DUMP and RESTORE, which exchange values of all types with Redis (record/rdb/value-format.ts). Any thread. */
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
+import { type Entry, entryBytes } from "../../record/collections/page-format.ts";
 import { OK_REPLY, type Reply } from "../../record/collections/reply-format.ts";
 import { decodeFields, idInKey } from "../../record/collections/stream-format.ts";
 import type { StreamPart } from "../../record/rdb/stream-value-format.ts";
@@ -14,11 +15,13 @@ import {
   readPayload,
 } from "../../record/rdb/value-format.ts";
 import type { ErrorResult } from "../../record/result.ts";
-import { typeName, VersionKind } from "../../record/version.ts";
+import { type CollectionKind, typeName, VersionKind } from "../../record/version.ts";
 import type { Refusal } from "../key-context.ts";
 import { integerOf, SYNTAX, wordAt } from "./arguments.ts";
+import { orderedEntries } from "./build-tree.ts";
 import { type Args, type CollectionCommand, refusal } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { ScoredList } from "./sorted-sets/scored-list.ts";
 import { SortedSet } from "./sorted-sets/sorted-set.ts";
 import { openStream, Stream } from "./streams/stream.ts";
 
@@ -44,7 +47,7 @@ function wholeValue(keys: Keyspace, key: string): Part | null {
   if (kind === null) return null;
   if (kind === VersionKind.value) return { type: "string", words: [byteString(keys.string(key)!)] };
   const [collection, type] = [keys.find(key, kind)!, typeName(kind)];
-  if (type === "zset") return { type, members: new SortedSet(collection).slice(0, collection.first.count) };
+  if (type === "zset") return { type, members: new SortedSet(collection).slice(0, collection.second.count) };
   const members = collection.first.entries();
   if (type !== "stream")
     return { type, words: members.flatMap(({ key, value }) => (type === "hash" ? [key, value] : key)) };
@@ -68,7 +71,9 @@ function restore(keys: Keyspace, args: Args): Reply {
   if (!isIntact(payload)) throw refusal("DUMP payload version or checksum are wrong");
   if (!options.has("append")) keys.remove(key);
   try {
-    for (const part of readPayload(payload, keys.valueBytesMax, PART_BYTES)) add(keys, key, part);
+    const parts = readPayload(payload, keys.valueBytesMax, PART_BYTES);
+    if (keys.allowsBulk && keys.kindOf(key) === null) build(keys, key, parts);
+    else for (const part of parts) add(keys, key, part);
     if (keys.kindOf(key) === null) throw refusal("Bad data format: the value has no members");
   } catch (cause) {
     // Damage of the key's own pages has a place, and must reach the shard.
@@ -112,11 +117,42 @@ function optionsIn(args: Args): ReadonlySet<string> {
   return options;
 }
 
+/** Gives an absent key the value of all parts. A member that is repeated gets its last value, as in `add`. */
+function build(keys: Keyspace, key: string, parts: Iterable<Part>): void {
+  const entries: Entry[] = [];
+  const scored = new ScoredList();
+  let kind: CollectionKind | null = null;
+  let byteCount = 0;
+  for (const part of parts) {
+    if (part.type === "stream" || part.type === "string") {
+      add(keys, key, part);
+      continue;
+    }
+    kind = VersionKind[part.type];
+    if (part.type === "zset") scored.addScored(part.members);
+    else if (hasExpiringFields(part)) throw refusal(EXPIRING_FIELDS);
+    else
+      for (let i = 0; i < part.words.length; i++) {
+        const entry = { key: part.words[i]!, value: part.type === "hash" ? part.words[++i]! : "" };
+        entries.push(entry);
+        byteCount += entryBytes(entry.key.length, entry.value.length);
+      }
+    // A compressed payload may unpack to far more than a command can write.
+    keys.willWrite(byteCount + scored.storedBytes);
+  }
+  if (kind === null) return;
+  const collection = keys.open(key, kind);
+  if (kind === VersionKind.zset) return scored.merged((_, last) => last).build(collection);
+  const distinct = kind === VersionKind.list ? entries : [...new Map(entries.map((one) => [one.key, one])).values()];
+  collection.first.replaceAll(orderedEntries(collection.first.order, distinct));
+}
+
 function add(keys: Keyspace, key: string, part: Part): void {
   if (part.type === "stream") addToStream(openStream(keys, key), part);
   else if (part.type === "zset") {
     const set = new SortedSet(keys.open(key, VersionKind.zset));
     for (const { member, score } of part.members) set.set(member, score);
+    set.noteChanged(keys, part.members.length);
   } else if (part.type === "string") keys.setString(key, bytesOfString(part.words[0]!));
   else {
     if (hasExpiringFields(part)) throw refusal(EXPIRING_FIELDS);

@@ -4,6 +4,7 @@ import { VersionKind } from "../../record/version.ts";
 import type { CollectionCommand } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { INTSET_MEMBERS_MAX, isIntset } from "./sets.ts";
+import { membersOf } from "./sorted-sets/stale-entries.ts";
 
 /** The longest text that Redis keeps in one piece with its header. */
 const EMBEDDED_BYTES_MAX = 44;
@@ -27,7 +28,7 @@ function encodingOf(keys: Keyspace, key: string): string | null {
   if (kind === null || kind === VersionKind.value) return kind && stringEncoding(keys.string(key)!);
   if (kind === VersionKind.list) return "quicklist";
   if (kind === VersionKind.stream) return "stream";
-  const tree = keys.find(key, kind)!.first;
+  const tree = membersOf(keys.find(key, kind)!);
   const countMax = kind === VersionKind.zset ? LISTPACK_MEMBERS_MAX : LISTPACK_FIELDS_MAX;
   const mayBeSmall = tree.count <= countMax && tree.byteCount <= INTSET_MEMBERS_MAX * 3 * LISTPACK_ITEM_BYTES_MAX;
   const entries = mayBeSmall ? tree.entries() : null;

@@ -5,20 +5,34 @@
 import { Random } from "../../core/random.ts";
 import { memberHash, u32Text } from "../../record/collections/page-format.ts";
 import { eventCode, type KeyEvent } from "../../record/notice-format.ts";
-import { errorResult } from "../../record/result.ts";
+import { type ErrorResult, errorResult } from "../../record/result.ts";
 import { type CollectionKind, VersionKind } from "../../record/version.ts";
 import { Refusal, RESULT_VALUES_MAX, WRONG_TYPE } from "../key-context.ts";
 import { Collection, type CollectionHost } from "./collection.ts";
 import type { KeyVersion, KeyVersions } from "./versions.ts";
 
-const READS_TOO_MUCH = errorResult(
-  "TOO_LARGE",
-  "the command reads more than four times valueBytesMax: ask for a part; nothing was done",
+/** The errors of a command beyond its limits, which say what to do instead. */
+interface Excess {
+  readonly reading: ErrorResult;
+  readonly writing: ErrorResult;
+}
+
+function excess(forReading: string, forWriting: string): Excess {
+  const tooLarge = (what: string): ErrorResult => errorResult("TOO_LARGE", `the command ${what}; nothing was done`);
+  return {
+    reading: tooLarge(`reads more than four times valueBytesMax: ${forReading}`),
+    writing: tooLarge(`writes more than valueBytesMax: ${forWriting}`),
+  };
+}
+
+const COPY_IN_PARTS = "read the collection in parts and add them to the new key, or RENAME it within its shard";
+export const IN_PARTS = excess("ask for a part", "add or remove the members in parts");
+export const COPYING = excess(COPY_IN_PARTS, COPY_IN_PARTS);
+export const STORING = excess(
+  "use fewer or smaller keys, or read them in parts",
+  "store a smaller result, or read the members in parts and add them to the target",
 );
-const WRITES_TOO_MUCH = errorResult(
-  "TOO_LARGE",
-  "the command writes more than valueBytesMax: write the members in parts; nothing was done",
-);
+
 /** The room that a command leaves for its heads and keys, as a share of `valueBytesMax`. */
 const HEADS_SHARE = 1 / 64;
 
@@ -33,13 +47,15 @@ interface Slot {
 
 export class Keyspace implements CollectionHost {
   readonly #versions: KeyVersions;
+  readonly #excess: Excess;
   readonly #slots = new Map<string, Slot>();
   #readBytesLeft: number;
   #writeBytesLeft: number;
   #random: Random | null = null;
 
-  constructor(versions: KeyVersions) {
+  constructor(versions: KeyVersions, excess: Excess) {
     this.#versions = versions;
+    this.#excess = excess;
     this.#readBytesLeft = RESULT_VALUES_MAX * versions.valueBytesMax;
     this.#writeBytesLeft = (1 - HEADS_SHARE) * versions.valueBytesMax;
   }
@@ -51,6 +67,16 @@ export class Keyspace implements CollectionHost {
 
   get valueBytesMax(): number {
     return this.#versions.valueBytesMax;
+  }
+
+  get allowsBulk(): boolean {
+    return this.#versions.allowsBulk;
+  }
+
+  /** Whether more than half of both limits is left, so that upkeep will hardly make the command exceed one. */
+  get hasSpareRoom(): boolean {
+    const half = this.valueBytesMax / 2;
+    return this.#writeBytesLeft > half && this.#readBytesLeft > RESULT_VALUES_MAX * half;
   }
 
   /** The only random numbers that a command may use. */
@@ -107,7 +133,7 @@ export class Keyspace implements CollectionHost {
 
   /** The key keeps its expiry. */
   setString(key: string, value: Uint8Array): void {
-    if (value.length > this.valueBytesMax) throw new Refusal(WRITES_TOO_MUCH);
+    if (value.length > this.valueBytesMax) throw new Refusal(this.#excess.writing);
     this.#set(key, value, this.expiryOf(key));
   }
 
@@ -134,16 +160,16 @@ export class Keyspace implements CollectionHost {
 
   /** Refuses the command before it does work that would exceed its limit. */
   willRead(byteCount: number): void {
-    if (byteCount > this.#readBytesLeft) throw new Refusal(READS_TOO_MUCH);
+    if (byteCount > this.#readBytesLeft) throw new Refusal(this.#excess.reading);
   }
 
   /** A reply may repeat a member whose page is counted only once, so its size has the same limit again. */
   willReply(byteCount: number): void {
-    if (byteCount > RESULT_VALUES_MAX * this.valueBytesMax) throw new Refusal(READS_TOO_MUCH);
+    if (byteCount > RESULT_VALUES_MAX * this.valueBytesMax) throw new Refusal(this.#excess.reading);
   }
 
   willWrite(byteCount: number): void {
-    if (byteCount > this.#writeBytesLeft) throw new Refusal(WRITES_TOO_MUCH);
+    if (byteCount > this.#writeBytesLeft) throw new Refusal(this.#excess.writing);
   }
 
   spendOnWrite(byteCount: number): void {

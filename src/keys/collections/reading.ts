@@ -52,6 +52,7 @@ function readOneKey(version: KeyVersion | null, string: Uint8Array, call: Call |
   const versions: KeyVersions = {
     clockMs: pages.clockMs,
     valueBytesMax: pages.valueBytesMax,
+    allowsBulk: false,
     page: (key, id, number) => pages.page(key, id, number),
     nextSeed: () => [0, pages.clockMs, readCount++],
     versionOf: () => version,

@@ -25,6 +25,7 @@ import type { SeveralKeysContext } from "../key-context.ts";
 import { countedBytes } from "./collection.ts";
 
 const NO_PART = invalid("the bytes are no head or page of a collection");
+const NOT_UPGRADED = invalid("nodes of an older version cannot read this sorted set: upgrade all nodes first");
 
 // A forged head could name the pages of another key, so the right to write is not enough. Result: ok.
 // biome-ignore format: a table
@@ -40,8 +41,10 @@ function applyPart(context: SeveralKeysContext): Result {
   const part = decodeWhole(RESTORED_PART, context.command.value());
   if (part?.part === "head") {
     const { head } = part;
-    const isValid = keyTypeOf(part.kind) !== undefined && [0, ID_BYTES].includes(decodeHead(head)?.id.length ?? -1);
-    if (!isValid) return NO_PART;
+    const decoded = decodeHead(head);
+    if (keyTypeOf(part.kind) === undefined || decoded === null || ![0, ID_BYTES].includes(decoded.id.length))
+      return NO_PART;
+    if (decoded.hasStale && !context.allowsBulk) return NOT_UPGRADED;
     context.change(name, { kind: part.kind as CollectionKind, head, pages: null, pageBytes: 0 }, part.expiryMs, "");
     return OK;
   }

@@ -8,7 +8,8 @@ import type { CollectionKind } from "../../record/version.ts";
 import { bigintIn, cString, integerOf, SYNTAX, wordAt } from "./arguments.ts";
 import { type Args, refusal } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
-import type { BTree } from "./tree.ts";
+import { membersOf } from "./sorted-sets/stale-entries.ts";
+import type { Members } from "./tree.ts";
 
 const SCAN_COUNT_DEFAULT = 10;
 const SCAN_COUNT_MAX = 10_000;
@@ -25,14 +26,19 @@ export function cursorIn(argument: string): bigint | null {
 }
 
 /** The tree for `scanReply`. Redis checks the cursor before the type of the key. */
-export function scannedTree(keys: Keyspace, args: Args, kind: CollectionKind): BTree | null {
+export function scannedTree(keys: Keyspace, args: Args, kind: CollectionKind): Members | null {
   if (cursorIn(args[2]!) === null) throw refusal("invalid cursor");
-  return keys.find(args[1]!, kind)?.first ?? null;
+  return findMembers(keys, args[1]!, kind);
+}
+
+function findMembers(keys: Keyspace, key: string, kind: CollectionKind): Members | null {
+  const collection = keys.find(key, kind);
+  return collection && membersOf(collection);
 }
 
 /** The reply to `<name> <key> <cursor> [MATCH <pattern>] [COUNT <count>]`. `render` gives the items of an entry. */
 export function scanReply(
-  tree: BTree | null,
+  tree: Members | null,
   args: Args,
   render: (entry: Entry) => readonly string[],
 ): [cursor: string, items: string[]] {
@@ -54,7 +60,7 @@ export function scanReply(
   ];
 }
 
-function matching(tree: BTree, entries: readonly Entry[], pattern: string): Entry[] {
+function matching(tree: Members, entries: readonly Entry[], pattern: string): Entry[] {
   // At worst, each byte of a member is compared with each byte after the first star.
   const steps = pattern.length - Math.max(0, pattern.indexOf("*"));
   tree.pages.willRead(entries.reduce((sum, { key }) => sum + key.length * steps, 0));
@@ -76,13 +82,13 @@ export function sampleReply(
   option: string,
   detail: (entry: Entry) => Reply,
 ): Reply {
-  if (args.length === 2) return keys.find(args[1]!, kind)?.first.sample(keys.random).key ?? null;
+  if (args.length === 2) return findMembers(keys, args[1]!, kind)?.sample(keys.random).key ?? null;
   const count = sampleCountOf(args[2]);
   if (args.length > 4 || (args.length === 4 && wordAt(args, 3) !== option)) throw SYNTAX;
   if (args.length === 4 && [1n, -1n].some((sign) => sign * BigInt(args[2]!) > I64_MAX / 2n))
     throw refusal("value is out of range");
-  const tree = keys.find(args[1]!, kind)?.first;
-  const entries = tree === undefined ? [] : randomEntries(keys, tree, count);
+  const tree = findMembers(keys, args[1]!, kind);
+  const entries = tree === null ? [] : randomEntries(keys, tree, count);
   if (args.length === 3) return entries.map(({ key }) => key);
   return formed(
     "pairs",
@@ -94,7 +100,7 @@ export function sampleReply(
  * Up to `count` different entries of a tree that is not empty. A negative count gives exactly so many entries, which
  * may repeat. The tree is read as a whole if that is less work than a descent for each entry.
  */
-export function randomEntries(keys: Keyspace, tree: BTree, count: number): Entry[] {
+export function randomEntries(keys: Keyspace, tree: Members, count: number): Entry[] {
   if (count >= tree.count) return tree.entries();
   const { random } = keys;
   const wanted = Math.abs(count);

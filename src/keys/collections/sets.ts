@@ -2,6 +2,7 @@
 import { formed, type Reply } from "../../record/collections/reply-format.ts";
 import { VersionKind } from "../../record/version.ts";
 import { bigintIn, countedKeys, integerFrom, SYNTAX, wordAt } from "./arguments.ts";
+import { orderedEntries } from "./build-tree.ts";
 import { type Args, type CollectionCommand, refusal } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { popCountOf } from "./popping.ts";
@@ -198,7 +199,14 @@ function countIntersection(keys: Keyspace, args: Args): number {
 function store(keys: Keyspace, key: string, event: `s${"inter" | "union" | "diff"}store`, members: Args): number {
   keys.willWrite(members.reduce((sum, member) => sum + member.length, 0));
   const set = keys.replace(key, VersionKind.set).first;
-  for (const member of members) set.set(member, "");
+  if (keys.allowsBulk)
+    set.replaceAll(
+      orderedEntries(
+        set.order,
+        members.map((member) => ({ key: member, value: "" })),
+      ),
+    );
+  else for (const member of members) set.set(member, "");
   if (members.length > 0) keys.notify(key, event);
   return members.length;
 }

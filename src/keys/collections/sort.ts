@@ -6,11 +6,13 @@
 import type { Reply } from "../../record/collections/reply-format.ts";
 import { VersionKind } from "../../record/version.ts";
 import { cString, integerOf, SYNTAX, wordAt } from "./arguments.ts";
+import { orderedEntries } from "./build-tree.ts";
 import { type Args, type CollectionCommand, refusal, unlessRefused } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { inSetOrder, isIntset } from "./sets.ts";
 import { doubleOf } from "./sorted-sets/scores.ts";
 import { findSortedSet } from "./sorted-sets/sorted-set.ts";
+import { membersOf } from "./sorted-sets/stale-entries.ts";
 
 const OPTIONS = "[BY <pattern>] [LIMIT <offset> <count>] [GET <pattern> ...] [ASC|DESC] [ALPHA]";
 const CATEGORIES = "movablekeys @set @sortedset @list @dangerous";
@@ -99,13 +101,13 @@ function sort(keys: Keyspace, args: Args): Reply {
 export function sortElements(keys: Keyspace, plan: SortPlan): string[] {
   const { key, isSorted, isDescending, offset } = plan;
   const kind = keys.kindOf(key);
-  const { first: tree } =
-    keys.find(key, kind === VersionKind.set || kind === VersionKind.zset ? kind : VersionKind.list) ?? {};
-  if (tree === undefined) return [];
+  const collection = keys.find(key, kind === VersionKind.set || kind === VersionKind.zset ? kind : VersionKind.list);
+  if (collection === null) return [];
+  const tree = membersOf(collection);
   if (!isSorted && kind !== VersionKind.set) {
     const [near, far] = [offset, Math.min(tree.count, endOf(plan))];
     const [from, to] = isDescending ? [tree.count - far, tree.count - near] : [near, far];
-    if (kind === VersionKind.list) return tree.slice(from, to, isDescending).map((entry) => entry.key);
+    if (kind === VersionKind.list) return collection.first.slice(from, to, isDescending).map((entry) => entry.key);
     return findSortedSet(keys, key)!
       .slice(from, to, isDescending)
       .map(({ member }) => member);
@@ -161,7 +163,14 @@ export function sortReply(
   if (storeAt === 0) return values;
   keys.willWrite(values.reduce((sum, value) => sum + (value?.length ?? 0), 0));
   const list = keys.replace(args[storeAt]!, VersionKind.list).first;
-  for (const value of values) list.insertAt(list.count, value ?? "");
+  if (keys.allowsBulk)
+    list.replaceAll(
+      orderedEntries(
+        list.order,
+        values.map((value) => ({ key: value ?? "", value: "" })),
+      ),
+    );
+  else for (const value of values) list.insertAt(list.count, value ?? "");
   if (values.length > 0) keys.notify(args[storeAt]!, "sortstore");
   return values.length;
 }

@@ -1,6 +1,7 @@
 /**
  * The B+tree of all five types of collections. Its root lies in the head, and its other pages in a `PageStore`. A page
- * is an immutable array of entries (record/collections/page-format.ts), so a change builds new pages along one path.
+ * is an array of entries (record/collections/page-format.ts). A stored page is immutable, so a change copies the pages
+ * along its path. A tree object serves one command, which then changes its copies in place (own-pages.ts).
  *
  *   hashed       found by key. Pages are ordered by the key's hash, and a leaf keeps the order of insertion
  *   sorted       found by key or by rank, in the order of the keys' bytes
@@ -36,10 +37,14 @@ import {
   sortKey,
   splitRoot,
 } from "./balance.ts";
+import { buildTree, type OrderedEntries } from "./build-tree.ts";
+import { OwnPages, ROOT } from "./own-pages.ts";
 
 const HASH_BYTES = 4;
 /** The bytes that an entry counts as read besides its own, for the objects that it becomes. */
 const ENTRY_OVERHEAD_BYTES = 16;
+/** Most commands change a tree once or twice, and exact copies cost them less than pages with room. */
+const COPYING_CHANGES = 2;
 
 /** A place in a page, and the way there from the root. */
 interface Step {
@@ -49,6 +54,9 @@ interface Step {
   readonly parent: Step | null;
 }
 
+/** The members of a collection, as commands read them without regard to their order. */
+export type Members = Pick<BTree, "count" | "byteCount" | "pages" | "get" | "entries" | "parts" | "scan" | "sample">;
+
 export class BTree implements TreeRoot {
   height: number;
   count: number;
@@ -57,6 +65,8 @@ export class BTree implements TreeRoot {
   root: Uint8Array;
   readonly order: Order;
   readonly pages: PageStore;
+  #changeCount = 0;
+  #own: OwnPages | null = null;
 
   constructor(order: Order, { height, count, byteCount, root }: TreeRoot, pages: PageStore) {
     this.order = order;
@@ -96,7 +106,36 @@ export class BTree implements TreeRoot {
     return this.slice(0, this.count);
   }
 
+  /** Like `entries`, for a caller that works on the bytes. */
+  forEachLeaf(visit: (leaf: Uint8Array) => void, page = this.root, height = this.height): void {
+    if (page === this.root && this.count > 0) this.#willCollect(this.count);
+    if (height === 0) visit(page);
+    else for (const child of childrenIn(page)) this.forEachLeaf(visit, this.pages.read(child), height - 1);
+  }
+
+  /** Replaces all entries, without reading the old ones. */
+  replaceAll(entries: OrderedEntries): void {
+    if (this.height > 0) {
+      // With the root as a page, one note gives up the whole tree.
+      const number = this.pages.allocate();
+      this.pages.write(number, withGap(this.root, 0, 0, 0));
+      this.pages.discard(number, this.height);
+    }
+    Object.assign(this, buildTree(this.order, entries, this.pages));
+    this.pages.changed();
+  }
+
   // ── hashed ──
+
+  /** All entries, leaf by leaf, for a caller that may stop early. */
+  *parts(): Generator<readonly Entry[], void> {
+    let cursor = 0;
+    do {
+      const part = this.scan(cursor, 1);
+      yield part.entries;
+      cursor = part.cursor;
+    } while (cursor !== 0);
+  }
 
   /** The entries of whole leaves from the hash `cursor` on, at least `count` of them. The last page has cursor 0. */
   scan(cursor: number, count: number): { readonly cursor: number; readonly entries: Entry[] } {
@@ -144,7 +183,7 @@ export class BTree implements TreeRoot {
     const count = Math.min(to, this.count) - from;
     const entries: Entry[] = [];
     if (count <= 0) return entries;
-    this.pages.willRead(count * (this.byteCount / this.count + ENTRY_OVERHEAD_BYTES));
+    this.#willCollect(count);
     this.#collect(this.root, this.height, from, to, entries);
     return isReverse ? entries.reverse() : entries;
   }
@@ -233,6 +272,10 @@ export class BTree implements TreeRoot {
     return { at, rank, parent };
   }
 
+  #willCollect(count: number): void {
+    this.pages.willRead(count * (this.byteCount / this.count + ENTRY_OVERHEAD_BYTES));
+  }
+
   #collect(page: Uint8Array, height: number, from: number, to: number, into: Entry[]): void {
     if (height === 0) return void entriesIn(page, from, to, into);
     for (let at = new EntryCursor(page), rank = 0; rank < to && at.next(); ) {
@@ -250,7 +293,8 @@ export class BTree implements TreeRoot {
     const countChange = (key === null ? 0 : 1) - (replaces ? 1 : 0);
     const isLast = rank >= this.count - (replaces ? 1 : 0);
     const edge = this.order === "hashed" ? null : isLast ? "last" : rank === 0 ? "first" : null;
-    let page = withGap(at.page, at.start, end, key === null ? 0 : entryBytes(key.length, value.length));
+    if (++this.#changeCount > COPYING_CHANGES) this.#own ??= new OwnPages();
+    let page = this.#withGap(parent, at, end, key === null ? 0 : entryBytes(key.length, value.length));
     if (key !== null) writeEntry(page, at.start, key, value);
     const change: Change = { countChange, byteChange: page.length - at.page.length, edge };
     this.count += countChange;
@@ -258,10 +302,17 @@ export class BTree implements TreeRoot {
     this.pages.changed();
     for (let step = parent, height = 0; step !== null; step = step.parent, height++) {
       const settled = settleChild(this, step.at, height, page, change);
-      if (settled === null) return;
-      page = settled;
+      if (settled === null && (this.order === "hashed" || (countChange === 0 && change.byteChange === 0))) return;
+      page = settled ?? this.#withGap(step.parent, step.at, step.at.start, 0);
+      if (settled === null) step.at.growChild(page, countChange, change.byteChange);
     }
     this.#setRoot(page, edge);
+  }
+
+  /** The page of `at`, below `parent`, with a gap from the start of the entry to `end`. The caller may change it. */
+  #withGap(parent: Step | null, { page, start }: EntryCursor, end: number, gapBytes: number): Uint8Array {
+    if (this.#own === null) return withGap(page, start, end, gapBytes);
+    return this.#own.withGap(parent === null ? ROOT : parent.at.child, page, start, end, gapBytes);
   }
 
   #cut(page: Uint8Array, height: number, from: number, to: number): Uint8Array {

@@ -30,6 +30,11 @@ export interface KeyVersion {
 export interface KeyVersions {
   readonly clockMs: number;
   readonly valueBytesMax: number;
+  /**
+   * Whether all replicas can build and trim trees in bulk. Otherwise members are inserted and deleted one by one, to
+   * get the pages of older builds.
+   */
+  readonly allowsBulk: boolean;
   /** Three u32 that no other call returns, and that are equal on all replicas. */
   nextSeed(): readonly [number, number, number];
   versionOf(key: string): KeyVersion | null;

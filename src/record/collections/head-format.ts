@@ -3,7 +3,8 @@
  * collection has no pages, because the roots of its trees are leaves.
  *
  *   offset  bytes
- *        0      1  version, 1. It also fixes how pages are split and merged, because all replicas need equal pages
+ *        0      1  version, 1. It also fixes how pages are split and merged, because all replicas need equal pages.
+ *                  2: the same for a sorted set with stale entries (sorted-set-format.ts), which older builds refuse
  *        1      5  revision, which every change raises
  *        6      5  the next unused page number
  *       11     11  first tree: u8 height (0: the root is a leaf), u40 entries, u40 bytes of the entries
@@ -28,6 +29,7 @@ import {
 } from "./page-format.ts";
 
 const VERSION = 1;
+const STALE_VERSION = 2;
 const FIRST_TREE = 11;
 const SECOND_TREE = 22;
 export const FIXED_BYTES = 33;
@@ -40,6 +42,7 @@ export interface TreeRoot {
 }
 
 export interface Head {
+  readonly hasStale: boolean;
   readonly revision: number;
   readonly nextPage: number;
   readonly id: string;
@@ -49,13 +52,21 @@ export interface Head {
 }
 
 const EMPTY_TREE: TreeRoot = { height: 0, count: 0, byteCount: 0, root: EMPTY_PAGE };
-export const EMPTY_HEAD: Head = { revision: 0, nextPage: 1, id: "", meta: "", first: EMPTY_TREE, second: EMPTY_TREE };
+export const EMPTY_HEAD: Head = {
+  hasStale: false,
+  revision: 0,
+  nextPage: 1,
+  id: "",
+  meta: "",
+  first: EMPTY_TREE,
+  second: EMPTY_TREE,
+};
 
-export function encodeHead({ revision, nextPage, id, meta, first, second }: Head): Uint8Array {
+export function encodeHead({ hasStale, revision, nextPage, id, meta, first, second }: Head): Uint8Array {
   const firstBytes = first.root.length - PAGE_START;
   const secondBytes = second.root.length - PAGE_START;
   const head = scratchBytes(FIXED_BYTES + entryBytes(id.length, meta.length) + entryBytes(firstBytes, secondBytes));
-  head[0] = VERSION;
+  head[0] = hasStale ? STALE_VERSION : VERSION;
   setU40(head, 1, revision);
   setU40(head, 1 + U40_BYTES, nextPage);
   writeTree(head, FIRST_TREE, first);
@@ -72,15 +83,16 @@ function writeTree(head: Uint8Array, at: number, { height, count, byteCount }: T
   setU40(head, at + 1 + U40_BYTES, byteCount);
 }
 
-/** Null if it is no head of this version. The roots are views. */
+/** Null if it is no head of a known version. The roots are views. */
 export function decodeHead(head: Uint8Array): Head | null {
   const at = new EntryCursor(head, FIXED_BYTES);
-  if (head[0] !== VERSION || !at.next()) return null;
+  const hasStale = head[0] === STALE_VERSION;
+  if ((head[0] !== VERSION && !hasStale) || !at.next()) return null;
   const { key: id, value: meta } = at;
   if (!at.next() || at.end !== head.length) return null;
   const first = treeAt(head, FIRST_TREE, at.keyStart, at.keyEnd);
   const second = treeAt(head, SECOND_TREE, at.keyEnd, at.end);
-  return { revision: u40At(head, 1), nextPage: u40At(head, 1 + U40_BYTES), id, meta, first, second };
+  return { hasStale, revision: u40At(head, 1), nextPage: u40At(head, 1 + U40_BYTES), id, meta, first, second };
 }
 
 function treeAt(head: Uint8Array, at: number, rootStart: number, rootEnd: number): TreeRoot {

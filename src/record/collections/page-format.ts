@@ -230,12 +230,10 @@ export class EntryCursor {
     return u40At(this.page, this.keyEnd + 2 * U40_BYTES);
   }
 
-  /** A copy of the page in which the child of this entry has grown by so much. */
-  withChildGrown(count: number, byteCount: number): Uint8Array {
-    const copy = withGap(this.page, this.page.length, this.page.length, 0);
-    setU40(copy, this.keyEnd + U40_BYTES, this.childCount + count);
-    setU40(copy, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
-    return copy;
+  /** Notes that the child of this entry has grown by so much. `page` is the cursor's page or a copy of it. */
+  growChild(page: Uint8Array, count: number, byteCount: number): void {
+    setU40(page, this.keyEnd + U40_BYTES, this.childCount + count);
+    setU40(page, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
   }
 
   /** Negative if the entry's key sorts before this one. */
@@ -267,11 +265,25 @@ export class EntryCursor {
   }
 }
 
+const FNV_BASIS = 0x811c9dc5;
+const FNV_PRIME = 0x01000193;
+
 /** The hash that orders the pages of hashes and sets: FNV-1a with the finalizer of MurmurHash3. It is stored. */
 export function memberHash(member: string): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < member.length; i++) hash = Math.imul(hash ^ member.charCodeAt(i), 0x01000193);
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  let hash = FNV_BASIS;
+  for (let i = 0; i < member.length; i++) hash = Math.imul(hash ^ member.charCodeAt(i), FNV_PRIME);
+  return finalized(hash);
+}
+
+/** The same for the bytes of a member. */
+export function memberHashAt(bytes: Uint8Array, start: number, end: number): number {
+  let hash = FNV_BASIS;
+  for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i]!, FNV_PRIME);
+  return finalized(hash);
+}
+
+function finalized(fnv: number): number {
+  let hash = Math.imul(fnv ^ (fnv >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;
 }

@@ -5,18 +5,18 @@
 import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { withScratch } from "../../core/bytes/slab-bytes.ts";
+import { keepScratch, withScratch } from "../../core/bytes/slab-bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { CONFLICT, Evaluation } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
-import { KEY_OVERHEAD_BYTES, patchOf } from "../../keys/transaction-context.ts";
+import { KEY_OVERHEAD_BYTES, patchOf, type TransactionContext } from "../../keys/transaction-context.ts";
 import { PAGE_KEY_BYTES } from "../../record/collections/page-format.ts";
 import { PAGE_OVERHEAD_BYTES } from "../../record/collections/patch-format.ts";
 import { type ByteRange, CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import { type EncodedTransaction, transactionIn } from "../../record/transaction-format.ts";
 import { OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
-import type { CommandContext } from "../command-context.ts";
+import type { CommandContext, WaitingOutcome } from "../command-context.ts";
 import { longResultBytes } from "../../record/system/session-format.ts";
 
 /** One of each for the thread. */
@@ -37,6 +37,8 @@ interface PlainPuts {
 
 /** Null if there was no room, and then nothing was written. */
 export function applyTransaction(context: CommandContext): Result | null {
+  const waiting = takeWaiting(context);
+  if (waiting !== null) return writeChanges(context, waiting.changes, waiting.result);
   const transaction = transactionIn(context.command.value());
   if (transaction instanceof EnvelopeError) return errorResult(transaction.code, transaction.message);
   const puts = plainPuts(context, transaction);
@@ -48,19 +50,37 @@ export function applyTransaction(context: CommandContext): Result | null {
 
 function applyOperations(context: CommandContext, transaction: EncodedTransaction): Result | null {
   const run = new Evaluation(context);
-  return writeChanges(context, run, run.outer(transaction));
+  return writeChanges(context, run.changes, run.outer(transaction));
 }
 
 /** A command on one collection writes its head and pages as a transaction does. */
 export function applyOnCollection(context: CommandContext): Result | null {
+  const waiting = takeWaiting(context);
+  if (waiting !== null) return writeChanges(context, waiting.changes, waiting.result);
   return withScratch(() => {
     const run = new Evaluation(context, context.command);
     const result = run.executeCommand(false);
-    return writeChanges(context, run, run.changes.isTooLarge ? TOO_LARGE : result);
+    return writeChanges(context, run.changes, run.changes.isTooLarge ? TOO_LARGE : result);
   });
 }
 
-function writeChanges(context: CommandContext, { changes }: Evaluation, result: Result): Result | null {
+/** The outcome of the present command, if an earlier attempt has computed it. */
+function takeWaiting(context: CommandContext): WaitingOutcome | null {
+  const { waiting, command } = context;
+  if (waiting === null) return null;
+  context.waiting = null;
+  return waiting.stampHigh === command.stampHigh && waiting.stampLow === command.stampLow ? waiting : null;
+}
+
+/** The new value of a string may refer to bytes of a memtable, which can be reused during the wait. */
+function keepWaiting(context: CommandContext, changes: TransactionContext, result: Result): void {
+  if (changes.versions.values().some(({ value }) => value !== null)) return;
+  const { stampHigh, stampLow } = context.command;
+  keepScratch();
+  context.waiting = { stampHigh, stampLow, changes, result };
+}
+
+function writeChanges(context: CommandContext, changes: TransactionContext, result: Result): Result | null {
   if (result.kind === "error") return result;
   const { versions } = changes;
   if ((context.command.flags & FLAG_SESSION) !== 0 && versions.size > 0)
@@ -76,6 +96,7 @@ function writeChanges(context: CommandContext, { changes }: Evaluation, result: 
       else context.setPatch(key, patch, expiryMs);
     }
   });
+  if (!isWritten && pageCount > 0) keepWaiting(context, changes, result);
   return isWritten ? result : null;
 }
 

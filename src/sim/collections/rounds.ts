@@ -2,6 +2,7 @@
  * Clients that share a few collections of one type, and whose history must be linearizable under the model. They
  * change to new keys from time to time, because the search for an order grows with every unknown outcome.
  */
+import type { Random } from "../../core/random.ts";
 import { checkLinearizable, type Model, type Operation } from "../checks/linearizability.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import { CommandSender, isRead, SKIPPED } from "./calls.ts";
@@ -23,6 +24,8 @@ const TALL = {
     ["130", "150"],
   ],
 };
+/** A trim leaves stale entries in a sorted set only if it removes eight members, and far more remain. */
+const WIDE = { paddingBytes: 120, count: 6, callCount: 16, trimmedCount: 9 };
 
 type Call = Operation<readonly Command[], readonly string[]>;
 
@@ -89,9 +92,15 @@ export class SharedCollections {
       const isFilling = round.fillCount-- > 0;
       if (round.fillCount === -2 && round.padding.length === TALL.paddingBytes)
         yield* this.#call(sender, round, [["ltrim", round.keys[0]!, ...random.pick(TALL.trims)]]);
+      const isWide = round.padding.length === WIDE.paddingBytes;
+      if (isWide && round.fillCount < 0 && round.fillCount % 8 === -2) {
+        const from = random.below(40);
+        const ranks = [`${from}`, `${from + WIDE.trimmedCount - 1}`];
+        yield* this.#call(sender, round, [["zremrangebyrank", round.keys[0]!, ...ranks]]);
+      }
       const [length, isReading] = [random.pick([1, 1, 1, 2, 3]), random.chance(0.15)];
       const next = (): Command => (isReading ? randomRead : randomCommand)(round.kind, this.#dice(round, length));
-      const fill = (): Command => growing(round.kind, this.#dice(round, 0));
+      const fill = (): Command => (isWide ? widening(round, random) : growing(round.kind, this.#dice(round, 0)));
       yield* this.#call(sender, round, isFilling ? [fill()] : Array.from({ length }, next));
     }
   }
@@ -134,13 +143,15 @@ export class SharedCollections {
     if (unknownCount < UNKNOWN_MAX && calls!.length < CALLS_MAX) return this.#present[team]!;
     const [number, kind] = [this.#rounds.length, random.pick(KINDS)];
     const isTall = kind === "list" && random.chance(0.4);
+    const isWide = kind === "zset" && random.chance(0.5);
+    const shape = isTall ? TALL : isWide ? WIDE : null;
     const round = {
       bucket: random.pick(this.#buckets),
       kind,
       keys: [`{${number}}a`, `{${number}}b`, `${number}c`].slice(random.below(2)),
-      padding: "~".repeat(isTall ? TALL.paddingBytes : random.pick(PADDINGS)),
+      padding: "~".repeat(shape?.paddingBytes ?? random.pick(PADDINGS)),
       calls: [],
-      fillCount: isTall ? TALL.callCount : random.below(8),
+      fillCount: shape?.callCount ?? random.below(8),
     };
     this.#rounds.push(round);
     this.#present[team] = round;
@@ -155,6 +166,12 @@ export class SharedCollections {
     const count = length === 0 ? filling : random.between(1, length === 1 ? 8 : 2);
     return { random, key, other: random.pick(keys.filter((one) => one !== key)), count, tick: () => ++this.#ticks };
   }
+}
+
+/** Adds members that no earlier call of the round has added. */
+function widening({ keys, fillCount }: Round, random: Random): Command {
+  const scored = (_: unknown, i: number): string[] => [`${random.below(50)}`, `m${fillCount * WIDE.count + i}~`];
+  return ["zadd", keys[0]!, ...Array.from({ length: WIDE.count }, scored).flat()];
 }
 
 /** Any command of an unanswered transaction may have exceeded a limit, while the others were executed. */

@@ -3,13 +3,18 @@ import { COLLECTION_COMMANDS, nameOf, runCall } from "../../../src/keys/collecti
 
 export const ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf(row), row]));
 
-/** Keys in memory. `run` gives the reply of a line without its forms, or the message of its error. */
-export function newStore() {
+/** Keys in memory. `run` gives the reply of a line or of words without its forms, or the message of its error. */
+export function newStore(terms = {}) {
   const [heads, pages, strings] = [new Map(), new Map(), new Map()];
   const store = {
     clockMs: 1_000,
     valueBytesMax: 2 ** 22,
+    allowsBulk: true,
+    ...terms,
+    heads,
+    pages,
     pageReads: 0,
+    pageWrites: 0,
     events: "",
     strings,
     seedCount: 0,
@@ -22,6 +27,7 @@ export function newStore() {
     },
     change(key, value, _, events) {
       store.events += events;
+      store.pageWrites += value?.pages?.size ?? 0;
       for (const [number, page] of value?.pages ?? []) pages.set(`${key} ${number}`, page);
       if (value === null) heads.delete(key);
       else if (value instanceof Uint8Array) store.setString(key, value);
@@ -32,9 +38,9 @@ export function newStore() {
       strings.set(key, value);
     },
     run(line) {
-      const args = line.split(" ");
+      const args = typeof line === "string" ? line.split(" ") : line.map(String);
       if (!ROWS.has(args[0])) args[0] += `|${args[1]}`;
-      [store.pageReads, store.events] = [0, ""];
+      [store.pageReads, store.pageWrites, store.events] = [0, 0, ""];
       const result = runCall(store, { row: ROWS.get(args[0]), args });
       return result.kind === "reply" ? plain(result.reply) : result.message;
     },

@@ -63,7 +63,7 @@ longTest("a command far beyond its limit is refused before it has read much", ()
   store.run("xgroup create s g 0");
   store.valueBytesMax = 2 ** 13;
   // biome-ignore format: a list
-  const lines = ["zrange z 0 -1", "zunion 2 z z", "zinter 2 z z", "zrangestore u z 0 500", "zpopmin z 500",
+  const lines = ["zrange z 0 -1", "zunion 2 z z", "zinter 2 z z", "zrangestore u z 0 500", "zpopmin z 2000",
     "geosearch z fromlonlat 1 1 byradius 9000 km count 1", "xreadgroup group g c count 500 streams s >"];
   for (const line of lines)
     expect([line, store.run(line), store.pageReads < 12]).toEqual([line, expect.stringContaining("nothing was"), true]);

@@ -4,10 +4,13 @@ import { decodeScore, type Scored } from "../../../record/collections/sorted-set
 import { VersionKind } from "../../../record/version.ts";
 import { countedKeys, integerFrom, integerOf, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
+import type { Collection } from "../collection.ts";
 import type { Keyspace } from "../keyspace.ts";
-import type { BTree } from "../tree.ts";
+import type { Members } from "../tree.ts";
+import { ScoredList } from "./scored-list.ts";
 import { doubleOf } from "./scores.ts";
 import { scoredReply, storeScored } from "./sorted-set.ts";
+import { membersOf } from "./stale-entries.ts";
 
 // biome-ignore format: a table
 export const SORTED_SET_ALGEBRA_COMMANDS: readonly CollectionCommand[] = [
@@ -44,8 +47,9 @@ export const SORTED_SET_ALGEBRA_COMMANDS: readonly CollectionCommand[] = [
 const LOOKUP_BYTES = 16;
 
 interface Source {
-  /** Null if the key is absent. */
-  readonly tree: BTree | null;
+  /** Both are null if the key is absent. */
+  readonly collection: Collection | null;
+  readonly tree: Members | null;
   weight: number;
 }
 
@@ -73,7 +77,8 @@ function combine(keys: Keyspace, args: Args, operation: "union" | "inter" | "dif
   if (first + count > args.length) throw SYNTAX;
   const sources = args.slice(first, first + count).map((key): Source => {
     const kind = keys.kindOf(key) === VersionKind.set ? VersionKind.set : VersionKind.zset;
-    return { tree: keys.find(key, kind)?.first ?? null, weight: 1 };
+    const collection = keys.find(key, kind);
+    return { collection, tree: collection && membersOf(collection), weight: 1 };
   });
   const isWeighted = operation !== "diff" && to !== "count";
   let [aggregate, withScores, limit] = [AGGREGATES.get("sum"), false, 0];
@@ -94,33 +99,27 @@ function combine(keys: Keyspace, args: Args, operation: "union" | "inter" | "dif
   if (operation === "union") keys.spend(sizes.reduce((sum, size) => sum + size));
   else if (limit === 0) keys.willRead(sizes[0]!);
   if (operation === "union" && to === "store") keys.willWrite(2 * (sources.at(-1)!.tree?.byteCount ?? 0));
-  const members =
-    operation === "union"
-      ? union(sources, aggregate!)
-      : filtered(keys, sources, operation === "inter" ? aggregate! : null, limit);
-  if (to === "count") return members.length;
-  members.sort((a, b) => (a.score < b.score || (a.score === b.score && a.member < b.member) ? -1 : 1));
-  return to === "store" ? storeScored(keys, args[1]!, members, `z${operation}store`) : scoredReply(members, withScores);
+  const found =
+    operation === "union" ? null : filtered(keys, sources, operation === "inter" ? aggregate! : null, limit);
+  if (to === "count") return found!.length;
+  const members = found === null ? union(sources, aggregate!) : new ScoredList().addScored(found);
+  if (to === "store") return storeScored(keys, args[1]!, members, `z${operation}store`);
+  return scoredReply(members.inScoreOrder(), withScores);
 }
 
-function union(sources: readonly Source[], aggregate: Aggregate): Scored[] {
-  const totals = new Map<string, number>();
-  for (const { tree, weight } of sources) {
-    for (const { key, value } of tree?.entries() ?? []) {
-      const [total, score] = [totals.get(key), zeroForNaN(weight * scoreIn(value))];
-      totals.set(key, total === undefined ? score : aggregate(total, score));
-    }
-  }
-  return Array.from(totals, ([member, score]) => ({ member, score }));
+function union(sources: readonly Source[], aggregate: Aggregate): ScoredList {
+  const all = new ScoredList();
+  for (const { collection, weight } of sources)
+    if (collection !== null) all.addCollection(collection, (score) => zeroForNaN(weight * score));
+  return all.merged(aggregate);
 }
 
 /** The members of the first source that are in all others, or without `aggregate` in none. `limit` 0: all of them. */
 function filtered(keys: Keyspace, sources: readonly Source[], aggregate: Aggregate | null, limit: number): Scored[] {
   const [{ tree, weight }, ...others] = sources as [Source, ...Source[]];
   const members: Scored[] = [];
-  for (let cursor = 0, isDone = tree === null; !isDone; isDone = cursor === 0) {
-    const page = tree!.scan(cursor, 1);
-    for (const { key, value } of page.entries) {
+  for (const part of tree?.parts() ?? []) {
+    for (const { key, value } of part) {
       let score = zeroForNaN(weight * scoreIn(value));
       const isKept = others.every((other) => {
         keys.spend(LOOKUP_BYTES + key.length);
@@ -130,7 +129,6 @@ function filtered(keys: Keyspace, sources: readonly Source[], aggregate: Aggrega
       });
       if (isKept && members.push({ member: key, score }) === limit) return members;
     }
-    cursor = page.cursor;
   }
   return members;
 }

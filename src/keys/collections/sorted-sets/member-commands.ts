@@ -99,6 +99,7 @@ export function addScored(keys: Keyspace, args: Args, implied: readonly string[]
     if (previous !== score) changed += 1;
     last = score;
   }
+  set.noteChanged(keys, changed);
   if (changed > 0) keys.notify(args[1]!, incr ? "zincr" : "zadd");
   return incr ? scoreReply(last) : ch ? changed : added;
 }
@@ -106,6 +107,7 @@ export function addScored(keys: Keyspace, args: Args, implied: readonly string[]
 function remove(keys: Keyspace, args: Args): Reply {
   const set = findSortedSet(keys, args[1]!);
   const removed = args.slice(2).filter((member) => set?.delete(member)).length;
+  set?.noteChanged(keys, removed);
   if (removed > 0) keys.notify(args[1]!, "zrem");
   return removed;
 }

@@ -93,7 +93,7 @@ function remove(keys: Keyspace, args: Args, by: By): Reply {
   if (set === null || from === to) return 0;
   keys.notify(args[1]!, `zremrangeby${by}`);
   if (to - from === set.count) keys.remove(args[1]!);
-  else set.take(keys, from, to);
+  else set.removeRange(keys, from, to);
   return to - from;
 }
 

@@ -1,55 +1,62 @@
 /** A sorted set over the two trees of its collection, and the replies that several commands share. Any thread. */
 import { formed, type Reply } from "../../../record/collections/reply-format.ts";
-import {
-  decodeScore,
-  decodeScored,
-  encodeScore,
-  SCORE_BYTES,
-  type Scored,
-} from "../../../record/collections/sorted-set-format.ts";
+import { decodeScore, decodeScored, encodeScore, type Scored } from "../../../record/collections/sorted-set-format.ts";
 import type { KeyEvent } from "../../../record/notice-format.ts";
 import { VersionKind } from "../../../record/version.ts";
 import { PAGE_BYTES } from "../balance.ts";
 import type { Collection } from "../collection.ts";
 import type { Keyspace } from "../keyspace.ts";
-import type { BTree } from "../tree.ts";
+import type { BTree, Members } from "../tree.ts";
+import { ScoredList } from "./scored-list.ts";
 import { scoreReply } from "./scores.ts";
+import { cutMembers, membersOf, sweep } from "./stale-entries.ts";
+
+/** A range is deleted member by member up to this work, at which each counts a page besides its bytes. */
+const DELETING_BYTES_MAX = 2 * 1024 * 1024;
 
 export class SortedSet {
+  readonly #collection: Collection;
   readonly #byMember: BTree;
   readonly #byScore: BTree;
+  /** The first tree without its stale entries. */
+  #members: Members;
 
-  constructor({ first, second }: Collection) {
-    this.#byMember = first;
-    this.#byScore = second;
+  constructor(collection: Collection) {
+    this.#collection = collection;
+    this.#members = membersOf(collection);
+    this.#byMember = collection.first;
+    this.#byScore = collection.second;
   }
 
   get count(): number {
-    return this.#byMember.count;
+    return this.#byScore.count;
   }
 
   scoreOf(member: string): number | null {
-    const encoded = this.#byMember.get(member);
+    const encoded = this.#members.get(member);
     return encoded === null ? null : decodeScore(encoded);
   }
 
   /** Returns the previous score. */
   set(member: string, score: number): number | null {
     const encoded = encodeScore(score);
-    const previous = this.#byMember.set(member, encoded);
+    const isAbsent = this.#collection.hasStale && this.#members.get(member) === null;
+    const replaced = this.#byMember.set(member, encoded);
+    const previous = isAbsent ? null : replaced;
     if (previous !== null && previous !== encoded) this.#byScore.delete(previous + member);
     if (previous !== encoded) this.#byScore.set(encoded + member, "");
     return previous === null ? null : decodeScore(previous);
   }
 
   delete(member: string): boolean {
+    if (this.#collection.hasStale && this.#members.get(member) === null) return false;
     const previous = this.#byMember.delete(member);
     if (previous !== null) this.#byScore.delete(previous + member);
     return previous !== null;
   }
 
   rankOf(member: string): number | null {
-    const encoded = this.#byMember.get(member);
+    const encoded = this.#members.get(member);
     return encoded === null ? null : this.#byScore.rankOf(encoded + member);
   }
 
@@ -84,17 +91,47 @@ export class SortedSet {
 
   /** The size of so many average members in one of the trees. */
   bytesOf(count: number): number {
-    return (count * this.#byMember.byteCount) / this.count;
+    return (count * this.#members.byteCount) / this.count;
   }
 
   /** Removes the members with ranks in [from, to), and returns them. */
   take(keys: Keyspace, from: number, to: number): Scored[] {
+    const count = to - from;
+    const isCut = this.#isCut(keys, count);
     // The members are spread over all pages of the first tree. This is a low estimate of the pages that remain.
-    keys.willWrite(Math.min((to - from) * PAGE_BYTES, this.bytesOf(this.count - (to - from))) / 3);
+    if (!isCut) keys.willWrite(Math.min(count * PAGE_BYTES, this.bytesOf(this.count - count)) / 3);
     const taken = this.slice(from, to);
-    this.#byScore.removeRange(from, to);
-    for (const { member } of taken) this.#byMember.delete(member);
+    if (isCut) this.#cut(keys, from, to);
+    else {
+      this.#byScore.removeRange(from, to);
+      for (const { member } of taken) this.#byMember.delete(member);
+      this.noteChanged(keys, count);
+    }
     return taken;
+  }
+
+  /** Like `take`, but a long range is not even read. */
+  removeRange(keys: Keyspace, from: number, to: number): void {
+    if (this.#isCut(keys, to - from)) this.#cut(keys, from, to);
+    else this.take(keys, from, to);
+  }
+
+  /** A command calls it when it has set or deleted so many members. */
+  noteChanged(keys: Keyspace, count: number): void {
+    if (count === 0 || !this.#collection.hasStale) return;
+    sweep(keys, this.#collection, count);
+    this.#members = membersOf(this.#collection);
+  }
+
+  #isCut(keys: Keyspace, count: number): boolean {
+    const workBytes = count * PAGE_BYTES + this.bytesOf(count);
+    return count > 1 && workBytes > Math.min(DELETING_BYTES_MAX, keys.valueBytesMax / 2) && keys.allowsBulk;
+  }
+
+  /** The sweep is that of the longest range that is deleted, so the work does not grow with the range. */
+  #cut(keys: Keyspace, from: number, to: number): void {
+    cutMembers(this.#collection, from, to);
+    this.noteChanged(keys, Math.min(to - from, DELETING_BYTES_MAX / PAGE_BYTES));
   }
 
   #at(rank: number): Scored {
@@ -107,13 +144,27 @@ export function findSortedSet(keys: Keyspace, key: string): SortedSet | null {
   return collection === null ? null : new SortedSet(collection);
 }
 
-/** Replaces the key, of any type, and returns the number of members. Without members the key is removed. */
-export function storeScored(keys: Keyspace, key: string, members: readonly Scored[], event: KeyEvent): number {
-  keys.willWrite(members.reduce((sum, { member }) => sum + 2 * (SCORE_BYTES + member.length), 0));
-  const set = new SortedSet(keys.replace(key, VersionKind.zset));
-  for (const { member, score } of members) set.set(member, score);
-  if (members.length > 0) keys.notify(key, event);
-  return members.length;
+/**
+ * Replaces the key, of any type, and returns the number of members, which must differ. Without members the key is
+ * removed. Unless the trees are built in bulk, the order of an array decides the pages, and a list is taken by score.
+ */
+export function storeScored(
+  keys: Keyspace,
+  key: string,
+  members: readonly Scored[] | ScoredList,
+  event: KeyEvent,
+): number {
+  const list = members instanceof ScoredList ? members : new ScoredList().addScored(members);
+  keys.willWrite(list.storedBytes);
+  const collection = keys.replace(key, VersionKind.zset);
+  if (keys.allowsBulk) list.build(collection);
+  else {
+    const set = new SortedSet(collection);
+    for (const { member, score } of members instanceof ScoredList ? list.inScoreOrder() : members)
+      set.set(member, score);
+  }
+  if (list.count > 0) keys.notify(key, event);
+  return list.count;
 }
 
 /** Members and scores in turn. */
