@@ -162,12 +162,15 @@ export class BucketAdmin {
 
   /** Reads a name from shard 0 and updates the catalog; ok, NO_BUCKET, or the error. */
   lookUp(name: string, done: Done): void {
-    const { id } = this.#catalog.ref(name);
+    const ref = this.#catalog.ref(name);
+    const { id } = ref;
+    const dropCount = this.#catalog.dropCountOf(ref);
     this.#access.get(CATALOG_SHARD, bucketKey(name), (result) => {
       if (result.kind === "error") return done(result);
+      if (result.kind === "version" && this.#catalog.dropCountOf(ref) > dropCount) return this.lookUp(name, done);
       if (result.kind === "version") this.#catalog.learnEntry(name, result.value);
       else this.#catalog.forget(name, id);
-      done(this.#catalog.ref(name).id === 0 ? errorResult("NO_BUCKET", `no such bucket: ${name}`) : OK);
+      done(ref.id === 0 ? errorResult("NO_BUCKET", `no such bucket: ${name}`) : OK);
     });
   }
 

@@ -45,6 +45,7 @@ export class Catalog {
   readonly #unheld = new FinalizationRegistry<string>((name) => {
     if (this.#refs.get(name)?.deref() === undefined) this.#refs.delete(name);
   });
+  readonly #dropCounts = new WeakMap<BucketRef, number>();
   /** Quotas of bytes or keys, by the ids of the buckets. */
   readonly #quotas = new Map<number, BucketQuota>();
   /** The ids of the state buckets. */
@@ -187,6 +188,11 @@ export class Catalog {
     return this.#live.values().some(({ id, seed }) => id === present && seed <= earlier);
   }
 
+  /** How often a bucket of this name was forgotten. An entry that was read before such a drop must not be learned. */
+  dropCountOf(ref: BucketRef): number {
+    return this.#dropCounts.get(ref) ?? 0;
+  }
+
   /** Forgets the bucket with this name and id. The news may arrive late, so a newer bucket is not affected. */
   forget(name: string, id: number): void {
     // A hidden ledger that still exists is learned again by the next look-up.
@@ -194,6 +200,7 @@ export class Catalog {
     const ref = this.#live.get(name);
     if (ref === undefined || NUMBERED_BUCKETS.includes(name) || ref.id > id) return;
     this.#live.delete(name);
+    this.#dropCounts.set(ref, this.dropCountOf(ref) + 1);
     this.#quotas.delete(ref.id);
     this.states.delete(ref.id);
     ref.id = 0;

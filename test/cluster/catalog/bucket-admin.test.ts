@@ -55,6 +55,21 @@ test("whoever hears that a bucket is there already knows it then", () => {
   expect(catalog.ref("news").id).toBe(65);
 });
 
+test("an answer that a drop has overtaken does not bring the bucket back", () => {
+  const questions = [];
+  const catalog = new Catalog(0);
+  const admin = new BucketAdmin(catalog, { get: (_shard, _key, done) => questions.push(done) });
+  const value = encode({ id: 65 });
+  const said = [];
+  admin.lookUp("news", (result) => said.push(result.code));
+  catalog.learnEntry("news", value);
+  catalog.forget("news", 65);
+  questions.shift()({ kind: "version", valueBytes: value.length, expiryMs: 0, value });
+  expect(catalog.has("news")).toBe(false);
+  questions.shift()(NIL);
+  expect(said).toEqual(["NO_BUCKET"]);
+});
+
 test("emptying and dropping reach every shard", () => {
   const { admin, fenced } = setUp(() => false);
   expect(outcome((done) => admin.renew("news", done))).toBe("ok");
