@@ -15,10 +15,10 @@ import type { ShardOptions } from "../src/shard/shard-options.ts";
 import { BlockCache } from "../src/storage/table/block-cache.ts";
 import { runWorker } from "../src/shard/worker-loop.ts";
 
-startCollecting();
 parentPort?.once("message", host);
 
 function host(data: WorkerData<ShardOptions>): void {
+  startCollecting(data.garbageShare);
   const output = pinoLog(data.logLevel, { ...data.logFields });
   const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("storage");
   const compactors = new Compactors(data.compactors);

@@ -9,6 +9,8 @@ x-node: &node
     dockerfile: deploy/docker/Dockerfile
   restart: unless-stopped
   stop_grace_period: 10s
+  # 1.5 times ENVELOPEDB_MEMORY_BYTES.
+  mem_limit: 3g
   cap_drop: [ALL]
   ulimits:
     nofile: 65536
@@ -20,6 +22,7 @@ x-settings: &settings
   ENVELOPEDB_PEER: 0.0.0.0:9101
   ENVELOPEDB_PEERS: n1=n1:9101,n2=n2:9101,n3=n3:9101
   ENVELOPEDB_SHARDS: "3"
+  ENVELOPEDB_MEMORY_BYTES: 2GiB
   ENVELOPEDB_INITIAL_USER: admin
   ENVELOPEDB_INITIAL_PASSWORD_FILE: /run/secrets/password
   # ENVELOPEDB_ENCRYPTION_KEY_FILE: /run/secrets/master-key

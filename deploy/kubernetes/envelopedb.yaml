@@ -124,7 +124,7 @@ spec:
                 $(ENVELOPEDB_ID).envelopedb-peers.$(NAMESPACE).svc.cluster.local
             - name: ENVELOPEDB_SHARDS
               value: "3"
-            # Keep these two in step with the resources below.
+            # Keep these two in step with the resources below. The limit of memory is 1.5 times the plan.
             - name: ENVELOPEDB_CORES
               value: "2"
             - name: ENVELOPEDB_MEMORY_BYTES

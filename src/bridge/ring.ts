@@ -30,7 +30,7 @@
 import { assert } from "../core/assert.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { copyBytes, EMPTY_BYTES, readU32 } from "../core/bytes/bytes.ts";
-import { unclearedBytes } from "../core/bytes/slab-bytes.ts";
+import { freeBytes, unclearedBytes } from "../core/bytes/slab-bytes.ts";
 
 const PUBLISHED = 0;
 const CONSUMED = 16;
@@ -120,8 +120,7 @@ export class RingProducer {
     if (this.queuedBytes + this.#attachedBytes <= this.#roomBytes()) {
       this.#put(writer.bytes, this.#sent, this.queuedBytes);
       for (const bytes of this.#attached) this.#put(bytes, 0, bytes.length);
-      writer.reset(QUEUE_BYTES_KEPT);
-      this.#sent = 0;
+      this.#clearQueue();
       this.#publish();
     } else for (const bytes of this.#attached) writer.raw(bytes);
     this.#attached.length = 0;
@@ -143,8 +142,7 @@ export class RingProducer {
       this.#dropSent();
       return false;
     }
-    this.writer.reset(QUEUE_BYTES_KEPT);
-    this.#sent = 0;
+    this.#clearQueue();
     return true;
   }
 
@@ -157,6 +155,14 @@ export class RingProducer {
   /** Whether another `flush` may succeed: there is room, or there was some since the last one. */
   get mayContinue(): boolean {
     return this.#roomBytes() > 0 || Atomics.load(this.#words, STARVED) === 0;
+  }
+
+  #clearQueue(): void {
+    const { bytes } = this.writer;
+    const isTooLarge = bytes.length > QUEUE_BYTES_KEPT;
+    this.writer.reset(isTooLarge ? QUEUE_BYTES_AT_FIRST : QUEUE_BYTES_KEPT);
+    if (isTooLarge) freeBytes(bytes);
+    this.#sent = 0;
   }
 
   #roomBytes(): number {

@@ -11,6 +11,14 @@ export function openDescriptorCount(): number | null {
   return nullOn("any", () => statSync(DESCRIPTORS).size || readdirSync(DESCRIPTORS).length);
 }
 
+/** Resident memory without mapped files. */
+export function anonymousBytes(): number | null {
+  const kibibytes = /^RssAnon:\s*(\d+)/m.exec(
+    nullOn("any", () => readFileSync("/proc/self/status", "latin1")) ?? "",
+  )?.[1];
+  return kibibytes === undefined ? null : 1024 * Number(kibibytes);
+}
+
 export function diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | null {
   const found = nullOn("any", () => statfsSync(directory));
   return found === null ? null : { freeBytes: found.bavail * found.bsize, totalBytes: found.blocks * found.bsize };

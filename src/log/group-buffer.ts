@@ -2,6 +2,8 @@
  * The group being filled. Entries are copied once, to the place from which they are written. The buffer is reused for
  * each group. Columns hold the fields of each entry for the index. The shard's thread only.
  */
+import { freeBytes } from "../core/bytes/slab-bytes.ts";
+import { noteAllocated } from "../core/bytes/allocation.ts";
 import { assert } from "../core/assert.ts";
 import { crc32, crc32Range } from "../core/bytes/crc32.ts";
 import { ENTRY_HEADER_BYTES, entryIndex, entryTerm } from "../record/entry-format.ts";
@@ -84,7 +86,9 @@ export class GroupBuffer {
     this.#end = GROUP_HEADER_BYTES;
     this.entryCount = 0;
     this.#bodyChecksum = 0;
-    if (this.#bytes.length > KEPT_BYTES_MAX) this.#replaceBytes(INITIAL_BYTES);
+    if (this.#bytes.length <= KEPT_BYTES_MAX) return;
+    freeBytes(this.#bytes);
+    this.#replaceBytes(INITIAL_BYTES);
   }
 
   #makeRoom(entryBytes: number): void {
@@ -100,6 +104,7 @@ export class GroupBuffer {
   }
 
   #replaceBytes(byteCount: number): void {
+    noteAllocated(byteCount);
     this.#bytes = new Uint8Array(byteCount);
     this.#view = new DataView(this.#bytes.buffer);
   }

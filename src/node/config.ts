@@ -35,6 +35,9 @@ const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = [
   "blockCacheBytes",
   "rowCacheBytes",
   "logTailBytes",
+  "uncommittedBytes",
+  "inflightBytes",
+  "tableBytes",
   "stateBytes",
   "vectorBytes",
 ];

@@ -4,7 +4,7 @@
  */
 import { assert } from "../core/assert.ts";
 import { decodeDay } from "../core/reports/day-format.ts";
-import type { ClusterReport, Reports } from "../core/reports/node-figures.ts";
+import type { ClusterReport, MemoryFigures, Reports } from "../core/reports/node-figures.ts";
 import type { Timer } from "../env/clock.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { postJson } from "../env/network/post-json.ts";
@@ -16,7 +16,8 @@ import { DayRecorder, readingOf } from "./day-recorder.ts";
 import { LiveSettings } from "./live-settings.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownFigures, type PortState } from "./own-figures.ts";
-import { poolBytes } from "./resource-plan.ts";
+import { ownMemory } from "./own-memory.ts";
+import { poolBytes, requestBytes } from "./resource-plan.ts";
 
 /** How often a node without a replica of the catalog asks for the cluster's settings. */
 const REFRESH_MS = 1_000;
@@ -31,6 +32,7 @@ export class NodeMonitor implements NodeReports {
   /** Callers that share the question that is under way, so that many readers cost the cluster no more than one. */
   readonly #waiting = new Map<string, ((report: ClusterReport<never>) => void)[]>();
   #sources: Sources | null = null;
+  #port: ClientPort | null = null;
   #spans: SpanExport | null = null;
   #day: DayRecorder | null = null;
   #timer: Timer | null = null;
@@ -47,6 +49,8 @@ export class NodeMonitor implements NodeReports {
   /** Call it before the port serves its first client. */
   start(port: ClientPort, state: () => PortState): void {
     const core = this.#core;
+    this.#port = port;
+    port.longRequests.bytesMax = requestBytes(core.settings.requested);
     this.settings.follow((settings) => {
       port.changeSettings(settings);
       core.node.memory.resize(poolBytes(settings));
@@ -81,6 +85,11 @@ export class NodeMonitor implements NodeReports {
   own<Name extends keyof Reports>(name: Name): Reports[Name] {
     assert(this.#sources !== null, "reports are asked for through open ports");
     return this.#sources[name]();
+  }
+
+  memory(): MemoryFigures {
+    assert(this.#port !== null, "reports are asked for through open ports");
+    return ownMemory(this.#core, this.#port);
   }
 
   ofCluster<Name extends keyof Reports>(name: Name, done: (report: ClusterReport<Reports[Name]>) => void): void {

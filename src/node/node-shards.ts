@@ -28,10 +28,13 @@ import type { ShardOptions } from "../shard/shard-options.ts";
 import type { GraphOptions } from "../shard/vectors/graph-protocol.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";
-import { type LocalPlan, planLocalShard } from "./resource-plan.ts";
+import { garbageShare, type LocalPlan, planLocalShard } from "./resource-plan.ts";
 
-/** Limit of entries that a shard keeps in memory until they are applied. */
+/** A shard keeps `uncommittedBytes` of entries in memory until they are applied, within these bounds. */
+const PENDING_BYTES_MIN = 8 * 1024 * 1024;
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
+/** A leader with more memory than this node sends more at once. */
+const LEADER_BYTES_USUAL = 72 * 1024 * 1024;
 /** A group is written when it has this size. */
 const GROUP_BYTES_MAX = 4 * 1024 * 1024;
 /** An idle shard proves after this time that its last group is durable. */
@@ -128,6 +131,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     isScratch: environment.disk instanceof MemoryDisk,
     ringBytes: settings.ringBytes,
     queueBytesMax: queueBytesMax(settings, Math.ceil(settings.shards / workerCount)),
+    garbageShare: garbageShare(settings.requested),
     logLevel: logs.levels.memory,
     onEvent: logs.note,
     logFields: { node: settings.id },
@@ -190,7 +194,8 @@ function sharedParts(memory: ShardMemory, { rowCacheBytes, shards }: NodeSetting
 
 /** Limit of the messages that Raft sends to the shards of one worker before it gets replies. */
 function queueBytesMax(settings: NodeSettings, shardsPerWorker: number): number {
-  return (settings.uncommittedBytes + settings.inflightBytes + settings.valueBytesMax * 4) * shardsPerWorker;
+  const entryBytes = Math.max(LEADER_BYTES_USUAL, settings.uncommittedBytes + settings.inflightBytes);
+  return (entryBytes + settings.valueBytesMax * 4) * shardsPerWorker;
 }
 
 export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
@@ -220,7 +225,7 @@ export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
     memtableAgeMs: settings.memtableAgeMs === 0 ? Number.POSITIVE_INFINITY : settings.memtableAgeMs,
     replayBytesMax: sizesOf(owner, shard).replayBytes,
     valueBytesMax: node.features.valueBytesMax ?? settings.valueBytesMax,
-    pendingBytesMax: PENDING_BYTES_MAX,
+    pendingBytesMax: Math.max(PENDING_BYTES_MIN, Math.min(PENDING_BYTES_MAX, settings.uncommittedBytes)),
     groupBytesMax: GROUP_BYTES_MAX,
     idleProofMs: IDLE_PROOF_MS,
     debtBytesMax: settings.debtBytes,

@@ -17,7 +17,7 @@ import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { diskSpace, openDescriptorCount } from "../env/system-figures.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
-import { sumOf } from "../overview/latencies.ts";
+import { ownMemory } from "./own-memory.ts";
 
 /** The addresses and the certificate of the open ports. */
 export interface PortState {
@@ -35,11 +35,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
   const shards = shardFigures(core, rings.length);
   const threads = rings.map((ofThread, thread) => threadFigures(ofThread, at(shards, thread), shards));
   const local = core.shards.meters[shards.length]?.read();
-  const stores = local === undefined ? shards : [...shards, local];
-  // With workers, the local shard of quorum buckets has a thread and a block cache of its own.
-  const localCacheBytes = core.settings.workers === 0 ? 0 : (local?.storage.blockCacheBytes ?? 0);
   const { user, system } = process.cpuUsage();
-  const { rss, heapUsed, external } = process.memoryUsage();
   const openFilesMax = descriptorsMax();
   const peers = coordinator.members.list().filter(({ name }) => name !== coordinator.status.nodeName);
   return {
@@ -54,22 +50,8 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     certificateExpiryMs: certificate === null ? null : Date.parse(certificate.until),
     ...(encryption !== undefined && { encryption }),
     disk: disk instanceof MemoryDisk ? null : diskSpace(core.settings.data),
-    residentBytes: rss,
-    memoryBytes: {
-      // The runtime counts buffers by their reserved size, also the untouched parts of memtables.
-      heap: Math.max(0, heapUsed - external),
-      memtables: sumOf(
-        stores,
-        ({ storage }) => storage.memtableBytes + (storage.arenasInUse - 1) * storage.memtableBytesMax,
-      ),
-      blockCache: sumOf(threads, ({ blockCacheBytes }) => blockCacheBytes) + localCacheBytes,
-      tableIndexes: sumOf(stores, ({ storage }) => storage.tableIndexBytes),
-      hotKeys: sumOf(stores, ({ storage }) => storage.hotKeyBytes),
-      states: sumOf(shards, ({ storage }) => storage.stateBytes),
-      vectors: sumOf(shards, ({ storage }) => storage.vectorBytes),
-      rings: sumOf(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
-      clients: port.memory.bytes,
-    },
+    residentBytes: process.memoryUsage.rss(),
+    ...ownMemory(core, port),
     connections: connectionFigures(port),
     peers: peers.map(({ name, connected }) => ({ name, connected })),
     ...series.read(),

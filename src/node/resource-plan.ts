@@ -2,14 +2,21 @@
  * Divides the cores and memory of a node among its shards. Their number is certain only after the data directory has
  * been read, so the plan can be computed again from the same input.
  *
- * Memory: about a third is for parts that cannot be limited (the runtime, filters and indexes of tables). The rest is
- * left to the page cache, through which mapped tables are read.
+ * Memory: the shares that any load may fill are about half of the plan. The other half is for the runtime, the heaps of
+ * its threads, and the filters and indexes of tables. In a large plan these need much less, which leaves room for state
+ * buckets and vectors.
  */
 
 /** These are shares of the planned memory. */
 const MEMTABLES_SHARE = 1 / 8;
 const POOL_SHARE = 1 / 4;
+const REQUESTS_SHARE = 1 / 16;
 const LOG_TAILS_SHARE = 1 / 64;
+/** Each of these bytes is also copied to the shard, to its log and to the followers. */
+const UNCOMMITTED_SHARE = 1 / 32;
+const INFLIGHT_SHARE = 1 / 64;
+/** A shard builds a table in memory, and may flush while it compacts. */
+const TABLES_SHARE = 1 / 32;
 const ROWS_SHARE = 1 / 32;
 const UNPACKED_BLOCKS_SHARE = 1 / 16;
 /** Only state buckets use this share. Without them it belongs to the page cache. */
@@ -24,7 +31,17 @@ const DIRECT_BLOCKS_SHARE = 1 / 4;
 const SHARDS_DEFAULT_MAX = 4;
 const COMPACTORS_DEFAULT_MAX = 4;
 
+const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
+/** With its code, buffers and garbage, a busy thread takes about a quarter of this. */
+const BYTES_PER_WORKER = 384 * MIB;
+const BYTES_PER_COMPACTOR = 768 * MIB;
+/** With less memory, threads collect their garbage up to twice as often. */
+const USUAL_GARBAGE_FROM_BYTES = 512 * MIB;
+/** More memory does not raise these settings above their defaults, and less would make the node slow. */
+const UNCOMMITTED_BYTES = { min: 2 * MIB, max: 64 * MIB };
+const INFLIGHT_BYTES = { min: MIB, max: 8 * MIB };
+const TABLE_BYTES = { min: 4 * MIB, max: 16 * MIB };
 /** The upper limits of these settings. */
 const MEMTABLE_BYTES_MAX = 2 * GIB;
 const BLOCK_CACHE_BYTES_MAX = 64 * GIB;
@@ -39,6 +56,9 @@ export interface MemoryPlan {
   readonly blockCacheBytes: number;
   readonly rowCacheBytes: number;
   readonly logTailBytes: number;
+  readonly uncommittedBytes: number;
+  readonly inflightBytes: number;
+  readonly tableBytes: number;
   readonly stateBytes: number;
   readonly vectorBytes: number;
 }
@@ -83,8 +103,12 @@ export function defaultShards(request: ResourceRequest, memtableBytesMin: number
 
 export function planResources(request: ResourceRequest, shards: number): ThreadPlan & Partial<MemoryPlan> {
   // One or two cores get a worker too. Without one writes are a little faster, but all readers wait for every sync.
-  const workers = request.workers ?? Math.min(shards, Math.max(1, request.cores - 1));
-  const threads = { shards, workers, compactors: request.compactors ?? defaultCompactors(request.cores) };
+  const memoryBytes = request.memory?.memoryBytes ?? Number.POSITIVE_INFINITY;
+  const workers =
+    request.workers ?? Math.max(1, Math.min(shards, request.cores - 1, Math.floor(memoryBytes / BYTES_PER_WORKER)));
+  const compactors =
+    request.compactors ?? Math.min(defaultCompactors(request.cores), Math.floor(memoryBytes / BYTES_PER_COMPACTOR));
+  const threads = { shards, workers, compactors };
   return request.memory === null ? threads : { ...threads, ...planMemory(request.memory, threads) };
 }
 
@@ -93,6 +117,8 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
   /** Number of threads with shards; 1 if only the main thread has some. */
   const hosts = Math.max(1, Math.min(workers, shards));
   const part = (share: number, count: number): number => Math.floor((memoryBytes * share) / count);
+  const partWithin = (share: number, { min, max }: typeof TABLE_BYTES): number =>
+    Math.max(min, Math.min(max, part(share, shards)));
   const blocksShare = tableIo === "direct" ? DIRECT_BLOCKS_SHARE : UNPACKED_BLOCKS_SHARE;
   const memtableBytesMax = Math.min(MEMTABLE_BYTES_MAX, Math.max(MEMTABLE_BYTES_USUAL, replayBytes));
   const plan: MemoryPlan = {
@@ -100,6 +126,9 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
     blockCacheBytes: Math.min(BLOCK_CACHE_BYTES_MAX, part(blocksShare, hosts)),
     rowCacheBytes: Math.min(ROW_CACHE_BYTES_MAX, part(ROWS_SHARE, 1)),
     logTailBytes: Math.min(LOG_TAIL_BYTES_MAX, part(LOG_TAILS_SHARE, shards)),
+    uncommittedBytes: partWithin(UNCOMMITTED_SHARE, UNCOMMITTED_BYTES),
+    inflightBytes: partWithin(INFLIGHT_SHARE, INFLIGHT_BYTES),
+    tableBytes: partWithin(TABLES_SHARE, TABLE_BYTES),
     stateBytes: Math.min(STATE_BYTES_MAX, part(STATES_SHARE, shards)),
     vectorBytes: part(VECTORS_SHARE, 1),
   };
@@ -134,4 +163,14 @@ export function poolBytes(settings: {
 }): number {
   const plannedBytes = settings.requested.memory?.memoryBytes ?? Number.POSITIVE_INFINITY;
   return Math.min(settings.clientMemoryBytes, Math.floor(plannedBytes * POOL_SHARE));
+}
+
+/** Beyond this memory for requests, long ones arrive in turn. */
+export function requestBytes({ memory }: ResourceRequest): number {
+  return (memory?.memoryBytes ?? Number.POSITIVE_INFINITY) * REQUESTS_SHARE;
+}
+
+/** The garbage that a thread may keep, as a multiple of the usual amount (env/threads/thread-garbage.ts). */
+export function garbageShare({ memory }: ResourceRequest): number {
+  return Math.max(1 / 2, (memory?.memoryBytes ?? Number.POSITIVE_INFINITY) / USUAL_GARBAGE_FROM_BYTES);
 }

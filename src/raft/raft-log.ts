@@ -213,6 +213,11 @@ export class RaftLog {
     return this.#tail.take(from, this.lastIndex, bytesMax);
   }
 
+  /** Bytes of the entries in memory. */
+  get heldBytes(): number {
+    return this.#tail.bytes;
+  }
+
   /** Bytes of the entries in a range that is still in memory. */
   bytesOf(from: number, through: number): number {
     let bytes = 0;

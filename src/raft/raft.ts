@@ -103,6 +103,10 @@ export class Raft {
     return this.#log.lastIndex;
   }
   /** The last entry that is durable on this member's disk. */
+  /** Bytes of the entries in memory. */
+  get heldBytes(): number {
+    return this.#log.heldBytes;
+  }
   get persistedIndex(): LogIndex {
     return this.#log.persistedIndex;
   }

@@ -3,6 +3,7 @@
  * connections, sends the replies of a turn, resumes stalled connections when the node has capacity again, and closes
  * those that leave a request incomplete. Main thread only.
  */
+import { LongRequests } from "./port/long-requests.ts";
 import type { Coordinator } from "../cluster/coordinator.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
@@ -59,6 +60,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly #notifications: KeyspaceNotifications;
   readonly pool = new BufferPool();
   readonly memory: ClientMemory;
+  readonly longRequests: LongRequests;
   readonly shares: TurnShares;
   /** For replies that cannot go straight to an output. Used within one call only. */
   readonly scratch: RespWriter = new RespWriter(this.pool);
@@ -127,6 +129,11 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
       isTurnAhead: () => coordinator.clients.isTurnAhead,
       rateOf: (name) => this.#rateOf(name),
     });
+    this.longRequests = new LongRequests(
+      clock,
+      () => this.memory.requestBytes,
+      () => coordinator.clients.congested,
+    );
     this.memory = new ClientMemory(
       settings.clientMemoryBytes,
       coordinator.memory,

@@ -31,6 +31,7 @@ export class PublishedFigures {
     storage[PLACE.memtableBytes] = store.active.bytesUsed;
     storage[PLACE.memtableEntries] = store.active.entryCount;
     storage[PLACE.arenasInUse] = store.arenas.inUseCount;
+    storage[PLACE.arenaMemoryBytes] = store.arenas.memoryBytes;
     storage[PLACE.snapshotCount] = store.readPoints.count;
     storage[PLACE.segmentCount] = segments.segmentCount;
     storage[PLACE.segmentBytes] = segments.segmentBytes;

@@ -97,6 +97,22 @@ describe("settings", () => {
     expect(plan({ memoryBytes: "512MiB", blockCacheBytes: "0" })).toMatchObject({ blockCacheBytes: 0 });
   });
 
+  test("a small plan has fewer threads and shorter queues, and a large one keeps the defaults", () => {
+    const MIB = 1024 * 1024;
+    const plan = (flags: Record<string, string>) => resolveSettings({ ...NOTHING, cores: 64, flags });
+    const sizes = (uncommitted: number, inflight: number, table: number) => ({
+      uncommittedBytes: uncommitted * MIB,
+      inflightBytes: inflight * MIB,
+      tableBytes: table * MIB,
+    });
+    expect(plan({ memoryBytes: "256MiB" })).toMatchObject({ workers: 1, compactors: 0, ...sizes(8, 4, 8) });
+    expect(plan({ memoryBytes: "1GiB", shards: "8" })).toMatchObject({ workers: 2, compactors: 1, ...sizes(4, 2, 4) });
+    expect(plan({ memoryBytes: "64GiB" })).toMatchObject({ workers: 4, compactors: 4, ...sizes(64, 8, 16) });
+    expect(plan({})).toMatchObject(sizes(64, 8, 16));
+    const given = plan({ memoryBytes: "256MiB", compactors: "2", tableBytes: "64MiB" });
+    expect(given).toMatchObject({ compactors: 2, tableBytes: 64 * MIB, stateBytes: 64 * MIB });
+  });
+
   test("the local shard of quorum buckets stays within its shares of the planned memory", () => {
     const MIB = 1024 * 1024;
     const localOf = (flags: Record<string, string>) => {

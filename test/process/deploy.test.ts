@@ -131,6 +131,19 @@ test("the services of Compose are each other's peers", () => {
   for (const { name } of peers) expect(settingsWith(services[name].environment)).toMatchObject({ id: name, peers });
 });
 
+test("containers are limited to 1.5 times the planned memory, as the guide says", () => {
+  const { spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
+  const [{ env, resources }] = spec.template.spec.containers;
+  const services = Object.values(Bun.YAML.parse(textOf(COMPOSE)).services);
+  const pairs = [
+    [env.find(({ name }) => name === "ENVELOPEDB_MEMORY_BYTES").value, resources.limits.memory],
+    ...services.map((service) => [service.environment.ENVELOPEDB_MEMORY_BYTES, service.mem_limit]),
+  ];
+  const gibibytes = (size: string): number => Number(/^([\d.]+)g/i.exec(size)[1]);
+  for (const [plan, limit] of pairs) expect(gibibytes(limit)).toBe(1.5 * gibibytes(plan));
+  expect(textOf("docs/guide/running.md")).toContain("a limit of 1.5 times `memoryBytes`");
+});
+
 withTool("kubernetes-validate", "the manifests have the schemas of Kubernetes", (run) => {
   expect(run(["--strict", KUBERNETES]).match(/ passed /g)).toHaveLength(5);
 });

@@ -15,6 +15,8 @@ export class ArenaPool {
   #unreturned: number;
   /** Buffers without an arena, the most recently used one last. One that is never needed takes no memory. */
   readonly #free: number[];
+  /** By buffer: the most bytes that it held before its present arena. */
+  readonly #filledBytes: number[];
   #isRecalled = false;
 
   /**
@@ -27,6 +29,7 @@ export class ArenaPool {
     this.#newest = firstArena;
     this.#unreturned = firstArena;
     this.#writers = arenas.map((arena) => new MemtableWriter(arena));
+    this.#filledBytes = this.#writers.map((writer) => writer.bytesUsed);
     if (firstArena > 1) for (const writer of this.#writers) writer.reset();
     this.#free = [...arenas.keys()].reverse();
     state.publishArena(this.#newest, this.#free.pop()!);
@@ -58,6 +61,14 @@ export class ArenaPool {
     return this.#newest - this.#unreturned + 1;
   }
 
+  /** A buffer keeps the memory that it has ever filled. */
+  get memoryBytes(): number {
+    let byteCount = 0;
+    for (let buffer = 0; buffer < this.#writers.length; buffer++)
+      byteCount += Math.max(this.#filledBytes[buffer]!, this.#writers[buffer]!.bytesUsed);
+    return byteCount;
+  }
+
   /** Whether `rotate` would succeed. */
   get canRotate(): boolean {
     return this.inUseCount < this.#writers.length;
@@ -71,6 +82,7 @@ export class ArenaPool {
     if (!this.canRotate) return false;
     const buffer = this.#free.pop()!;
     const writer = this.#writers[buffer]!;
+    this.#filledBytes[buffer] = Math.max(this.#filledBytes[buffer]!, writer.bytesUsed);
     if (writer.bytesUsed > 0) writer.reset();
     this.#newest += 1;
     this.#state.publishArena(this.#newest, buffer);

@@ -157,6 +157,14 @@ export abstract class GroupState {
     return this.port.link.congested || this.core?.proposer.full === true;
   }
 
+  get rowCacheBytes(): number {
+    return this.core?.reader.rowCacheBytes ?? 0;
+  }
+
+  get heldEntryBytes(): number {
+    return this.core?.raft.heldBytes ?? 0;
+  }
+
   get pendingCount(): number {
     const core = this.core;
     return core === null ? 0 : core.proposer.pendingCount + core.reader.pendingCount;

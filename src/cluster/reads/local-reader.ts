@@ -102,6 +102,10 @@ export class LocalReader {
     this.#disk = disk;
   }
 
+  get rowCacheBytes(): number {
+    return this.#rows.byteCount;
+  }
+
   get pendingCount(): number {
     return this.#reads.count + this.#deferred.count;
   }

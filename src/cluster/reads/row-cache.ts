@@ -48,6 +48,7 @@ export class RowCache {
   #bytes = EMPTY_BYTES;
   #setMask = 0;
   #endWord = 0;
+  #earlierEndWordMax = 0;
   #epoch = 0;
   /** Prevents the optimizer from removing the loads of `warm`. */
   readonly #warmth = new Int32Array(1);
@@ -57,6 +58,11 @@ export class RowCache {
     this.#bytesMax = bytesMax;
     const shareBytes = Math.max(ROW_BYTES_ALWAYS, bytesMax * ROW_SHARE_MAX);
     this.#rowBytesMax = port.steps === null ? shareBytes : Math.min(shareBytes, LOCAL_ROW_BYTES_MAX);
+  }
+
+  /** The memory that it has ever filled. */
+  get byteCount(): number {
+    return 4 * Math.max(this.#earlierEndWordMax, this.#endWord);
   }
 
   /** Loads the memory that `find` with these hashes will need, for all of them at once. */
@@ -153,6 +159,7 @@ export class RowCache {
       this.#setMask = (1 << Math.log2(this.#bytesMax / BYTES_PER_SET)) - 1;
     }
     this.#epoch = epoch;
+    this.#earlierEndWordMax = Math.max(this.#earlierEndWordMax, this.#endWord);
     this.#endWord = (this.#setMask + 1) * SET_WORDS;
     this.#words.fill(0, 0, this.#endWord);
   }

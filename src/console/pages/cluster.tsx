@@ -1,6 +1,7 @@
 /** The first page: the findings of `doctor`, load, nodes and shards. */
 import type { VNode } from "preact";
 import { useRef } from "preact/hooks";
+import { MEMORY_PARTS, type MemoryPurpose, type NodeFigures } from "../../core/reports/node-figures.ts";
 import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { diagnose } from "../../overview/diagnosis.ts";
@@ -34,6 +35,18 @@ const NODE_COLUMNS: readonly Column<NodeRow>[] = [
   ["Memory", 5.25, ({ residentBytes }) => showBytes(residentBytes), "number"],
   ["Disk free", 5.5, ({ diskFreeBytes }) => showBytes(diskFreeBytes), "number"],
   ["Uptime", 5.5, ({ uptimeMs }) => showMs(uptimeMs), "number"],
+];
+
+type MemoryRow = readonly [title: string, cell: (node: NodeFigures) => string];
+
+const MEMORY_ROWS: readonly MemoryRow[] = [
+  ["Planned", ({ memoryUse }) => showBytes(memoryUse?.plannedBytes || null)],
+  ["In use, without files", ({ memoryUse }) => showBytes(memoryUse?.anonymousBytes ?? null)],
+  ...Object.entries(MEMORY_PARTS).map(
+    ([part, title]): MemoryRow => [title, ({ memoryBytes }) => showBytes(memoryBytes[part as MemoryPurpose] ?? null)],
+  ),
+  ["Pool for replies", ({ memoryUse }) => showBytes(memoryUse?.poolBytes ?? null)],
+  ["Waiting for the pool", ({ memoryUse }) => showCount(memoryUse?.poolWaitingCount ?? null, "reader")],
 ];
 
 export function ClusterPage({ live }: PageProps): VNode {
@@ -81,8 +94,25 @@ export function ClusterPage({ live }: PageProps): VNode {
       <Card title="Shards">
         <div class="shards">{shards.map(shardLink)}</div>
       </Card>
+      <Card title="Memory">
+        <Table label="Memory" columns={memoryColumns(live)} rows={MEMORY_ROWS} />
+      </Card>
     </>
   );
+}
+
+function memoryColumns({ figures }: Live): readonly Column<MemoryRow>[] {
+  return [
+    ["Part", 15, ([title]) => title],
+    ...figures.members.map(
+      ({ name, report }): Column<MemoryRow> => [
+        visibleText(name),
+        6,
+        ([, cell]) => (report ? cell(report) : UNKNOWN),
+        "number",
+      ],
+    ),
+  ];
 }
 
 /** A finding moves the page. So rates are judged over up to a minute, in which one slow second changes little. */

@@ -23,14 +23,14 @@ const LONG_VALUE_DISCOUNT = 3 / 4;
 export const LONG_WRITE_SHARE = 1 / 4;
 
 /** Fields of an object hold large numbers without allocating, which variables of a module do not. */
-const counts = { allocatedBytes: 0, uncollectedBytes: 0 };
+const counts = { allocatedBytes: 0, uncollectedBytes: 0, dueBytes: DUE_BYTES, overdueBytes: OVERDUE_BYTES };
 let collector: (() => void) | null = null;
 
 /** May pause the thread for a collection, which changes nothing that the caller can see. */
 export function noteAllocated(byteCount: number): void {
   counts.allocatedBytes += byteCount;
   counts.uncollectedBytes += byteCount;
-  if (counts.uncollectedBytes >= OVERDUE_BYTES) collect();
+  if (counts.uncollectedBytes >= counts.overdueBytes) collect();
 }
 
 /** The sum of all calls of `noteAllocated` on this thread. */
@@ -41,7 +41,7 @@ export function allocatedBytes(): number {
 /** Counts the objects that processing so many bytes of messages leaves behind. */
 export function noteWork(byteCount: number): void {
   counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
-  if (counts.uncollectedBytes >= OVERDUE_BYTES) collect();
+  if (counts.uncollectedBytes >= counts.overdueBytes) collect();
 }
 
 /** Counts the objects that flushing or compacting so many bytes leaves behind. */
@@ -56,7 +56,7 @@ export function discountWork(byteCount: number): void {
 }
 
 export function isCollectionDue(): boolean {
-  return counts.uncollectedBytes >= DUE_BYTES;
+  return counts.uncollectedBytes >= counts.dueBytes;
 }
 
 /** Call this after waiting clients have been answered. */
@@ -64,11 +64,14 @@ export function collectIfDue(): void {
   if (isCollectionDue()) collect();
 }
 
-/** Sets the function that collects (env/threads/thread-garbage.ts), and returns the one before. Clients have none. */
-export function setCollector(next: (() => void) | null): (() => void) | null {
-  const previous = collector;
+/**
+ * Sets the function that collects (env/threads/thread-garbage.ts). Clients and the simulator have none. `share` scales
+ * the bytes between two collections.
+ */
+export function setCollector(next: () => void, share: number): void {
   collector = next;
-  return previous;
+  counts.dueBytes = DUE_BYTES * share;
+  counts.overdueBytes = OVERDUE_BYTES * share;
 }
 
 function collect(): void {

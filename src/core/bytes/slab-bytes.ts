@@ -77,6 +77,7 @@ export function withScratch<Value>(work: () => Value): Value {
 
 /** The same bytes with more room. The old array is empty afterwards. */
 export function grownBytes(bytes: Uint8Array, byteCount: number): Uint8Array {
+  noteAllocated(byteCount - bytes.length);
   return new Uint8Array((bytes.buffer as ArrayBuffer).transfer(byteCount));
 }
 

@@ -75,7 +75,9 @@ export interface NodeFigures {
   /** Null for a database in memory. */
   readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
   readonly residentBytes: number;
-  readonly memoryBytes: Readonly<Record<MemoryPurpose, number>>;
+  /** Older releases report only some of the parts, and no use. */
+  readonly memoryBytes: Partial<MemoryFigures["memoryBytes"]>;
+  readonly memoryUse?: MemoryFigures["memoryUse"];
   readonly connections: ConnectionFigures;
   /** The other members. */
   readonly peers: readonly { readonly name: string; readonly connected: boolean }[];
@@ -114,16 +116,35 @@ export function storesOf({ shards, quorum }: NodeFigures): readonly StoreFigures
   return quorum?.shard == null ? shards : [...shards, quorum.shard];
 }
 
-export type MemoryPurpose =
-  | "heap"
-  | "memtables"
-  | "blockCache"
-  | "tableIndexes"
-  | "hotKeys"
-  | "states"
-  | "vectors"
-  | "rings"
-  | "clients";
+/** The parts of a node's memory, with their titles. INFO, the metrics and the console show each of them. */
+export const MEMORY_PARTS = {
+  memtables: "Memtables",
+  blockCache: "Block cache",
+  rowCache: "Row cache",
+  logEntries: "Log entries",
+  tableIndexes: "Filters and indexes of tables",
+  hotKeys: "Hot keys",
+  states: "State buckets",
+  vectors: "Vector graphs",
+  rings: "Rings",
+  clients: "Requests and replies",
+  heap: "Objects of the main thread",
+  runtime: "Runtime, buffers and garbage",
+} as const;
+export type MemoryPurpose = keyof typeof MEMORY_PARTS;
+
+export interface MemoryFigures {
+  readonly memoryBytes: Readonly<Record<MemoryPurpose, number>>;
+  readonly memoryUse: {
+    /** `memoryBytes`, or else the limit of the cgroup; 0 without either. */
+    readonly plannedBytes: number;
+    /** Resident memory without files. The system cannot take it back. */
+    readonly anonymousBytes: number;
+    readonly poolBytes: number;
+    readonly poolGrantedBytes: number;
+    readonly poolWaitingCount: number;
+  };
+}
 
 export interface ConnectionFigures {
   readonly open: number;
@@ -196,6 +217,7 @@ export const STORAGE_FIGURES = [
   "memtableBytesMax",
   "memtableEntries",
   "arenasInUse",
+  "arenaMemoryBytes",
   "segmentCount",
   "segmentBytes",
   "logBytes",

@@ -116,8 +116,8 @@ export const SETTINGS = {
     help: "longest wait of a request before it is answered" },
 
   memoryBytes: { type: bytes(128 * MIB, 1024 * GIB).optional(), topic: "machine", live: null, option: "open",
-    help: "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes, logTailBytes, stateBytes " +
-      "and vectorBytes unless they are set (default: their own defaults, lowered to fit the limit of a cgroup)" },
+    help: "planned memory: determines the sizes of memtables, caches, queues and the pool for replies, and limits " +
+      "the threads, unless they are set (default: their own defaults, lowered to fit the limit of a cgroup)" },
   memtableBytes: { type: bytes(64 * KIB, 2 * GIB).default(64 * MIB), topic: "machine", live: null, option: "open",
     help: "one memtable arena" },
   memtableArenas: { type: count(3, 16).default(3), topic: "tuning", live: null, option: "open",

@@ -14,17 +14,28 @@ import { setCollector } from "../../core/bytes/allocation.ts";
  */
 const GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
 
+/** Long values cause such growth many times a second. With memory to spare, full collections are this far apart. */
+const FULL_PAUSE_MS = 1000;
+const GARBAGE_SHARE_MAX = 4;
+
+let garbageShare = GARBAGE_SHARE_MAX;
+let lastFullMs = Number.NEGATIVE_INFINITY;
 /** The smallest heap since the last full collection, plus the files mapped since. */
 let liveBytes = Number.POSITIVE_INFINITY;
 
-/** Each thread of a node calls this. The simulator does not, and leaves collections to the runtime. */
-export function startCollecting(): void {
-  setCollector(collect);
+/**
+ * Each thread of a node calls this. The simulator does not, and leaves collections to the runtime. A `share` below 1
+ * lowers the garbage that the thread keeps. One above 1 lets it keep more while full collections would be frequent.
+ */
+export function startCollecting(share = GARBAGE_SHARE_MAX): void {
+  garbageShare = Math.min(share, GARBAGE_SHARE_MAX);
+  setCollector(collect, Math.min(1, share));
 }
 
 function collect(): void {
-  if (hasGrown()) liveBytes = fullGC();
-  else Bun.gc(false);
+  if (!hasGrown()) return void Bun.gc(false);
+  liveBytes = fullGC();
+  lastFullMs = performance.now();
 }
 
 /** A new mapping makes the heap larger, but is no garbage. */
@@ -36,5 +47,6 @@ function hasGrown(): boolean {
   // `heapUsed` includes buffers; `heapTotal` is the memory for objects.
   const { heapUsed, heapTotal } = process.memoryUsage();
   liveBytes = Math.min(liveBytes, heapUsed);
-  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN, heapTotal);
+  const share = performance.now() - lastFullMs < FULL_PAUSE_MS ? garbageShare : Math.min(1, garbageShare);
+  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN * share, heapTotal);
 }

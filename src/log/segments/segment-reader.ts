@@ -3,6 +3,7 @@
  * file and offset, never an answer. A failed read is repeated once; after a second failure the bytes count as damaged.
  * One file stays open. The shard's thread only.
  */
+import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
@@ -43,7 +44,7 @@ export class SegmentReader {
       if (sum > bytesMax || nextEnd - start > SPAN_BYTES_MAX) break;
       end = nextEnd;
     }
-    const span = end - start <= scratch.length ? scratch.subarray(0, end - start) : new Uint8Array(end - start);
+    const span = end - start <= scratch.length ? scratch.subarray(0, end - start) : unclearedBytes(end - start);
     this.#read(segment.path, start, span);
     for (let i = ordinal; i < next; i++) {
       const entryStart = offsets[i]! - start;

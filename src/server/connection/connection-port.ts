@@ -4,6 +4,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientMemory } from "../port/client-memory.ts";
+import type { LongRequests } from "../port/long-requests.ts";
 import type { Operations } from "../monitor/operations.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
@@ -19,6 +20,7 @@ export interface PortClient {
 }
 
 export interface ConnectionPort {
+  readonly longRequests: LongRequests;
   readonly coordinator: Coordinator;
   readonly clock: Clock;
   readonly log: Logger;

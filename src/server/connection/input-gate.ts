@@ -45,6 +45,13 @@ export class InputGate {
     this.#look();
   }
 
+  /** An incomplete request has to wait for memory, until `open`. */
+  shut(): void {
+    if (this.#isShut) return;
+    this.#isShut = true;
+    this.#connection.pause();
+  }
+
   /** No requests wait any more. */
   open(): void {
     if (!this.#isShut) return;

@@ -12,6 +12,7 @@
  * A client that has closed its sending side may still read. Its requests are executed and answered, then the connection
  * closes. A node that stops ends the input of its connections in the same way (port/drain.ts). Main thread only.
  */
+import { LONG_REQUEST_BYTES } from "../port/long-requests.ts";
 import { discountWork, LONG_WRITE_SHARE } from "../../core/bytes/allocation.ts";
 import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
@@ -156,6 +157,13 @@ export abstract class PortConnection
     // If all requests were taken, the pending flush counts the remaining memory.
     const isCountedSoon = this.#isDirty && !this.#isStalled && this.frameWatch.sinceMs === 0;
     if (!this.isGone && !isCountedSoon) this.port.memory.count(this);
+    if (!isCountedSoon && this.isOpen && !this.#isStalled) this.#paceLongRequest(bytes.length);
+  }
+
+  readOn(): void {
+    if (this.#isStalled || this.isGone) return;
+    this.#gate.open();
+    this.#watchFrame(FRAME_PROGRESS_BYTES);
   }
 
   onDrain(): void {
@@ -330,6 +338,7 @@ export abstract class PortConnection
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
+    const { commandCount } = this;
     for (let follows = false; this.isOpen; follows = true) {
       if (this.#isBlocked()) {
         this.#isStalled = true;
@@ -339,6 +348,13 @@ export abstract class PortConnection
       if (!this.takeRequest(follows)) break;
     }
     this.#isPumping = false;
+    if (this.commandCount !== commandCount) this.port.longRequests.ended(this);
+  }
+
+  #paceLongRequest(byteCount: number): void {
+    if (this.keptBytes < LONG_REQUEST_BYTES || this.port.longRequests.admits(this, byteCount)) return;
+    this.frameWatch.stop();
+    this.#gate.shut();
   }
 
   /** Handles bytes that arrived during a stall. */
@@ -426,6 +442,7 @@ export abstract class PortConnection
     this.isGone = true;
     this.wait?.drop();
     this.#gate.end();
+    this.port.longRequests.ended(this);
     this.frameWatch.stop();
     this.outputWatch.stop();
     this.login.end();

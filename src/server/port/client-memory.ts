@@ -1,8 +1,9 @@
 /**
  * Limits the memory of all clients together, and decides which of them are closed.
  *
- *   requests  Incomplete and waiting requests, commands queued since MULTI, and subscriptions cannot wait for room.
- *             Beyond `bytesMax`, the connections that hold most are closed until the rest fits.
+ *   requests  Incomplete and waiting requests, commands queued since MULTI, and subscriptions.
+ *             Long requests arrive in turn (long-requests.ts), but the others cannot wait for room. Beyond `bytesMax`,
+ *             the connections that hold most are closed until the rest fits.
  *   replies   They count in the node's pool (core/memory-pool.ts), where reads wait for room. While it is full, the
  *             connections that have stopped reading are closed.
  *
@@ -52,6 +53,10 @@ export class ClientMemory {
     this.#holders = holders;
     this.#clock = clock;
     pool.onShortage = () => this.#closeStopped();
+  }
+
+  get requestBytes(): number {
+    return this.#requestBytes;
   }
 
   /** The memory of requests and replies. */

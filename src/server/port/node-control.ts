@@ -2,7 +2,7 @@
  * Operations of a client on the node as a whole and its settings, provided by the composition root. Main thread only.
  */
 import type { EnvelopeError } from "../../core/errors.ts";
-import type { ClusterReport, Reports, SettingScope } from "../../core/reports/node-figures.ts";
+import type { ClusterReport, MemoryFigures, Reports, SettingScope } from "../../core/reports/node-figures.ts";
 import type { SettingChanges } from "../../record/system/cluster-settings-format.ts";
 
 export interface NodeControl {
@@ -29,6 +29,8 @@ export interface SettingsControl {
 
 export interface NodeReports {
   own<Name extends keyof Reports>(name: Name): Reports[Name];
+  /** The part of its own figures that is cheap to get. */
+  memory(): MemoryFigures;
   /** Asks all members, and calls `done` within a second. */
   ofCluster<Name extends keyof Reports>(name: Name, done: (report: ClusterReport<Reports[Name]>) => void): void;
 }

@@ -8,6 +8,7 @@
  * Reference-counted: each table that points to it holds it. The last release closes the file, and deletes it if the
  * manifest does not list it any more. Views of values then become invalid. Shard thread.
  */
+import { noteAllocated } from "../../core/bytes/allocation.ts";
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES, equalBytes, readU32 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
@@ -211,6 +212,7 @@ function checkPointedTo(command: Uint8Array, pointer: ValuePointer, path: string
 
 /** Reads and checks the command with an ordinary read. Throws CORRUPTION, IO. */
 export function checkInFile(file: DiskFile, pointer: ValuePointer): void {
+  noteAllocated(pointer.commandBytes);
   const command = new Uint8Array(pointer.commandBytes);
   if (file.read(command, pointer.commandOffset) !== command.length) {
     throw corruption(file.path, pointer.commandOffset, "a value cut short");

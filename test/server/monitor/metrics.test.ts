@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { Histogram } from "../../../src/core/reports/histogram.ts";
+import { MEMORY_PARTS } from "../../../src/core/reports/node-figures.ts";
 import { Random } from "../../../src/core/random.ts";
 import { metricsOf } from "../../../src/server/monitor/metrics.ts";
 import { acceptedFormat, encodeMetrics } from "../../../src/server/monitor/metrics-format.ts";
@@ -144,4 +145,20 @@ test(`runs are found under any request ids (seed ${seed})`, () => {
     expect(runs.take(id)).toBe(model.get(id) ?? null);
     if (!model.delete(id)) runs.add(id, model.set(id, new TimedRun()).get(id));
   }
+});
+
+test("INFO and the metrics have every part of the memory, and a write shows in the memtables", async () => {
+  const partsInInfo = async (): Promise<Record<string, number>> => {
+    const fields = String(await node.say("INFO", "memory")).matchAll(/mem_(\w+):(\d+)/g);
+    const partOf = (name: string): string => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+    return Object.fromEntries(fields.map(([, name, byteCount]) => [partOf(name), Number(byteCount)]));
+  };
+  const before = await partsInInfo();
+  expect(Object.keys(before).sort()).toEqual(Object.keys(MEMORY_PARTS).sort());
+  await node.say("SET", "long", "v".repeat(4_000_000));
+  await until(async () => (await partsInInfo()).memtables > before.memtables + 3_000_000);
+  const metrics = await node.metrics();
+  expect(total(metrics, "memory_bytes", { purpose: "memtables" })).toBeGreaterThan(before.memtables + 3_000_000);
+  expect(total(metrics, "memory_bytes", {})).toBeGreaterThanOrEqual(total(metrics, "memory_anonymous_bytes", {}));
+  expect(total(metrics, "pool_bytes", {})).toBeGreaterThan(0);
 });

@@ -4,6 +4,7 @@
  * only if it is named.
  */
 import { EnvelopeError } from "../../../core/errors.ts";
+import type { MemoryFigures } from "../../../core/reports/node-figures.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
@@ -119,6 +120,19 @@ function memoryFields(port: CommandPort): Fields {
     ["maxmemory", port.maxMemoryBytes],
     ["maxmemory_human", sizeText(port.maxMemoryBytes)],
     ["maxmemory_policy", "noeviction"],
+    ...(port.control.reports === null ? [] : partFields(port.control.reports.memory())),
+  ];
+}
+
+function partFields({ memoryBytes, memoryUse }: MemoryFigures): Fields {
+  const nameOf = (part: string): string => `mem_${part.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`;
+  return [
+    ["planned_memory", memoryUse.plannedBytes],
+    ["used_memory_anonymous", memoryUse.anonymousBytes],
+    ...Object.entries(memoryBytes).map(([part, byteCount]) => [nameOf(part), byteCount] as const),
+    ["pool_bytes", memoryUse.poolBytes],
+    ["pool_granted_bytes", memoryUse.poolGrantedBytes],
+    ["pool_waiting_readers", memoryUse.poolWaitingCount],
   ];
 }
 

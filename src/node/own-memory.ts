@@ -1,0 +1,44 @@
+/** Where the memory of this node is. It is cheap, because many clients send INFO at every connect. Main thread. */
+import type { MemoryFigures } from "../core/reports/node-figures.ts";
+import { anonymousBytes } from "../env/system-figures.ts";
+import { sumOf } from "../overview/latencies.ts";
+import type { ClientPort } from "../server/client-port.ts";
+import type { NodeCore } from "./node-core.ts";
+
+export function ownMemory({ node, shards, settings }: NodeCore, port: ClientPort): MemoryFigures {
+  const stores = shards.meters.flatMap((meters) => meters.read().storage);
+  const groups = [...node.lanes, node.quorum.local].flatMap(({ group }) => group ?? []);
+  const rings = shards.rings();
+  // The shards of a thread share a block cache. With workers, the local shard has a thread of its own.
+  const threadOf = (shard: number): number =>
+    shard < settings.shards || settings.workers === 0 ? shard % rings.length : -1;
+  const caches = Map.groupBy(stores, (_, shard) => threadOf(shard)).values();
+  const { rss, heapUsed, external } = process.memoryUsage();
+  const counted = {
+    memtables: sumOf(stores, (store) => store.arenaMemoryBytes),
+    blockCache: sumOf([...caches], (sharing) => Math.max(...sharing.map((store) => store.blockCacheBytes))),
+    rowCache: sumOf(groups, (group) => group.rowCacheBytes),
+    logEntries: sumOf(groups, (group) => group.heldEntryBytes),
+    tableIndexes: sumOf(stores, (store) => store.tableIndexBytes),
+    hotKeys: sumOf(stores, (store) => store.hotKeyBytes),
+    states: sumOf(stores, (store) => store.stateBytes),
+    vectors: sumOf(stores, (store) => store.vectorBytes),
+    rings: sumOf(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
+    clients: port.memory.bytes,
+    // The runtime counts buffers by their reserved size, also the untouched parts of memtables.
+    heap: Math.max(0, heapUsed - external),
+  };
+  const usedBytes = anonymousBytes() ?? rss;
+  const runtime = Math.max(0, usedBytes - sumOf(Object.values(counted), (byteCount) => byteCount));
+  const { capacityBytes, grantedBytes, waitingCount } = node.memory;
+  return {
+    memoryBytes: { ...counted, runtime },
+    memoryUse: {
+      plannedBytes: settings.requested.memory?.memoryBytes ?? 0,
+      anonymousBytes: usedBytes,
+      poolBytes: capacityBytes,
+      poolGrantedBytes: grantedBytes,
+      poolWaitingCount: waitingCount,
+    },
+  };
+}
