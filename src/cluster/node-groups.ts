@@ -34,6 +34,7 @@ export function groupOptions(node: NodeParts, shard: number, voters: readonly No
     tailBytesMax: settings.tailBytesMax,
     catalog,
     features,
+    memory: node.memory,
     usage: { quotas: catalog, shardCount: identity.shardCount, limits: limits.of(shard) },
   };
 }

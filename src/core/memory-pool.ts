@@ -152,13 +152,14 @@ export class Grant implements ReadGrant {
     return this.#outputBytes;
   }
 
-  /** Whether its window has room for another result. The oldest request of a connection waits only for the socket. */
+  /** Whether its window has room for another result. The oldest request that holds bytes waits only for the socket. */
   get hasWindow(): boolean {
     const parent = this.#parent;
     const windowBytes = (parent ?? this).#windowBytes;
     if (this.#reservedBytes + this.#outputBytes + this.#queuedBytes >= windowBytes) return false;
     if (parent === null || parent.#outputBytes + parent.#requestBytes < windowBytes) return true;
-    return parent.#outputBytes < windowBytes && parent.#requests!.values().next().value === this;
+    if (parent.#outputBytes >= windowBytes) return false;
+    return parent.#requests!.values().find((request) => request === this || request.heldBytes > 0) === this;
   }
 
   /** Whether a result is on its way to the reader. */
@@ -337,6 +338,11 @@ export class MemoryPool {
   /** Whether only small requests find room. */
   get isFull(): boolean {
     return this.#isShort || this.grantedBytes > this.#commonBytes;
+  }
+
+  /** Whether more is held than fits, so that even writes with long replies must wait. */
+  get isOverdrawn(): boolean {
+    return this.grantedBytes > this.#capacityBytes;
   }
 
   resize(capacityBytes: number): void {

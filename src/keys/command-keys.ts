@@ -27,7 +27,11 @@ export function rolesOf({ type, key, value }: Pick<Command, "type" | "key" | "va
  * The command itself, or the writes of a transaction. Each is valid until the next, and only one walk runs at a time.
  * `onRead` gets the keys whose values the transaction reads.
  */
-export function* plainCommands(command: Command, onRead?: (key: Uint8Array) => void, depth = 0): Generator<Command> {
+export function* plainCommands(
+  command: Command,
+  onRead?: (key: Uint8Array, query?: Uint8Array) => void,
+  depth = 0,
+): Generator<Command> {
   if (command.type !== CommandType.transaction) return yield command;
   const transaction = transactionIn(bytesIn(command.value));
   const reader = READERS[depth];
@@ -37,7 +41,7 @@ export function* plainCommands(command: Command, onRead?: (key: Uint8Array) => v
     if (operation.kind === "write") {
       reader.readWhole(operation.command);
       yield* plainCommands(reader.command(), onRead, depth + 1);
-    } else if (!operation.metadataOnly && operation.query === undefined) onRead?.(operation.key);
+    } else if (!operation.metadataOnly) onRead?.(operation.key, operation.query);
   }
 }
 

@@ -18,6 +18,7 @@
  * together, and the latest time that a leader has reported for them decides about expiry. Main thread only.
  */
 import { retryOf } from "../../core/errors.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import { firstStampAt, HybridClock, type Stamp, stampMilliseconds, stampOf } from "../../core/stamp.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
@@ -39,6 +40,7 @@ import { CallType, type ConnectionOrdering } from "../api/operation.ts";
 import { noteOwnLock } from "../locks/claims.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 import { type Part, partBytes } from "./plan.ts";
+import type { ReadAllowance } from "./read-allowance.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
 import {
   abortOf,
@@ -96,6 +98,8 @@ export interface AttemptTerms {
   readonly epochs: number[];
   /** Shared by the attempts of a transaction. See `Attempt.growths`. */
   readonly growths: Map<string, Map<string, number>>;
+  /** Shared too. Null for a merged commit. */
+  readonly allowance: ReadAllowance | null;
 }
 
 export const AGAIN: Ending = { kind: "again", cause: OUTLIVED };
@@ -122,6 +126,7 @@ export class Attempt {
   #epoch = 0;
   #leaseMs = 0;
   #readBytes = 0;
+  #pageBytes = 0;
 
   constructor(terms: AttemptTerms) {
     this.#terms = terms;
@@ -170,12 +175,23 @@ export class Attempt {
       if (ending !== undefined) return ending;
       for (const part of round) {
         if (this.isUnlogged) yield* this.#readRest(part);
+        if (!this.#hasRoom) return AGAIN;
         const error =
           this.#readBytes > BULK_READ_BYTES_MAX ? TOO_MUCH_READ : part.found.find(({ kind }) => kind === "error");
         if (error !== undefined) return this.#refused(part, error);
       }
     }
     return null;
+  }
+
+  /** Counts bytes that the attempt has read besides the answers to its locks. False if it must end for lack of room. */
+  hasRead(byteCount: number): boolean {
+    this.#pageBytes += byteCount;
+    return this.#hasRoom;
+  }
+
+  get #hasRoom(): boolean {
+    return this.#terms.allowance?.covers(this.#readBytes + this.#pageBytes) ?? true;
   }
 
   /** Whether these parts and the decision fit into any memtable. A command that does not would stop its shard. */
@@ -333,7 +349,7 @@ export class Attempt {
     const isLeft = (one: Result): boolean => one.kind === "error" && one.code === "TOO_LARGE";
     if (waitPolicy === WaitPolicy.sole && !found.some(isLeft)) this.#locked = [];
     for (const { bucket, key, wanted, position } of keys) {
-      if (!isLeft(found[position]!) || this.#readBytes > BULK_READ_BYTES_MAX) continue;
+      if (!isLeft(found[position]!) || this.#readBytes > BULK_READ_BYTES_MAX || !this.#hasRoom) continue;
       const read = {
         type: "stamped",
         bucket,
@@ -341,7 +357,9 @@ export class Attempt {
         metadataOnly: (wanted & Wanted.value) === 0,
         isWatched: false,
       } as const;
-      const [result = NIL] = yield* askShards(this.dispatcher, [{ shard, work: { kind: "read", read } }]);
+      const [result = NIL] = yield* askShards(this.dispatcher, [
+        { shard, work: { kind: "read", read }, grant: UNCHARGED },
+      ]);
       found[position] = result;
       this.#observePresent();
       if (result.kind === "stamped") this.#readBytes += result.value.length;

@@ -15,6 +15,7 @@ import { ABANDONED } from "../api/operation.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type Bulk, transactionJob } from "./job.ts";
 import { evaluateJob, NO_BUCKET, planOf } from "./job-steps.ts";
+import { NO_ROOM } from "./page-steps.ts";
 import { newPart } from "./plan.ts";
 
 /** The average size of a portion. It is a little below the keys of a part, so that most portions need one part. */
@@ -44,7 +45,7 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Waiti
     const refusal = yield* attempt.lock(parts);
     if (refusal !== null || attempt.isAbandoned) return refusal ?? done(ABANDONED);
     const outcome = yield* evaluateJob(attempt, plan, job);
-    if (outcome.kind === "error") return done(outcome);
+    if (outcome.kind === "error") return outcome === NO_ROOM ? AGAIN : done(outcome);
     assert(outcome.kind === "results", "independent operations have no condition and no limit");
     for (const [i, place] of places.entries()) {
       results[place] = outcome.results[i]!;

@@ -28,6 +28,7 @@ import type { BucketWork, Bulk, CommitJob } from "./job.ts";
 import { MergeQueue } from "./merge-queue.ts";
 import { type Member, runMerged } from "./merged-steps.ts";
 import { PackedPuts, runPacked, takesPackedPuts } from "./packed-puts.ts";
+import { ReadAllowance } from "./read-allowance.ts";
 import { askShards, deliver, type ShardWork } from "./steps.ts";
 
 /** The pause before the third and later attempts. */
@@ -42,6 +43,13 @@ export type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering
 /** A CommitJob or a Bulk. */
 interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "options"> {
   steps(attempt: Attempt): Waiting<Ending>;
+}
+
+interface TaskTerms {
+  readonly ordering: ConnectionOrdering | null;
+  readonly allowance: ReadAllowance | null;
+  readonly writeLevel: Level | null;
+  readonly timeoutMs: number;
 }
 
 const NOT_AGREED = errorResult(
@@ -171,8 +179,15 @@ export class Commits {
     writeLevel: Level | null,
     timeoutMs: number,
   ): Waiting<Result> {
+    const allowance = ordering && new ReadAllowance(ordering.grant);
+    const result = yield* this.#attemptsWith({ ordering, allowance, writeLevel, timeoutMs }, task);
+    allowance?.close();
+    return result;
+  }
+
+  *#attemptsWith({ ordering, allowance, writeLevel, timeoutMs }: TaskTerms, task: Task): Waiting<Result> {
     const node = this.#node;
-    const deadlineMs = node.time.monotonicMs() + timeoutMs;
+    let deadlineMs = node.time.monotonicMs() + timeoutMs;
     let { isUnlogged } = task;
     const once = task.options?.once;
     const growths = new Map<string, Map<string, number>>();
@@ -197,12 +212,17 @@ export class Commits {
         isPatient: tries > 0,
         epochs: this.#epochs,
         growths,
+        allowance,
       });
       const ending = yield* task.steps(attempt);
       // The client's next operation could time out while a large transaction is finished.
       if (isLarge(task)) yield* this.#close(attempt, id);
       else run(this.#close(attempt, id));
       if (ending.kind === "done") return ending.result;
+      if (allowance?.isShort === true) {
+        yield* allowance.grow();
+        deadlineMs = node.time.monotonicMs() + timeoutMs;
+      }
       if (node.time.monotonicMs() >= deadlineMs) return ending.cause;
       fencedIn = ending.fencedIn;
       if (ending.needsLocks === true) isUnlogged = false;

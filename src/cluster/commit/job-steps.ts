@@ -16,9 +16,10 @@ import { isLiveLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
-import { executeWithPages, surroundingsOf } from "./page-steps.ts";
+import { executeWithPages, NO_ROOM, surroundingsOf } from "./page-steps.ts";
 import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
 import { decodePatch, isPatch, measurePatch } from "../../record/collections/patch-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -51,6 +52,7 @@ export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => W
   const refusal = (yield* attempt.lock(parts)) ?? (attempt.isUnlogged ? yield* attempt.release() : null);
   if (refusal !== null) return refusal;
   const result = yield* evaluate();
+  if (result === NO_ROOM) return AGAIN;
   // Holds end before the pages are read, so a collection may have changed meanwhile.
   if (attempt.isUnlogged)
     return result === INCOMPLETE ? { kind: "again", cause: result, needsLocks: true } : done(result);
@@ -84,11 +86,12 @@ export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob
  * client.
  */
 export function* evaluateJob(
-  { node, dispatcher, nowMs, valueBytesMax, isUnlogged }: Attempt,
+  attempt: Attempt,
   plan: Plan,
   job: CommitJob,
   keys: readonly PlannedKey[] = plan.keys,
 ): Waiting<Result> {
+  const { node, dispatcher, nowMs, valueBytesMax, isUnlogged } = attempt;
   if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
   const { aheadMs } = node.time;
   const workspace = new Workspace(
@@ -104,12 +107,13 @@ export function* evaluateJob(
     workspace.load(ref.name, key, versionIn(plan.parts[part]!.found[position]!, -aheadMs));
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
+  const reading = { node, dispatcher, grant: UNCHARGED, hasRead: (byteCount: number) => attempt.hasRead(byteCount) };
   const evaluation = job.evaluate(workspace);
   let step = evaluation.next();
   while (step.done !== true) {
-    step = evaluation.next(
-      step.value === null ? NIL : yield* executeWithPages({ node, dispatcher }, workspace, ...step.value),
-    );
+    const result = step.value === null ? NIL : yield* executeWithPages(reading, workspace, ...step.value);
+    if (result === NO_ROOM) return result;
+    step = evaluation.next(result);
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
   if (isUnlogged && workspace.isIncomplete) return INCOMPLETE;

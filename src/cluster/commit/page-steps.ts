@@ -4,7 +4,9 @@ import { pageSpaceOf } from "../../core/companions.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { MissingPage, type Surroundings } from "../../keys/loaded-keys.ts";
 import type { Workspace } from "../../keys/workspace.ts";
-import { NIL, type Result } from "../../record/result.ts";
+import type { KeepingGrant } from "../../core/memory-pool.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
+import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { Feature } from "../api/features.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
@@ -35,9 +37,22 @@ export function pagesWork({ catalog, tokens }: Node, missing: MissingPage): Shar
   return { shard: tokens.shardOf(bucket, key, 0, key.length), work: { kind: "read", read } };
 }
 
+interface PageReading {
+  readonly node: Node;
+  readonly dispatcher: Shards;
+  readonly grant: KeepingGrant;
+  /** Gets the bytes of each answer, and returns false if there is no room for them. */
+  readonly hasRead?: (byteCount: number) => boolean;
+}
+
+export const NO_ROOM = errorResult(
+  "UNAVAILABLE",
+  "there is no room for the pages of the transaction; nothing was done",
+);
+
 /** Like `Workspace.execute`, with the reads of missing pages. If one fails, the workspace has a `refusal`. */
 export function* executeWithPages(
-  { node, dispatcher }: { readonly node: Node; readonly dispatcher: Shards },
+  { node, dispatcher, grant, hasRead }: PageReading,
   workspace: Workspace,
   bucket: string,
   operation: TransactionOperation,
@@ -45,7 +60,8 @@ export function* executeWithPages(
   for (;;) {
     const outcome = workspace.attempt(bucket, operation);
     if (!(outcome instanceof MissingPage)) return outcome;
-    const [pages = NIL] = yield* askShards(dispatcher, [pagesWork(node, outcome)]);
+    const [pages = NIL] = yield* askShards(dispatcher, [{ ...pagesWork(node, outcome), grant }]);
+    if (hasRead?.(resultBytes(pages)) === false) return NO_ROOM;
     const error = workspace.loadPages(outcome, pages);
     if (error !== null) return error;
   }

@@ -66,6 +66,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   readonly #usage: BucketUsage;
   readonly #stateRoom: StateRoom;
   readonly #load: ApplyLoad;
+  readonly #memory: GroupContext["options"]["memory"];
   readonly #watched: WatchedKeys;
   /** Whether the last write that `isTooHeavy` was asked about has been weighed. */
   #isWeighed = false;
@@ -82,6 +83,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     this.#clock = clock;
     this.#events = events;
     this.#features = options.features;
+    this.#memory = options.memory;
     this.#limits = options.usage.limits;
     this.#watched = new WatchedKeys(options.catalog);
     this.#usage = new BucketUsage(this, clock, options.usage);
@@ -119,7 +121,14 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (this.#stateRoom.mustWait(work)) return true;
     this.#isWeighed = !work.isLight && mayBeHeavy(work);
     const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work) : 0;
+    // The reply of a write cannot wait for memory, because applying the log must not. So the write waits here.
+    if (this.answersLong && this.#memory?.isOverdrawn === true) return true;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
+  }
+
+  /** Whether the last write that `isTooHeavy` was asked about may have a long reply. */
+  get answersLong(): boolean {
+    return this.#isWeighed && this.#load.answersLong;
   }
 
   /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or an error. */
@@ -146,7 +155,12 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (mayBuildTrees && this.#features.isAgreed(Feature.bulkTrees)) write.modifiers |= MODIFIER_BULK;
     // These two change nothing, and only a leader computes their results. Without a receipt they are sent again.
     const isRepeatable = write.type === CommandType.prove || write.type === CommandType.checkUnique;
-    const index = proposer.write(write, waiter, tag, isRepeatable ? null : receipt);
+    const index = proposer.write(
+      write,
+      this.#isWeighed ? this.#load.learning(waiter) : waiter,
+      tag,
+      isRepeatable ? null : receipt,
+    );
     if (write.type === CommandType.setLimits) this.#limitsIndex = index;
     if (write.type === CommandType.transaction) this.#transactionIndex = index;
     if (this.#isWeighed) this.#load.added(index);

@@ -37,7 +37,7 @@ export function raftBoot(boot: ShardBoot, firstMembers: Configuration): RaftBoot
 
 export function openGroupCore(context: GroupContext, boot: ShardBoot, port: ShardPort, seed: number): GroupCore {
   const { options, clock, events } = context;
-  const { shard, firstMembers, logRetainBytes, usage, ...limits } = options;
+  const { shard, firstMembers, logRetainBytes, usage, memory, ...limits } = options;
   const raft = new Raft(
     { ...limits, emptyEntry, preVote: true },
     raftBoot(boot, firstMembers),

@@ -3,6 +3,7 @@ import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
+import type { MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Configuration } from "../../raft/configuration.ts";
@@ -25,6 +26,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly logRetainBytes: number;
   readonly usage: UsageLimits;
   readonly features: Pick<Features, "isAgreed">;
+  readonly memory?: Pick<MemoryPool, "isOverdrawn">;
   /** Without the catalog, emptying a bucket ends the watches of its absent keys. */
   readonly catalog?: Pick<Catalog, "isSameBucket" | "states">;
 };

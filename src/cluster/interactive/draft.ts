@@ -1,5 +1,6 @@
 /** Runs the operations of one attempt of a transaction in its overlay, within its limits. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type BucketKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { replyBytes } from "../../record/collections/reply-format.ts";
@@ -20,11 +21,13 @@ const UNMET = errorResult("CONFLICT", "the condition does not hold; nothing was 
 
 export class Draft {
   readonly #host: Host;
+  readonly #grant: Grant;
   readonly overlay: Overlay;
   readonly #buckets = new Set<string>();
   #loadedBytes = 0;
 
-  constructor(host: Host) {
+  constructor(host: Host, grant: Grant) {
+    this.#grant = grant;
     this.#host = host;
     // The shards judge the expiry of stored keys, and `#run` that of new ones.
     this.overlay = new Overlay(
@@ -99,13 +102,14 @@ export class Draft {
 
   *#run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Waiting<Result> {
     const { coordinator, node } = this.#host;
-    if (operation.kind === "read") return yield* executeWithPages(this.#host, this.overlay, bucket, operation);
+    if (operation.kind === "read")
+      return yield* executeWithPages({ ...this.#host, grant: this.#grant }, this.overlay, bucket, operation);
     for (const key of keysOf(bucket, operation)) onWrite(key);
     const { expiryMs, key } = operation;
     const ref = coordinator.buckets.ref(bucket);
     const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
     const result = yield* executeWithPages(
-      this.#host,
+      { ...this.#host, grant: this.#grant },
       this.overlay,
       bucket,
       isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation,

@@ -82,10 +82,10 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#host = host;
     this.#terms = terms;
     this.#lineage = lineage;
-    this.#ordering = host.coordinator.clients.newOrdering();
+    this.#ordering = host.coordinator.clients.newOrdering(host.coordinator.memory.open("request"));
     this.#reads = new ReadSet(host, this.#ordering, terms);
     this.#locks = new LockSet(host, lineage.owner);
-    this.#draft = new Draft(host);
+    this.#draft = new Draft(host, this.#ordering.grant);
     this.#timer = time.after(terms.timeoutMs, () => this.#expire());
     this.#deadlineMs = time.monotonicMs() + terms.timeoutMs;
   }
@@ -279,6 +279,9 @@ export class OpenTransaction implements InteractiveTransaction {
     }
     this.#queuedBytes -= byteCount;
     done(result);
+    // What the transaction has loaded counts as memory of its connection from here on.
+    const { grant } = this.#ordering;
+    grant.keep(-grant.keptBytes);
     this.#isRunning = false;
     this.#pump();
   }
@@ -321,6 +324,8 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#draft = null;
     this.#reads.close();
     this.#locks.close();
+    // A commit that has been sent still needs its grant.
+    if (!this.#isCommitSent) this.#ordering.grant.close();
   }
 }
 

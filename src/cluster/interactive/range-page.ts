@@ -7,7 +7,7 @@ import { keyBounds } from "../../core/key-bounds.ts";
 import { PageMerge } from "../../core/key-merge.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { EntriesResult, ScanEntry } from "../../record/result.ts";
-import type { BucketRef } from "../api/request.ts";
+import type { BucketRef, ShardScan } from "../api/request.ts";
 import type { PastView } from "../moments/moments.ts";
 import { askAll } from "./host.ts";
 import type { PageQuery } from "./interactive.ts";
@@ -36,7 +36,12 @@ export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, 
       if (entries.length > 0) break;
       // If the transaction has deleted a whole page, more such pages may follow, so the next ones are read at full
       // size.
-      yield* askShards(view, bucket, { ...query, limit: passed.length === 0 ? limit : PAGE_ENTRIES_MAX }, merge);
+      yield* askShards(
+        view,
+        bucket,
+        { ...query, limit: passed.length === 0 ? limit : PAGE_ENTRIES_MAX, grant: reads.grant },
+        merge,
+      );
       continue;
     }
     stored ??= merge.take();
@@ -65,7 +70,7 @@ export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, 
 function askShards(
   view: PastView,
   bucket: BucketRef,
-  { limit, ...range }: PageQuery,
+  { limit, ...range }: PageQuery & Pick<ShardScan, "grant">,
   merge: PageMerge<ScanEntry>,
 ): Waiting {
   const { shardCount } = view;

@@ -7,6 +7,7 @@
  */
 import { compareBytes, equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type BucketKey, conditionOn, nameOf } from "../../keys/overlay.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -45,6 +46,10 @@ export class ReadSet {
     this.#ordering = ordering;
     this.#deadlineMs = host.node.time.monotonicMs() + timeoutMs;
     this.#owner = owner;
+  }
+
+  get grant(): Grant {
+    return this.#ordering.grant;
   }
 
   /** Reads keys for the first time. Throws CONFLICT if an earlier read is outdated. */
@@ -124,7 +129,7 @@ export class ReadSet {
     const ask = (waiter: Waiter, i: number): void => {
       const { bucket, key } = keys[i]!;
       const ref = coordinator.buckets.ref(bucket);
-      if (view !== null) view.get(ref, key, metadataOnly, waiter, i);
+      if (view !== null) view.get(ref, key, metadataOnly, waiter, i, this.#ordering.grant);
       else coordinator.keysOf(ref).readStamped(this.#ordering, ref, rangeOf(key), metadataOnly, waiter, i);
     };
     yield* askAll(keys.length, ask, (result, i) => {

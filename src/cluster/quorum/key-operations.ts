@@ -42,9 +42,9 @@ import type { BucketRef, Waiter } from "../api/request.ts";
 import { Operation, type OperationRunner } from "./operation-runner.ts";
 import { Poll } from "./poll.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
-import { type Ask, AskKind } from "./replica-frame-format.ts";
+import { type Ask, AskKind, encodeGrant } from "./replica-frame-format.ts";
 import type { Quorum, RingBucket } from "./ring.ts";
-import { CROWDED, LARGE_VERSION_BYTES, type ValueWindow } from "./value-window.ts";
+import { CROWDED, ValueGrants } from "./value-grants.ts";
 
 const STRENGTHS: Readonly<Record<Level, number>> = { one: 0, local_quorum: 1, quorum: 2, all: 3 };
 /** A stamp that no clock has made lies a random step above its floor, so that concurrent writes rarely get the same. */
@@ -52,6 +52,9 @@ const STAMP_STEP_MAX = 0x1_0000;
 const LOST = errorResult("CONFLICT", "the key has a version with a later stamp, which stays");
 
 /** The client's side of an operation. The operation keeps `key`. */
+/** The header of a version does not count towards the grant of its value. */
+const HEADER_ROOM_BYTES = 32;
+
 interface KeyRequest {
   readonly ordering: ConnectionOrdering;
   readonly ref: BucketRef;
@@ -74,19 +77,21 @@ class GetPoll extends Poll {
   /** The length of a version that a replica or this node had no room for. Unless it is 0, the winner is not known. */
   putOffBytes = 0;
   #isFirst = true;
-  readonly #reader: KeyOperation;
+  readonly #grants: ValueGrants;
   readonly #ended: Ended<GetPoll>;
 
-  constructor(context: OperationRunner, quorum: Quorum, ask: Ask, reader: KeyOperation, ended: Ended<GetPoll>) {
+  constructor(context: OperationRunner, quorum: Quorum, ask: Ask, grants: ValueGrants, ended: Ended<GetPoll>) {
     super(context, quorum, ask);
-    this.#reader = reader;
+    this.#grants = grants;
     this.#ended = ended;
   }
 
   protected answered(result: Result, isLast: boolean): void {
     const version = result.kind === "version" ? result.value : EMPTY_BYTES;
-    if (result.kind === "integer") this.putOffBytes = Number(result.value);
-    else if (!isLast && !this.#reader.hasRoom(this.quorum.level, version.length)) this.putOffBytes = version.length;
+    // An older replica sends a version of any length.
+    const hasRoom = isLast || this.#grants.takeForRead(version.length - HEADER_ROOM_BYTES);
+    if (result.kind === "integer") this.putOffBytes = Math.max(this.putOffBytes, Number(result.value));
+    else if (!hasRoom) this.putOffBytes = Math.max(this.putOffBytes, version.length);
     if (this.putOffBytes > 0) return;
     const order = this.#isFirst ? 0 : compareBytes(version, this.winner);
     if (order > 0 || this.#isFirst) this.winner = isLast && this.#isFirst ? version : slabCopy(version);
@@ -185,7 +190,7 @@ abstract class KeyOperation extends Operation {
   #mayBeStored = false;
   /** The owners that have reported a rival. */
   #rivalOwners: Set<NodeId> | null = null;
-  #window: ValueWindow | null = null;
+  #grants: ValueGrants | null = null;
   readonly #ordering: ConnectionOrdering;
 
   constructor(context: OperationRunner, { ordering, ref, key, waiter, tag }: KeyRequest) {
@@ -196,32 +201,31 @@ abstract class KeyOperation extends Operation {
     this.writeLevel = ordering.writeLevel ?? ref.settings.writeLevel;
   }
 
-  /** Whether the operation may have a version of this length under way. */
-  hasRoom(level: Level, byteCount: number): boolean {
-    if (byteCount <= LARGE_VERSION_BYTES) return true;
-    this.#window ??= this.context.windowOf(level);
-    return this.#window.take(this, byteCount);
+  #grantsAt(level: Level): ValueGrants {
+    this.#grants ??= new ValueGrants(this, this.#ordering.grant, this.context.grantOf(level));
+    return this.#grants;
   }
 
   /** `done` gets the winner, which is valid during the call, or null if the key has no value. */
   protected read(bucket: RingBucket, quorum: Quorum, done: (version: Uint8Array | null) => void): void {
     const { context } = this;
-    // Only the answer tells the length, and by then the replicas have done the work. So a read begins with a guess.
-    if (this.#window === null && !this.hasRoom(quorum.level, bucket.meanReadBytes))
-      return this.#window!.wait(this, bucket.meanReadBytes);
-    const ask = this.#ask(AskKind.get, bucket, EMPTY_BYTES);
-    new GetPoll(context, quorum, ask, this, ({ winner, ownersDiffer, putOffBytes }, failure) => {
+    const grants = this.#grantsAt(quorum.level);
+    const ask = this.#ask(AskKind.get, bucket, encodeGrant(grants.offer() + HEADER_ROOM_BYTES));
+    const deliver = (version: Uint8Array | null): void => {
+      grants.delivered(version?.length ?? 0);
+      done(version);
+    };
+    new GetPoll(context, quorum, ask, grants, ({ winner, ownersDiffer, putOffBytes }, failure) => {
       if (failure !== null) return this.fail(failure);
-      bucket.meanReadBytes += ((putOffBytes || winner.length) - bucket.meanReadBytes) >> 3;
-      if (putOffBytes > 0 && !this.hasRoom(quorum.level, putOffBytes)) return this.#window!.wait(this, putOffBytes);
+      if (putOffBytes > 0 && !grants.takeForRead(putOffBytes)) return grants.waitToRead(putOffBytes);
       if (putOffBytes > 0) return this.isLate ? this.fail(CROWDED) : this.start();
       const live = winner.length > 0 && isLiveAt(this.timeFor(winner), winner) ? winner : null;
       // Every owner had a tombstone with a purge time, and some may have forgotten it by now.
-      if (!ownersDiffer || purgeTimeIn(winner) !== 0) return done(live);
+      if (!ownersDiffer || purgeTimeIn(winner) !== 0) return deliver(live);
       context.parts.counts.readRepairs += 1;
       const repair = { ...ask, kind: AskKind.merge, body: winner };
       new MergePoll(context, quorum, repair, (_, failure) =>
-        failure === null ? done(live) : this.fail(failure),
+        failure === null ? deliver(live) : this.fail(failure),
       ).begin();
     }).begin();
   }
@@ -256,7 +260,8 @@ abstract class KeyOperation extends Operation {
       this.#ordering.heldWrites ??= [];
       return void this.#ordering.heldWrites.push(() => this.start());
     }
-    if (!this.hasRoom(this.writeLevel, version.length)) return this.#window!.wait(this, version.length);
+    const grants = version.length > this.#ordering.grant.freeBytes ? this.#grantsAt(this.writeLevel) : null;
+    if (grants?.takeForWrite(version.length) === false) return grants.waitToWrite(version.length);
     const quorum = bucket.commonQuorum(this.key, this.writeLevel);
     this.#lastMerge = new MergePoll(
       this.context,
@@ -288,7 +293,7 @@ abstract class KeyOperation extends Operation {
 
   /** The connection's next read at ONE asks this node first, so it waits until this node has the write. */
   protected override release(): void {
-    this.#window?.release(this, this.context.nextDeadlineMs);
+    this.#grants?.end(this.hasFailed);
     if (this.#lastMerge?.awaitOwnAnswer(() => super.release()) !== true) super.release();
   }
 

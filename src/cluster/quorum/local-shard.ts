@@ -10,7 +10,7 @@ import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../core/durability.ts";
-import { UNCHARGED } from "../../core/memory-pool.ts";
+import { type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
 import { awaited, runAll, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Environment } from "../../env/environment.ts";
@@ -44,6 +44,11 @@ const ENTRY_WORK_BYTES = 128;
 const NOT_OPEN = errorResult("UNAVAILABLE", "its local shard is not open");
 const WHOLE_BUCKET = { prefix: EMPTY_BYTES, lower: null, upper: null, isReverse: false, keysOnly: false } as const;
 
+interface GetOptions {
+  readonly query?: Uint8Array;
+  readonly grant?: ReadGrant | undefined;
+}
+
 export class LocalShard {
   /** Null until it is opened. */
   group: ShardGroup | null = null;
@@ -73,10 +78,10 @@ export class LocalShard {
   }
 
   /** The read sees every write that has been answered. Result: version or nil. */
-  get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number, query?: Uint8Array): void {
+  get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number, { query, grant }: GetOptions = {}): void {
     const admission = this.group?.admission ?? null;
     const read = { bucket, key: rangeOf(key), metadataOnly: false, query };
-    const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#terms(0), waiter, tag);
+    const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#terms(0, grant), waiter, tag);
     if (refusal !== null) waiter.resolve(tag, refusal);
   }
 
@@ -89,7 +94,7 @@ export class LocalShard {
         result.kind === "version" ? { kind: "bytes", bytes: summaryOf(rangeOf(result.value)) } : result,
       ),
     );
-    this.get(bucket, key, summarizer, 0, SUMMARY_QUERY);
+    this.get(bucket, key, summarizer, 0, { query: SUMMARY_QUERY });
   }
 
   /** The page also shows the writes that are still under way. The scan must own its bytes. */
@@ -128,9 +133,9 @@ export class LocalShard {
     return ownMs + Math.max(0, (this.group?.admission?.readingMs() ?? 0) - this.#clock.wallMs());
   }
 
-  /** The coordinator of a read holds its grant, and a sweep reads one page at a time. */
-  #terms(minIndex: number): ReadTerms {
-    return { minIndex, asker: this.group!.self, proof: "round", grant: UNCHARGED };
+  /** The coordinator of a scan holds its grant, and a sweep reads one page at a time. */
+  #terms(minIndex: number, grant: ReadGrant = UNCHARGED): ReadTerms {
+    return { minIndex, asker: this.group!.self, proof: "round", grant };
   }
 }
 

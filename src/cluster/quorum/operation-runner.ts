@@ -18,7 +18,7 @@ import type { Replica } from "./replica.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
 import type { RingBucket } from "./ring.ts";
 import type { RingKeeper } from "./ring-keeper.ts";
-import { ValueWindow } from "./value-window.ts";
+import type { LevelGrant } from "./value-grants.ts";
 import { isQuorum } from "../../core/bucket-kinds.ts";
 
 /** A read asks the remaining owners when it has waited between one and two of these intervals. */
@@ -77,6 +77,10 @@ export abstract class Operation {
     return this.context.nowMs > this.deadlineMs;
   }
 
+  renewDeadline(): void {
+    this.deadlineMs = this.context.nextDeadlineMs;
+  }
+
   fail(failure: Refusal): void {
     const { context } = this;
     if (failure === STALE && !this.isLate) return this.start();
@@ -112,7 +116,7 @@ export class OperationRunner implements PollContext {
   /** The last operation of each queue. */
   readonly #last = new Map<number, Operation>();
   readonly #ready: Operation[] = [];
-  readonly #windows = new Map<Level, ValueWindow>();
+  readonly #grants = new Map<Level, LevelGrant>();
   #parked: Operation[] = [];
   /** The reads that began in this interval, and those of the interval before. */
   #young: Poll[] = [];
@@ -143,8 +147,9 @@ export class OperationRunner implements PollContext {
   }
 
   /** Each level has its own, so that requests that wait for a silent owner do not hold up those that can do without. */
-  windowOf(level: Level): ValueWindow {
-    return this.#windows.get(level) ?? this.#windows.getOrInsert(level, new ValueWindow());
+  grantOf(level: Level): LevelGrant {
+    const known = this.#grants.get(level);
+    return known ?? this.#grants.getOrInsert(level, { grant: this.parts.node.memory.open("peer"), hasFailed: false });
   }
 
   run(operation: Operation): void {

@@ -1,5 +1,6 @@
 /** The parts of a node that quorum buckets use, and the times on which their rules rest. Main thread only. */
 import type { EnvelopeError } from "../../core/errors.ts";
+import type { MemoryPool } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { Environment } from "../../env/environment.ts";
@@ -43,6 +44,7 @@ export interface QuorumHost {
   readonly accessCatalog: AccessCatalog;
   readonly settingsCatalog: SettingsCatalog;
   readonly random: Random;
+  readonly memory: MemoryPool;
   /** Identifies this process to its peers. */
   readonly session: number;
   readonly transport: Pick<PeerTransport, "connected" | "frame" | "backlogBytes">;

@@ -151,7 +151,13 @@ export class QuorumKeys {
       const sumMs = ttls.reduce((sum, ms) => sum + ms, 0);
       return { ...counted, expiries: { expiring: ttls.length, ttlMs: meanMs(sumMs, ttls.length) } };
     };
-    this.#scan(ref, { ...firstKeys(examineMax), ...range, level, partition: page.partition }, resultOf, waiter, tag);
+    this.#scan(
+      ref,
+      { ...firstKeys(examineMax), ...range, level, partition: page.partition, grant: page.grant },
+      resultOf,
+      waiter,
+      tag,
+    );
   }
 
   /** The whole bucket counts as one shard: that of its reference. */
@@ -205,8 +211,9 @@ export class QuorumKeys {
 
   #scan(ref: BucketRef, given: ShardScan, resultOf: PageQuery["resultOf"], waiter: Waiter, tag: number): void {
     const { level = ref.settings.readLevel, partition = ALL_PARTITIONS } = given;
+    const grant = given.grant ?? this.#operations.parts.node.memory.open("passing");
     const scan = decodeWhole(SCAN, encodeWhole(SCAN, { ...given, partition }))!;
-    this.#operations.run(new PageOperation(this.#operations, ref, { scan, level, resultOf }, waiter, tag));
+    this.#operations.run(new PageOperation(this.#operations, ref, { scan, level, grant, resultOf }, waiter, tag));
   }
 
   *#bulk(ordering: ConnectionOrdering, ref: BucketRef, bulk: Bulk, portionKeys: number, done: Done): Waiting {

@@ -17,11 +17,13 @@ import { OpenAsks } from "./open-asks.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import { type Ask, readAsk, writeAsk } from "./replica-frame-format.ts";
-import { LARGE_VERSION_BYTES, WINDOW_BYTES } from "./value-window.ts";
 
 /** A frame is sent when it has this size, so that it never delays a heartbeat for long. */
 const FRAME_BYTES = 256 * 1024;
 
+/** While so many bytes wait in the link, a version of more than LARGE_VERSION_BYTES is put off. */
+const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
+const LARGE_VERSION_BYTES = 1024;
 export const UNREACHABLE = errorResult("UNAVAILABLE", "it is unreachable");
 export const SILENT = errorResult("UNKNOWN_OUTCOME", "it did not answer");
 
@@ -134,9 +136,9 @@ export class ReplicaLinks {
       this.#node.turns.wakeForPeers();
     }
     link.answers.u32(id);
-    // The asker cannot know how large its answers are, so the replica must keep them from filling the link.
+    // The grants of several levels add up, and an older coordinator sends none.
     const isLarge = result.kind === "version" && result.valueBytes > LARGE_VERSION_BYTES;
-    const isPutOff = isLarge && this.#node.transport.backlogBytes(to) >= WINDOW_BYTES;
+    const isPutOff = isLarge && this.#node.transport.backlogBytes(to) >= BACKLOG_BYTES_MAX;
     encodeResult(isPutOff ? integerResult(result.valueBytes) : result, link.answers);
     if (link.answers.length >= FRAME_BYTES) this.#flush(to, link);
   }

@@ -30,10 +30,12 @@ import {
   HASHES,
   SCAN,
   digestOf,
+  grantIn,
   SWEEP_PAGE,
   versionHash,
 } from "./replica-frame-format.ts";
 import { ALL_PARTITIONS, type Ring, type RingBucket } from "./ring.ts";
+import { AskedGrant } from "./value-grants.ts";
 
 /** The sender gets this node's ring before this answer, if that ring is the newer one. */
 const OTHER_EPOCH = errorResult("FENCED", "it has another epoch of the ring");
@@ -87,7 +89,7 @@ export class Replica {
       case AskKind.fill:
         return this.#merge(ring!, bucket, ask, waiter, tag);
       case AskKind.get:
-        return this.#local.get(bucket.id, ask.key, waiter, tag);
+        return this.#get(bucket, ask, waiter, tag);
       case AskKind.summary:
         return this.#local.summarize(bucket.id, ask.key, waiter, tag);
       case AskKind.scan:
@@ -97,6 +99,13 @@ export class Replica {
       default:
         unreachable(ask.kind);
     }
+  }
+
+  #get({ id }: RingBucket, { key, body, grant }: Ask, waiter: Waiter, tag: number): void {
+    const grantBytes = grantIn(body);
+    if (grantBytes === null) return this.#local.get(id, key, waiter, tag, { grant });
+    const asked = new AskedGrant(grantBytes, waiter);
+    this.#local.get(id, key, asked, tag, { grant: asked });
   }
 
   #merge({ layout }: Ring, bucket: RingBucket, { key, body, madeMs }: Ask, waiter: Waiter, tag: number): void {

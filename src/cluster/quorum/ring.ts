@@ -36,8 +36,6 @@ export const ALL_PARTITIONS = PARTITION_COUNT;
 let partitions: TokenTable | null = null;
 
 export class RingBucket {
-  /** A moving average of the lengths that this node has read. It begins high, to limit a first burst. */
-  meanReadBytes = 256 * 1024;
   readonly name: string;
   readonly id: number;
   readonly owners: Owners;

@@ -5,7 +5,7 @@
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
-import { type Grant, type KeepingGrant, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
+import { type KeepingGrant, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import type { TokenTable } from "../../core/token-table.ts";
 import { gather } from "../../core/waiting.ts";
@@ -38,7 +38,9 @@ const REPLACED = errorResult("UNAVAILABLE", "the bucket was created anew in othe
 const NO_KEYS: Result = { kind: "page", keys: [], matchCount: 0, byteCount: 0, next: null };
 
 /** The client's side of an operation. A read without a grant or an ordering gets a grant of its own. */
-export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag"> & { readonly grant?: Grant | undefined };
+export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag"> & {
+  readonly grant?: KeepingGrant | undefined;
+};
 
 /** The parts of a node that routing needs. */
 export interface RoutingParts {
@@ -105,7 +107,7 @@ export class Dispatcher implements SystemAccess {
   }
 
   /** Reads of the catalog never wait for memory, because logins and writes wait for them. */
-  #grantFor(work: Work, given: Grant | undefined): KeepingGrant {
+  #grantFor(work: Work, given: KeepingGrant | undefined): KeepingGrant {
     if (work.kind !== "read") return given ?? UNCHARGED;
     return work.read.bucket === SYSTEM_BUCKET ? UNCHARGED : (given ?? this.#node.memory.open("passing"));
   }

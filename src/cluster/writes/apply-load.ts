@@ -6,6 +6,8 @@
  */
 import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
+import type { Waiter } from "../api/request.ts";
 import { CopyWeight } from "./copy-weight.ts";
 
 /** Copying so much takes some tens of milliseconds. */
@@ -47,6 +49,23 @@ export class ApplyLoad {
       this.#addedBytes += Math.max(0, byteCount - earlier);
     }
     return this.#addedBytes;
+  }
+
+  /** Whether the command that was weighed last may have a long reply. */
+  get answersLong(): boolean {
+    return this.#weight.replyBytes > 0;
+  }
+
+  /** The waiter for the command that was weighed last. It learns the size of a reply that only the shard can tell. */
+  learning(waiter: Waiter): Waiter {
+    const { callsHash } = this.#weight;
+    if (callsHash === 0) return waiter;
+    return {
+      resolve: (tag, result) => {
+        if (result.kind !== "error") this.#weight.learnReply(callsHash, resultBytes(result));
+        waiter.resolve(tag, result);
+      },
+    };
   }
 
   /** Whether so many more bytes fit. A single command always does. */

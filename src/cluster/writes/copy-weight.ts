@@ -10,6 +10,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
+import { callNumber } from "../../record/collections/call-format.ts";
 import { collectionBytes } from "../../record/collections/head-format.ts";
 import { isCollection } from "../../record/version.ts";
 import { storesResult } from "./collection-growth.ts";
@@ -26,9 +27,17 @@ export class CopyWeight {
   readonly written = new Map<number, number>();
   /** Bytes of long values that it only reads. */
   readBytes = 0;
+  /** The part of those bytes that may be in its reply. */
+  replyBytes = 0;
+  /** Identifies the commands on large collections whose replies `learnReply` remembers; 0 if it has none. */
+  callsHash = 0;
   readonly #memtables: Pick<MemtableSet, "find">;
   readonly #known = new Map<number, number>();
-  readonly #readsKey = (key: Uint8Array): void => this.#reads(rangeOf(key));
+  /** The size of the last reply, by `callsHash`. */
+  readonly #replies = new Map<number, number>();
+  #collectionBytes = 0;
+  readonly #readsKey = (key: Uint8Array, query?: Uint8Array): void =>
+    query === undefined ? this.#answers(rangeOf(key)) : this.#answersPart(rangeOf(key), rangeOf(query));
   #bucket = 0;
 
   constructor(memtables: Pick<MemtableSet, "find">) {
@@ -38,10 +47,23 @@ export class CopyWeight {
   of(command: Command): this {
     if (this.written.size > 0) this.written.clear();
     this.readBytes = 0;
+    this.replyBytes = 0;
+    this.callsHash = 0;
+    this.#collectionBytes = 0;
     this.#bucket = command.bucket;
     if (command.type !== CommandType.transaction) this.#add(command);
     else for (const one of plainCommands(command, this.#readsKey)) this.#add(one);
+    // The first reply shows whether these commands take a small part of the collection, as most do.
+    const partBytes = this.callsHash === 0 ? 0 : (this.#replies.get(this.callsHash) ?? this.#collectionBytes);
+    if (partBytes >= LONG_BYTES_MIN) this.replyBytes += partBytes;
+    this.readBytes += this.replyBytes;
     return this;
+  }
+
+  learnReply(callsHash: number, byteCount: number): void {
+    const replies = this.#replies;
+    if (replies.size >= KNOWN_MAX && !replies.has(callsHash)) replies.delete(replies.keys().next().value!);
+    replies.set(callsHash, byteCount);
   }
 
   /** Remembers the lengths of the values that the last weighed command writes. */
@@ -55,7 +77,7 @@ export class CopyWeight {
     if (row === undefined) return;
     const { copied, growth } = row;
     const givenBytes = value.end - value.start;
-    if (row.answersValue(modifiers)) this.#reads(key);
+    if (row.answersValue(modifiers)) this.#answers(key);
     if (type === CommandType.copy || storesResult(command)) this.#readsCollections(command);
     if (typeof copied === "number") return;
     if (copied === "given") return this.#writes(key, givenBytes);
@@ -80,6 +102,22 @@ export class CopyWeight {
         found !== null && isCollection(found.kind) ? collectionBytes(found.valueBytes, found.valueStart) : 0;
       if (byteCount >= LONG_BYTES_MIN) this.readBytes += Math.min(byteCount, COLLECTION_BYTES_MAX);
     }
+  }
+
+  #answers(key: ByteRange): void {
+    const byteCount = this.#lengthOf(key);
+    if (byteCount >= LONG_BYTES_MIN) this.replyBytes += byteCount;
+  }
+
+  /** A transaction reads a collection with this command. */
+  #answersPart(key: ByteRange, call: ByteRange): void {
+    const hash = this.#hashOf(key);
+    const found = this.#memtables.find(this.#bucket, key.bytes, key.start, key.end, hash);
+    if (found !== null && !isCollection(found.kind)) return;
+    const byteCount = found === null ? 0 : collectionBytes(found.valueBytes, found.valueStart);
+    if (found !== null && byteCount < LONG_BYTES_MIN) return;
+    this.callsHash = (Math.imul(this.callsHash, 31) + hash + callNumber(call)) | 0 || 1;
+    this.#collectionBytes += Math.min(byteCount, COLLECTION_BYTES_MAX);
   }
 
   #reads(key: ByteRange): void {
