@@ -7,6 +7,7 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 import { slabBytes } from "../core/bytes/slab-bytes.ts";
 import { copyBytes } from "../core/bytes/bytes.ts";
 import type { NodeId } from "../core/ids.ts";
+import type { Grant } from "../core/memory-pool.ts";
 import type { MissingPage, Surroundings } from "../keys/loaded-keys.ts";
 import { rangeOf } from "../record/command-format.ts";
 import { type Done, NIL, OK, type Result, type StampedResult } from "../record/result.ts";
@@ -15,7 +16,7 @@ import type { Transaction } from "../record/transaction-format.ts";
 import { isCollection, VersionKind } from "../record/version.ts";
 import { Feature } from "./api/features.ts";
 import { CallType } from "./api/operation.ts";
-import type { BucketRef } from "./api/request.ts";
+import { type BucketRef, waiterOf } from "./api/request.ts";
 import { pagesWork, surroundingsOf } from "./commit/page-steps.ts";
 import { peekPage } from "./reads/head-reads.ts";
 import type { Admission } from "./group/admission.ts";
@@ -114,9 +115,15 @@ export class ScriptRoutes {
   }
 
   /** The bytes of the result are valid only during the call. */
-  readPages(missing: MissingPage, done: Done): void {
+  readPages(missing: MissingPage, grant: Grant, done: Done): void {
     const { shard, work } = pagesWork(this.#node, missing);
-    this.#router.dispatcher.submitOwn(shard, work, done);
+    this.#router.dispatcher.submit(work, shard, {
+      bucket: null,
+      ordering: null,
+      grant,
+      waiter: waiterOf(done),
+      tag: 0,
+    });
   }
 
   newPeeks(): Peeks {

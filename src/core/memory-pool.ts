@@ -100,6 +100,8 @@ export class Grant implements ReadGrant {
   waitingBytes = 0;
   /** Its owner may ask for a window below that of the pool. */
   windowBytesMax = WINDOW_BYTES_MAX;
+  /** Asks the owner of a connection's grant for a `settle`, because a result may become no reply at once. */
+  onDelivered: (() => void) | null = null;
   readonly kind: GrantKind;
   readonly #pool: MemoryPool;
   /** The connection of a request. */
@@ -159,6 +161,7 @@ export class Grant implements ReadGrant {
     if (this.#reservedBytes + this.#outputBytes + this.#queuedBytes >= windowBytes) return false;
     if (parent === null || parent.#outputBytes + parent.#requestBytes < windowBytes) return true;
     if (parent.#outputBytes >= windowBytes) return false;
+    if (this.#pool.overdrawer === this) return true;
     return parent.#requests!.values().find((request) => request === this || request.heldBytes > 0) === this;
   }
 
@@ -205,6 +208,7 @@ export class Grant implements ReadGrant {
     const heldBytes = this.#isClosed || this.kind === "passing" ? 0 : resultBytes;
     if (this.kind === "request") this.#change(-reservedBytes, 0, 0, heldBytes);
     else this.#change(-reservedBytes, heldBytes, 0, 0);
+    if (heldBytes > 0) this.onDelivered?.();
   }
 
   release(reservedBytes: number): void {
@@ -357,7 +361,18 @@ export class MemoryPool {
     return new Grant(this, kind);
   }
 
+  /** Puts the grants that have begun to wait last at the front. */
+  reverseQueue(): void {
+    const grants = [...this.#queue].reverse();
+    this.#queue.clear();
+    for (const grant of grants) this.#queue.add(grant);
+  }
+
   // ── for grants ──
+
+  get overdrawer(): Grant | null {
+    return this.#overdrawer;
+  }
 
   mayOffer(grant: Grant, byteCount: number): boolean {
     if (grant.kind === "peer" || this.#fitsReserve(grant, byteCount)) return true;

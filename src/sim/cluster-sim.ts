@@ -316,6 +316,7 @@ class ClusterSim {
     this.#readAllKeys(patienceMs);
     this.#advance(patienceMs, () => this.#isSeenAtRest());
     if (this.#violations.length === 0) this.#compareReplicas();
+    if (this.#violations.length === 0) this.#awaitEmptyPools(patienceMs);
     return restMs;
   }
 
@@ -343,6 +344,16 @@ class ClusterSim {
     for (let ms = 0; ms < patienceMs && !isOver(); ms += this.#shape.electionMs)
       this.#advance(this.#shape.electionMs, () => false);
     if (this.#violations.length === 0 && !isOver()) this.#violations.push("a replica still has a different value");
+  }
+
+  /** A grant that is never given back would in the end make every long read wait. */
+  #awaitEmptyPools(patienceMs: number): void {
+    const holder = (): SimNode | undefined =>
+      this.#staying.find(({ coordinator }) => coordinator !== null && coordinator.memory.grantedBytes !== 0);
+    this.#advance(patienceMs, () => holder() === undefined);
+    const node = holder();
+    if (node !== undefined)
+      this.#violations.push(`the pool of ${node.name} keeps ${node.coordinator!.memory.grantedBytes} bytes at rest`);
   }
 
   #awaitMaster(patienceMs: number): void {

@@ -87,6 +87,7 @@ export abstract class PortConnection
     this.port = port;
     this.connection = connection;
     this.grant = port.memory.pool.open("connection");
+    this.grant.onDelivered = () => this.touch();
     this.remoteAddress = connection.remoteAddress;
     this.localHost = connection.localHost;
     this.openedMs = clock.monotonicMs();

@@ -99,10 +99,11 @@ export class ClientMemory {
 
   #closeStopped(): void {
     const sinceMs = this.#clock.monotonicMs() - STOPPED_MS;
-    for (const holder of [...this.#holders(), ...this.others]) {
-      if (holder.isStillSince(sinceMs))
-        this.#close(holder, `the memory for replies is used up, and this client has read none for ${STOPPED_MS} ms`);
-    }
+    const stopped = [...this.#holders(), ...this.others].filter((holder) => holder.isStillSince(sinceMs));
+    for (const holder of stopped)
+      this.#close(holder, `the memory for replies is used up, and this client has read none for ${STOPPED_MS} ms`);
+    // Clients that came together with these have probably stopped too, and each would hold up the queue as long.
+    if (stopped.length > 0) this.pool.reverseQueue();
   }
 
   #close(holder: MemoryHolder, reason: string): void {

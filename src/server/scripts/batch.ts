@@ -5,6 +5,7 @@
  */
 import type { Ordering } from "../../cluster/api/request.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { type BucketKey, isBlind, keysOf } from "../../keys/overlay.ts";
@@ -12,7 +13,7 @@ import { Halt } from "../../lua/errors.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { bytesOf } from "./conversions.ts";
-import { type Haste, KeyView, NO_MEMORY } from "./key-view.ts";
+import { type Haste, KeyView } from "./key-view.ts";
 import { IN_PARTS } from "./listings.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
@@ -38,6 +39,7 @@ function stopped(reason: string, advice?: string): Result {
   return errorResult("INVALID_ARGUMENT", advice === undefined ? message : `${message}; ${advice}`);
 }
 
+const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together; nothing was done");
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
 const DELAYS_OTHERS = stopped("it delays the scripts before it");
 const NOT_AT_HOME = stopped("it must run on the node of its client");
@@ -49,6 +51,9 @@ export class Batch implements Stage {
   /** The results of the finished jobs. */
   readonly results: Result[] = [];
   outputBytes = 0;
+  readonly #grant: Grant;
+  /** A batch that holds locks does not wait for memory. */
+  readonly #isLocked: boolean;
   readonly #onSlow: () => void;
   #slow: SlowJob | null = null;
   #spentMs = 0;
@@ -60,6 +65,8 @@ export class Batch implements Stage {
   constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, onSlow: () => void) {
     this.scheduler = scheduler;
     this.view = new KeyView(scheduler, ordering, haste);
+    this.#grant = ordering.grant;
+    this.#isLocked = haste === "none";
     this.#onSlow = onSlow;
   }
 
@@ -81,13 +88,18 @@ export class Batch implements Stage {
   *#runJobs(jobs: readonly Job[]): Waiting {
     const { view, scheduler } = this;
     for (const job of jobs) {
+      const replyBytes = this.#isLocked ? 0 : this.#expectedBytes(job);
+      if (replyBytes > 0 && !this.#grant.tryKeep(replyBytes)) {
+        if (this.results.length > 0) break;
+        yield* this.#grant.keepInTurn(replyBytes);
+      }
       const results: Result[] = [];
       for (const step of job.steps) {
         if (view.failure !== null) return;
         if (!scheduler.hasTime) yield scheduler.nextSlice(this.#slow !== null);
         results.push(
           step.kind === "script"
-            ? yield* this.#script(new ScriptRun(this, step, job.caller))
+            ? yield* this.#script(new ScriptRun(this, step, job.caller), step.script)
             : yield* this.#operation(job, step),
         );
       }
@@ -96,6 +108,14 @@ export class Batch implements Stage {
       this.results.push({ kind: "results", results });
       if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs || view.isFull) break;
     }
+  }
+
+  /** The size of a reply is known only after the run, so a script waits for as much room as it took last time. */
+  #expectedBytes({ steps }: Job): number {
+    const { longReplies } = this.scheduler;
+    let byteCount = 0;
+    for (const step of steps) if (step.kind === "script" && step.script) byteCount += longReplies.get(step.script) ?? 0;
+    return byteCount;
   }
 
   get #slowMs(): number {
@@ -116,7 +136,7 @@ export class Batch implements Stage {
     return result ?? CONFLICT;
   }
 
-  *#script(run: ScriptRun): Waiting<Result> {
+  *#script(run: ScriptRun, script: object | null): Waiting<Result> {
     const { view, scheduler } = this;
     const beganMs = scheduler.start();
     for (let spentMs = 0, pauseCount = 0; view.failure === null; scheduler.start()) {
@@ -125,7 +145,10 @@ export class Batch implements Stage {
       if (stop === "done") {
         this.#spentMs += spentMs;
         run.caller.share.worked(1000 * Math.min(spentMs, CHARGED_MS_MAX));
-        return { kind: "bytes", bytes: bytesOf(run.reply) };
+        const bytes = bytesOf(run.reply);
+        if (script !== null && bytes.length > MODEST_BYTES) scheduler.longReplies.set(script, bytes.length);
+        else if (script !== null) scheduler.longReplies.delete(script);
+        return { kind: "bytes", bytes };
       }
       const ageMs = scheduler.host.clock.monotonicMs() - beganMs;
       view.failure ??= stop instanceof Halt ? stopped(stop.reason, IN_PARTS) : this.#overrun(spentMs, ageMs);

@@ -16,6 +16,7 @@ import { type Ordering, type Waiter, waiterOf } from "../../cluster/api/request.
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { ErrorCode } from "../../core/errors.ts";
+import type { Grant } from "../../core/memory-pool.ts";
 import { type Wait, type Waiting, awaited } from "../../core/waiting.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { BucketKey } from "../../keys/overlay.ts";
@@ -66,7 +67,9 @@ const CONTENDED = errorResult(
 type Notes = readonly Note[] | undefined;
 
 export class JobQueue extends ScriptLane {
-  readonly #ordering: Ordering = this.scheduler.host.coordinator.clients.newOrdering();
+  /** Keeps the values and pages that the present batch has fetched. */
+  readonly #grant: Grant = this.scheduler.host.coordinator.memory.open("request");
+  readonly #ordering: Ordering = this.scheduler.host.coordinator.clients.newOrdering(this.#grant);
   #batchSize = BATCH_JOBS_MAX;
   /** The number of conflicts of the first job. */
   #conflictCount = 0;
@@ -86,7 +89,8 @@ export class JobQueue extends ScriptLane {
 
   override *run(): Waiting {
     yield* super.run();
-    this.#dropAhead();
+    this.#ahead = null;
+    this.#grant.close();
   }
 
   protected override get hasBatch(): boolean {
@@ -103,7 +107,14 @@ export class JobQueue extends ScriptLane {
     const jobs = isValid ? ahead.jobs : this.#nextJobs(this.jobs);
     yield* this.watched(jobs, isValid ? this.#conclude(jobs, ahead.batch) : this.#runBatch(jobs));
     this.#unlock();
-    for (const { view } of this.#batches.splice(0)) view.release();
+    this.#batches.length = 0;
+    this.#dropFetched();
+  }
+
+  /** Only the batch that has run ahead still has its values. */
+  #dropFetched(): void {
+    const { keptBytes } = this.#grant;
+    if (keptBytes > 0) this.#grant.keep(Math.min(0, (this.#ahead?.batch.view.byteCount ?? 0) - keptBytes));
   }
 
   *#runBatch(jobs: Job[]): Waiting {
@@ -199,7 +210,7 @@ export class JobQueue extends ScriptLane {
     if (commit.outcome === null) yield* this.#runAhead(commit, callers);
     if (commit.outcome === null) yield (given) => (resume = given);
     const outcome = commit.outcome as Result;
-    if (outcome.kind !== "written") this.#dropAhead();
+    if (outcome.kind !== "written") this.#ahead = null;
     return outcome.kind === "error" ? outcome : null;
   }
 
@@ -213,12 +224,7 @@ export class JobQueue extends ScriptLane {
     yield* batch.view.fetch(declaredKeys(jobs));
     const failure = yield* batch.run(jobs);
     // The writes that it has seen may have caused the failure.
-    if (failure !== null && failure !== MISREAD) this.#dropAhead();
-  }
-
-  #dropAhead(): void {
-    this.#ahead?.batch.view.release();
-    this.#ahead = null;
+    if (failure !== null && failure !== MISREAD) this.#ahead = null;
   }
 
   #meetsLock(bucket: string, view: KeyView): boolean {

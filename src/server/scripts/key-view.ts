@@ -42,12 +42,7 @@ const FULL_KEYS = (3 / 4) * TRANSACTION_OPERATIONS_MAX;
 /** After so many waits for undeclared keys, a second run with all keys at hand costs less than further waits. */
 const KEY_WAITS_MAX = 32;
 const FIRST_LENGTHS = 32;
-/** Longer values are reserved in the memory of all scripts. */
 const SHORT_VALUE_BYTES = 64 * 1024;
-export const NO_MEMORY = errorResult(
-  "OVERLOADED",
-  "the running scripts need too much memory together; nothing was done",
-);
 
 /** The failure of a view that has guessed wrongly. Its jobs run again. */
 export const MISREAD = errorResult("CONFLICT", "a key that was taken for absent exists");
@@ -78,21 +73,17 @@ export class KeyView {
   readonly #mayGuess: boolean;
   #keyWaitCount = 0;
   #hasPeeked = false;
-  readonly #scheduler: ScriptScheduler;
   readonly #host: ScriptHost;
   readonly #ordering: Ordering;
   /** By bucket and key. */
   readonly #fetched = new Map<string, Map<string, Fetched>>();
   readonly #conditions: (Condition & BucketKey)[] = [];
   #keyCount = 0;
-  #longBytes = 0;
-  #reservedBytes = 0;
   #workspace: Overlay | null = null;
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
 
   constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste) {
-    this.#scheduler = scheduler;
     this.#host = scheduler.host;
     this.#ordering = ordering;
     this.listings = new Listings(this, scheduler.host.coordinator);
@@ -171,7 +162,9 @@ export class KeyView {
     if (page === null) return yield* this.fetch(distinctKeys(this.missing.splice(0)));
     const { workspace } = this;
     const failure = yield* awaited<Result | null>((done) =>
-      this.#host.coordinator.scripts.readPages(page, (result) => done(workspace.loadPages(page, result))),
+      this.#host.coordinator.scripts.readPages(page, this.#ordering.grant, (result) =>
+        done(workspace.loadPages(page, result)),
+      ),
     );
     this.failure ??= failure;
   }
@@ -248,20 +241,6 @@ export class KeyView {
       first += portion.length;
       if (!this.fits(0, byteCount)) this.failure ??= TOO_MUCH;
     }
-    if (byteCount > keys.length * SHORT_VALUE_BYTES) this.#reserve(this.#longBytes + byteCount);
-  }
-
-  /** Makes sure that so many bytes of long values count as memory of the node's scripts, or fails the view. */
-  #reserve(byteCount: number): void {
-    if (byteCount <= this.#reservedBytes || this.failure !== null) return;
-    if (this.#scheduler.reserveFetched(byteCount - this.#reservedBytes)) this.#reservedBytes = byteCount;
-    else this.failure = NO_MEMORY;
-  }
-
-  /** Call it when the view is no longer used. */
-  release(): void {
-    this.#scheduler.reserveFetched(-this.#reservedBytes);
-    this.#reservedBytes = 0;
   }
 
   #read(
@@ -345,10 +324,6 @@ export class KeyView {
     if (result === undefined || this.failure !== null) return undefined;
     const valueBytes = result.kind === "stamped" ? result.value.length : 0;
     this.count(key.length + valueBytes);
-    if (valueBytes > SHORT_VALUE_BYTES) {
-      this.#longBytes += valueBytes;
-      this.#reserve(this.#longBytes);
-    }
     if (this.failure !== null) return undefined;
     const version = result.kind === "stamped" ? result : null;
     if (version !== null && version.expiryMs !== 0)

@@ -7,7 +7,6 @@ import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { Wait } from "../../core/waiting.ts";
-import { RESULT_VALUES_MAX } from "../../keys/key-context.ts";
 import type { Principal } from "../access/principal.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -54,11 +53,11 @@ export class ScriptScheduler {
   readonly random: Random;
   readonly logged: RepeatedLine;
   readonly slowJobs = new Set<SlowJob>();
+  /** The scripts whose last reply was long, and its size. */
+  readonly longReplies = new WeakMap<object, number>();
   /** The memory of paused and waiting scripts, in total and by user. */
   #heldBytes = 0;
   readonly #heldBy = new Map<string, number>();
-  /** The size of the long values that batches have fetched. */
-  #fetchedBytes = 0;
   readonly #quick: (() => void)[] = [];
   readonly #slow: (() => void)[] = [];
   #spentMs = 0;
@@ -88,19 +87,6 @@ export class ScriptScheduler {
     const { scriptMemoryBytes } = this.host.settings;
     if (this.#heldBytes <= MEMORY_SHARES * scriptMemoryBytes) return true;
     return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
-  }
-
-  /**
-   * Reserves memory for fetched values, or frees it with a negative number. Returns false if there is no room. One
-   * batch always has room for all that it may read.
-   */
-  reserveFetched(byteCount: number): boolean {
-    const { scriptMemoryBytes, valueBytesMax } = this.host.settings;
-    const bytesMax = Math.max(MEMORY_SHARES * scriptMemoryBytes, RESULT_VALUES_MAX * valueBytesMax);
-    if (byteCount > 0 && this.#fetchedBytes + byteCount > bytesMax) return false;
-    this.#fetchedBytes += byteCount;
-    if (byteCount < 0) noteWork(-byteCount);
-    return true;
   }
 
   /** Work begins. Returns the time. */

@@ -1,0 +1,97 @@
+/** Readers on every port wait for a small pool and get their answers. Only a client that stops reading is closed. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect as connectSocket } from "node:net";
+import { Redis } from "ioredis";
+import { connect } from "../../../src/client.ts";
+import { until } from "../../until.ts";
+import { figure, type Served, serve } from "../http/served.ts";
+
+const POOL_BYTES = 1024 * 1024;
+const CLIENT_COUNT = 12;
+const KEYS = Array.from({ length: 12 }, (_, i) => `doc:${String(i).padStart(2, "0")}`);
+/** Together they exceed the pool. */
+const VALUES = KEYS.map((_, n) => JSON.stringify({ n, text: `${n}`.padEnd(100_000, "abc") }));
+
+let served: Served;
+let redis: Redis;
+
+beforeAll(async () => {
+  served = await serve();
+  redis = new Redis(served.client);
+  await redis.call("BUCKET", "CREATE", "b", "PLACEMENT", "spread");
+  await redis.call("USE", "b");
+  await redis.call(..."FT.CREATE docs ON JSON PREFIX 1 doc: SCHEMA $.n AS n NUMERIC".split(" "));
+  for (const [i, key] of KEYS.entries()) await Promise.all([redis.set(key, VALUES[i]), redis.rpush("list", VALUES[i])]);
+  await redis.config("SET", "clientMemoryBytes", POOL_BYTES);
+});
+
+afterAll(async () => {
+  redis.disconnect();
+  await served.database.close();
+});
+
+async function overResp<Value>(read: (client: Redis) => Promise<Value>): Promise<Value> {
+  const client = new Redis(served.client, { retryStrategy: () => null });
+  try {
+    await client.call("USE", "b");
+    return await read(client);
+  } finally {
+    client.disconnect();
+  }
+}
+
+async function overBinary(read: (bucket) => Promise<unknown[]>): Promise<string[]> {
+  await using db = await connect({ nodes: [served.client], timeoutMs: 120_000 });
+  return (await read(db.bucket("b"))).map((value) => JSON.stringify(value));
+}
+
+const isLong = (item: unknown): boolean => String(item).length > 1000;
+
+const READS: Record<string, () => Promise<unknown>> = {
+  "pipelined GETs": () => overResp((client) => Promise.all(KEYS.map((key) => client.get(key)))),
+  MGET: () => overResp((client) => client.mget(KEYS)),
+  LRANGE: () => overResp((client) => client.lrange("list", 0, -1)),
+  "MULTI that reads": () => overResp(async (client) => (await client.multi().lrange("list", 0, -1).exec())[0][1]),
+  "MULTI that also writes": () =>
+    overResp(async (client) => (await client.multi().lrange("list", 0, -1).persist("list").exec())[0][1]),
+  EVAL: () => overResp((client) => client.eval("return redis.call('mget', unpack(KEYS))", KEYS.length, ...KEYS)),
+  "FT.SEARCH": () =>
+    overResp(async (client) =>
+      (await client.call("FT.SEARCH", "docs", "*", "SORTBY", "n", "LIMIT", 0, 99)).flat(Infinity).filter(isLong),
+    ),
+  "binary gets": () => overBinary((bucket) => Promise.all(KEYS.map((key) => bucket.get(key)))),
+  find: () =>
+    overBinary(async (bucket) =>
+      (await bucket.find({ index: "docs", where: { n: { gte: 0 } } })).entries.map(({ value }) => value),
+    ),
+  "a scan": () =>
+    overBinary(async (bucket) => (await Array.fromAsync(bucket.scan({ prefix: "doc:" }))).map(({ value }) => value)),
+  REST: () => Promise.all(KEYS.map(async (key) => (await served.ask(`GET /v1/buckets/b/keys/${key}`)).text)),
+  "the embedded database": async () =>
+    (await Promise.all(KEYS.map((key) => served.database.bucket("b").get(key)))).map((value) => JSON.stringify(value)),
+};
+
+test.each(Object.keys(READS))("%s by many clients at once", async (name) => {
+  const answers = await Promise.all(Array.from({ length: CLIENT_COUNT }, READS[name]));
+  expect(answers.filter((answer) => !Bun.deepEquals(answer, VALUES)).length).toBe(0);
+  expect(await figure(served, "evicted_clients")).toBe(0);
+  await until(async () => (await figure(served, "clients_memory_bytes")) < POOL_BYTES / 8);
+});
+
+test("a client that has stopped reading is closed when others wait, and a small read passes them", async () => {
+  const stopped = connectSocket(Number(served.client.split(":")[1]), "127.0.0.1").on("error", () => undefined);
+  try {
+    await once(stopped.pause(), "connect");
+    stopped.write(`USE b\r\n${"LRANGE list 0 -1\r\n".repeat(100)}`);
+    const isStuck = async () => /omem=[1-9]\d{5}.*cmd=lrange/.test(await redis.client("LIST"));
+    await until(isStuck);
+    expect(await redis.getrange(KEYS[0], 0, 0)).toBe("{");
+    await until(async () => {
+      expect(await READS.LRANGE()).toEqual(VALUES);
+      return (await figure(served, "evicted_clients")) === 1;
+    });
+  } finally {
+    stopped.destroy();
+  }
+});
