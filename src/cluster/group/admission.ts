@@ -155,12 +155,8 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (mayBuildTrees && this.#features.isAgreed(Feature.bulkTrees)) write.modifiers |= MODIFIER_BULK;
     // These two change nothing, and only a leader computes their results. Without a receipt they are sent again.
     const isRepeatable = write.type === CommandType.prove || write.type === CommandType.checkUnique;
-    const index = proposer.write(
-      write,
-      this.#isWeighed ? this.#load.learning(waiter) : waiter,
-      tag,
-      isRepeatable ? null : receipt,
-    );
+    const told = this.#isWeighed ? this.#load.learning(waiter) : waiter;
+    const index = proposer.write(write, told, tag, isRepeatable ? null : receipt);
     if (write.type === CommandType.setLimits) this.#limitsIndex = index;
     if (write.type === CommandType.transaction) this.#transactionIndex = index;
     if (this.#isWeighed) this.#load.added(index);

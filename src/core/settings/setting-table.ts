@@ -266,7 +266,7 @@ export const SETTINGS = {
   outputIdleMs: { type: count(0, 3_600_000).default(60_000), topic: "clients", live: "node", option: "serve",
     help: "how long unread replies may make no progress; 0: no limit" },
   clientMemoryBytes: { type: bytes(MIB, 1024 * GIB).default(512 * MIB), topic: "clients", live: "node", option: "serve",
-    help: "requests and unread replies of all connections in total; above it those that hold most are closed" },
+    help: "requests of all connections, above which the largest are closed; also the most memory for replies" },
   requestsPerSecond: { type: count(0, 10_000_000).default(0), topic: "clients", live: "cluster", option: "serve",
     help: "commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit" },
   scriptTimeMs: { type: count(1, 600_000).default(3_000), topic: "clients", live: "cluster", option: "serve",
