@@ -5,7 +5,8 @@ import { pageSpaceOf } from "../core/companions.ts";
 import { willCopy } from "../core/read-meter.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { NewVersion } from "../bridge/memtable/new-version.ts";
-import type { Found, PageReader } from "../keys/collections/reading.ts";
+import type { Found } from "../keys/collections/reading.ts";
+import type { PageReader, ValueBytes } from "../keys/collections/versions.ts";
 import { collectionBytes, idOf } from "../record/collections/head-format.ts";
 import { PAGE_KEY_BYTES, writePageKey } from "../record/collections/page-format.ts";
 import type { Patch } from "../record/collections/patch-format.ts";
@@ -13,44 +14,49 @@ import { copiedValue, VersionKind } from "../record/version.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
 
-/** One set for the thread. */
 /** A command that exceeds its grant asks for this much more, unless the collection is smaller. */
 const PART_BYTES = 16 * 1024 * 1024;
 
+/** One set for the thread. */
 const KEY = new Uint8Array(PAGE_KEY_BYTES);
 const PAGE: ShardVersion = new NewVersion();
 
 /** A page with its revision, or null. Throws CORRUPTION. */
-export function storedPage(
-  store: VersionStore,
-  bucket: number,
-  id: string,
-  number: number,
-  asOf?: Stamp,
-): Uint8Array | null {
+export function storedPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
+  const page = findPage(store, bucket, id, number);
+  return page && copiedValue(page);
+}
+
+function findPage(store: VersionStore, bucket: number, id: string, number: number, asOf?: Stamp): ValueBytes | null {
   const space = pageSpaceOf(bucket);
   writePageKey(id, number, KEY);
   const isFound = asOf === undefined ? store.findKey(space, KEY) : store.findAsOf(space, KEY, asOf);
-  if (!isFound || store.kind === VersionKind.tombstone) return null;
-  return copiedValue(store);
+  return isFound && store.kind !== VersionKind.tombstone ? store : null;
 }
 
-export function pageReader(store: VersionStore, bucket: number, clockMs: number, valueBytesMax: number): PageReader {
-  return { clockMs, valueBytesMax, page: (_, id, number) => storedPage(store, bucket, id, number) };
+export function pageReader(
+  store: VersionStore,
+  bucket: number,
+  clockMs: number,
+  valueBytesMax: number,
+  asOf?: Stamp,
+): PageReader {
+  return { clockMs, valueBytesMax, keepsHead: false, find: (id, number) => findPage(store, bucket, id, number, asOf) };
 }
 
 /** The pages of the collection with this head, which count towards the grant of a read. */
 export function meteredPages(head: Found, pages: PageReader): PageReader {
   const wholeBytes = collectionBytes(head.valueBytes, head.valueStart);
   let readBytes = 0;
-  const page: PageReader["page"] = (key, id, number) => {
-    const bytes = pages.page(key, id, number);
-    readBytes += bytes?.length ?? 0;
+  const find: PageReader["find"] = (id, number) => {
+    const page = pages.find(id, number);
+    const byteCount = page === null ? 0 : page.valueEnd - page.valueStart;
+    readBytes += byteCount;
     // The command may need the whole collection, or only a part of a huge one.
-    willCopy(bytes?.length ?? 0, Math.max(readBytes, Math.min(wholeBytes, PART_BYTES)));
-    return bytes;
+    willCopy(byteCount, Math.max(readBytes, Math.min(wholeBytes, PART_BYTES)));
+    return page;
   };
-  return { clockMs: pages.clockMs, valueBytesMax: pages.valueBytesMax, page };
+  return { clockMs: pages.clockMs, valueBytesMax: pages.valueBytesMax, keepsHead: pages.keepsHead, find };
 }
 
 /**

@@ -6,7 +6,8 @@
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
-import { type Found, type PageReader, readCollection } from "../../keys/collections/reading.ts";
+import { type Found, readCollection } from "../../keys/collections/reading.ts";
+import type { PageReader, ValueBytes } from "../../keys/collections/versions.ts";
 import { PAGE_KEY_BYTES, writePageKey } from "../../record/collections/page-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result, ValueInPlace } from "../../record/result.ts";
@@ -22,7 +23,8 @@ type Memtables = Pick<ShardPort, "memtables">;
 
 /** The newest page in a memtable, with its revision; null if only a table can have it. */
 export function peekPage(port: Memtables, bucket: number, id: string, number: number): Uint8Array | null {
-  return inMemtables(port, choosePage(bucket, id, number)) ?? null;
+  const page = inMemtables(port, choosePage(bucket, id, number));
+  return page ? copiedValue(page) : null;
 }
 
 /** Makes PAGE the read of this page, and returns the hash of its key. */
@@ -33,16 +35,18 @@ function choosePage(bucket: number, id: string, number: number): number {
 }
 
 /** Null if the chosen page is deleted, and undefined if no memtable has it. */
-function inMemtables({ memtables }: Memtables, hash: number): Uint8Array | null | undefined {
+function inMemtables({ memtables }: Memtables, hash: number): ValueBytes | null | undefined {
   const found = memtables.find(PAGE.bucket, KEY, 0, KEY.length, hash);
   if (found === null) return undefined;
-  return found.kind === VersionKind.tombstone ? null : copiedValue(found);
+  return found.kind === VersionKind.tombstone ? null : found;
 }
 
 export class HeadReads implements PageReader {
   clockMs = 0;
   /** A command reads four times as much. */
   readonly valueBytesMax = 16 * 1024;
+  /** A memtable reuses no memory before the next turn, and a read ends when it misses a row. */
+  readonly keepsHead = true;
   readonly #port: ShardPort;
   readonly #rows: RowCache;
   readonly #missed: (read: KeyRead, hash: number) => void;
@@ -63,12 +67,12 @@ export class HeadReads implements PageReader {
     return result === INCOMPLETE || (result.kind === "error" && result.code === "TOO_LARGE") ? null : result;
   }
 
-  page(_key: string, id: string, number: number): Uint8Array | null {
+  find(id: string, number: number): ValueBytes | null {
     const hash = choosePage(this.#bucket, id, number);
     const page = inMemtables(this.#port, hash);
     if (page !== undefined) return page;
     const row = this.#rows.find(PAGE, hash);
-    if (row !== null) return copiedValue(versionOfRow(row, VersionKind.value));
+    if (row !== null) return versionOfRow(row, VersionKind.value);
     this.#missed(PAGE, hash);
     return null;
   }

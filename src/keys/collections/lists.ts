@@ -137,7 +137,7 @@ function move(keys: Keyspace, args: Args, isFromLeft: boolean, isToLeft: boolean
 }
 
 /** The rank of an index, which counts from the end if it is negative. Null if the list has no such element. */
-function rankIn({ count }: BTree, text: string | undefined): number | null {
+export function rankIn({ count }: Pick<BTree, "count">, text: string | undefined): number | null {
   const index = integerOf(text);
   return index >= count || index < -count ? null : (index + count) % count;
 }

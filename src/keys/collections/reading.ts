@@ -6,13 +6,11 @@ import { isCall } from "../../record/collections/call-format.ts";
 import { collectionBytes, FIXED_BYTES } from "../../record/collections/head-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { CollectionKind, FoundVersion } from "../../record/version.ts";
+import { type CollectionKind, copiedValue, type FoundVersion } from "../../record/version.ts";
 import { WRONG_TYPE } from "../key-context.ts";
 import { type Call, decodeCall, runCall } from "./commands.ts";
-import { type KeyVersion, type KeyVersions, storedCollection } from "./versions.ts";
-
-/** Where the pages of the key's bucket are read. */
-export type PageReader = Pick<KeyVersions, "clockMs" | "valueBytesMax" | "page">;
+import { readPoint } from "./point-reads.ts";
+import type { KeyVersion, KeyVersions, PageReader } from "./versions.ts";
 
 interface KeyRead {
   readonly metadataOnly: boolean;
@@ -28,9 +26,18 @@ let readCount = 0;
 /** Only a stamped read gets the head, and a plain one is refused. The result owns its bytes. */
 export function readCollection(found: Found, { metadataOnly, isStamped, query }: KeyRead, pages: PageReader): Result {
   if (!isCall(query)) return metadataOnly || isStamped ? describe(found, metadataOnly, isStamped === true) : WRONG_TYPE;
+  const call = decodeCall(rangeOf(query));
   return withScratch(() => {
-    const version = { expiryMs: found.expiryMs, collection: storedCollection(found) };
-    return readOneKey(version, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
+    const { kind, expiryMs } = found;
+    const copy = pages.keepsHead ? null : copiedValue(found);
+    const head =
+      copy === null
+        ? { kind, valueBytes: found.valueBytes, valueStart: found.valueStart, valueEnd: found.valueEnd }
+        : { kind, valueBytes: copy, valueStart: 0, valueEnd: copy.length };
+    const point = call && readPoint(kind, head, call, pages);
+    if (point !== null) return point;
+    const collection = { kind: kind as CollectionKind, head: copy ?? copiedValue(head), pages: null, pageBytes: 0 };
+    return readOneKey({ expiryMs, collection }, EMPTY_BYTES, call, pages);
   });
 }
 
@@ -45,7 +52,12 @@ export function describe(found: Found, metadataOnly: boolean, isStamped = true):
 /** Runs a reading command on an absent key or a string, which the read has brought instead of a reply. */
 export function readWithoutCollection(value: Uint8Array | null, call: Call | null, valueBytesMax: number): Result {
   const version = value === null ? null : { expiryMs: 0, collection: null };
-  return readOneKey(version, value ?? EMPTY_BYTES, call, { clockMs: 0, valueBytesMax, page: () => null });
+  return readOneKey(version, value ?? EMPTY_BYTES, call, {
+    clockMs: 0,
+    valueBytesMax,
+    keepsHead: true,
+    find: () => null,
+  });
 }
 
 function readOneKey(version: KeyVersion | null, string: Uint8Array, call: Call | null, pages: PageReader): Result {
@@ -53,7 +65,10 @@ function readOneKey(version: KeyVersion | null, string: Uint8Array, call: Call |
     clockMs: pages.clockMs,
     valueBytesMax: pages.valueBytesMax,
     allowsBulk: false,
-    page: (key, id, number) => pages.page(key, id, number),
+    page(_key, id, number) {
+      const page = pages.find(id, number);
+      return page && copiedValue(page);
+    },
     nextSeed: () => [0, pages.clockMs, readCount++],
     versionOf: () => version,
     stringOf: () => string,

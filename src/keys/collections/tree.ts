@@ -246,14 +246,7 @@ export class BTree implements TreeRoot {
     let step: Step | null = null;
     for (let height = this.height, rank = 0; height > 0; height--) {
       const at: EntryCursor = new EntryCursor(step === null ? this.root : this.pages.read(step.at.child));
-      let start = PAGE_START;
-      at.next();
-      for (let count = hasRanks ? at.childCount : 0; at.next() && at.compare(sought) <= 0; ) {
-        start = at.start;
-        rank += count;
-        if (hasRanks) count = at.childCount;
-      }
-      at.moveTo(start);
+      rank += enterChild(at, sought, hasRanks);
       step = { at, rank, parent: step };
     }
     return step;
@@ -264,7 +257,7 @@ export class BTree implements TreeRoot {
     let left = rank;
     let at = new EntryCursor(this.root);
     for (let height = this.height; height > 0; height--) {
-      while (at.next() && at.end < at.page.length && left >= at.childCount) left -= at.childCount;
+      left = enterRank(at, left);
       parent = { at, rank: rank - left, parent };
       at = new EntryCursor(this.pages.read(at.child));
     }
@@ -350,6 +343,27 @@ export class BTree implements TreeRoot {
       this.height -= 1;
     }
   }
+}
+
+/** Moves a new cursor on an inner page to the child that covers a key of `sortKey`. Returns the entries before it. */
+export function enterChild(at: EntryCursor, sought: string, hasRanks: boolean): number {
+  let start = at.end;
+  let rank = 0;
+  at.next();
+  for (let count = hasRanks ? at.childCount : 0; at.next() && at.compare(sought) <= 0; ) {
+    start = at.start;
+    rank += count;
+    if (hasRanks) count = at.childCount;
+  }
+  at.moveTo(start);
+  return rank;
+}
+
+/** The same for a rank. Returns the rank within the child. */
+export function enterRank(at: EntryCursor, rank: number): number {
+  let left = rank;
+  while (at.next() && at.end < at.limit && left >= at.childCount) left -= at.childCount;
+  return left;
 }
 
 function isAt(at: EntryCursor, key: string): boolean {

@@ -14,9 +14,7 @@ export interface StoredCollection {
 }
 
 /** The collection of a version that is a head. The head is copied, because reading a page invalidates the version. */
-export function storedCollection(
-  found: Pick<FoundVersion, "kind" | "valueBytes" | "valueStart" | "valueEnd">,
-): StoredCollection {
+export function storedCollection(found: ValueBytes & Pick<FoundVersion, "kind">): StoredCollection {
   return { kind: found.kind as CollectionKind, head: copiedValue(found), pages: null, pageBytes: 0 };
 }
 
@@ -45,4 +43,14 @@ export interface KeyVersions {
   stringOf(key: string): Uint8Array;
   /** A null value removes the key. */
   change(key: string, value: StoredCollection | Uint8Array | null, expiryMs: number, events: string): void;
+}
+
+export type ValueBytes = Pick<FoundVersion, "valueBytes" | "valueStart" | "valueEnd">;
+
+/** Where a read of one key finds the pages of its bucket. */
+export interface PageReader extends Pick<KeyVersions, "clockMs" | "valueBytesMax"> {
+  /** Whether the bytes of the head stay valid while pages are found. */
+  readonly keepsHead: boolean;
+  /** A page with its revision, where it lies. It is valid until the next call. */
+  find(id: string, number: number): ValueBytes | null;
 }

@@ -101,6 +101,33 @@ function treeAt(head: Uint8Array, at: number, rootStart: number, rootEnd: number
   return { height: head[at]!, count: u40At(head, at + 1), byteCount: u40At(head, at + 1 + U40_BYTES), root };
 }
 
+/** A tree whose root has the entries in [rootStart, rootEnd) of the head's array. */
+export interface RootInPlace extends Pick<TreeRoot, "height" | "count"> {
+  readonly rootStart: number;
+  readonly rootEnd: number;
+}
+
+export interface HeadInPlace extends Pick<Head, "revision" | "id"> {
+  readonly bytes: Uint8Array;
+  readonly first: RootInPlace;
+  readonly second: RootInPlace;
+}
+
+/** Like `decodeHead` for a part of an array, without views. Also null for a head with stale entries. */
+export function headInPlace(bytes: Uint8Array, start: number, end: number): HeadInPlace | null {
+  const at = new EntryCursor(bytes, start + FIXED_BYTES, end);
+  if (bytes[start] !== VERSION || !at.next() || at.end > end) return null;
+  const id = at.key;
+  if (!at.next() || at.end !== end) return null;
+  const first = rootAt(bytes, start + FIRST_TREE, at.keyStart, at.keyEnd);
+  const second = rootAt(bytes, start + SECOND_TREE, at.keyEnd, end);
+  return { bytes, revision: u40At(bytes, start + 1), id, first, second };
+}
+
+function rootAt(bytes: Uint8Array, at: number, rootStart: number, rootEnd: number): RootInPlace {
+  return { height: bytes[at]!, count: u40At(bytes, at + 1), rootStart, rootEnd };
+}
+
 /** The id of the pages; empty if there are none. */
 export function idOf(head: Uint8Array): string {
   const at = new EntryCursor(head, FIXED_BYTES);

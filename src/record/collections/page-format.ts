@@ -174,14 +174,17 @@ export function withGap(page: Uint8Array, start: number, end: number, gapBytes: 
 /** Walks entries without creating strings. Invalid lengths give wrong entries, but every walk ends. */
 export class EntryCursor {
   readonly page: Uint8Array;
+  /** The end of the page, which may lie within a larger array. */
+  readonly limit: number;
   start = 0;
   keyStart = 0;
   keyEnd = 0;
   /** The offset of the next entry. */
   end: number;
 
-  constructor(page: Uint8Array, offset = PAGE_START) {
+  constructor(page: Uint8Array, offset = PAGE_START, limit = page.length) {
     this.page = page;
+    this.limit = limit;
     this.end = offset;
   }
 
@@ -189,7 +192,7 @@ export class EntryCursor {
   next(): boolean {
     const { page, end } = this;
     this.start = end;
-    if (end + 1 >= page.length) return false;
+    if (end + 1 >= this.limit) return false;
     let keyBytes = page[end]!;
     let valueBytes = page[end + 1]!;
     this.keyStart = end + 2;

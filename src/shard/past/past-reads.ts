@@ -9,7 +9,6 @@ import { isAbove, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { errorResult, NIL, type Result, stampedResult, writtenResult } from "../../record/result.ts";
 import {
-  copiedValue,
   isCollection,
   isVisible,
   keyTypeOf,
@@ -26,7 +25,8 @@ import { VersionWalk } from "./version-walk.ts";
 import { withKeyType } from "../../core/key-types.ts";
 import { willCopy } from "../../core/read-meter.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
-import { describe, type Found, type PageReader, readCollection } from "../../keys/collections/reading.ts";
+import { describe, type Found, readCollection } from "../../keys/collections/reading.ts";
+import type { PageReader } from "../../keys/collections/versions.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
 
 /** Moves of the cursor after which a step takes no further key: about a millisecond. */
@@ -112,11 +112,8 @@ function call({ store, valueBytesMax }: ReadState, bucket: number, query: Query<
 
 /** Pages have the stamp of the head that wrote them, and are kept as long as the bucket's keys. */
 export function pagesAt(store: VersionStore, bucket: number, point: Point, valueBytesMax: number): PageReader {
-  const page = (_key: string, id: string, number: number): Uint8Array | null => {
-    const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), point);
-    return stored && copiedValue(stored);
-  };
-  return { clockMs: stampMs(point.stamp), valueBytesMax, page };
+  const find = (id: string, number: number) => versionAt(store, pageSpaceOf(bucket), pageKey(id, number), point);
+  return { clockMs: stampMs(point.stamp), valueBytesMax, keepsHead: false, find };
 }
 
 /** The visible version, valid until the next look-up. A look-up would not notice a cut history, so that is walked. */

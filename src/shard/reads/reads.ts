@@ -10,7 +10,7 @@ import { Random } from "../../core/random.ts";
 import { willCopy } from "../../core/read-meter.ts";
 import { stampBefore, stampMs, stampOf } from "../../core/stamp.ts";
 import type { ReadOf, ReadRequest } from "../../bridge/read-request-format.ts";
-import { type PageReader, readCollection } from "../../keys/collections/reading.ts";
+import { readCollection } from "../../keys/collections/reading.ts";
 import { answerQuery } from "../../keys/query.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { FOUND_RECEIPTS } from "../../record/receipt-format.ts";
@@ -19,7 +19,7 @@ import { errorResult, integerResult, NIL, type PageResult, type Result, stampedR
 import { isCollection, isVisible, typeName, type VersionCursor } from "../../record/version.ts";
 import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
-import { meteredPages, pageReader, storedPage } from "../collection-versions.ts";
+import { meteredPages, pageReader } from "../collection-versions.ts";
 import { answerBackupRead } from "./backup-reads.ts";
 import type { CommandContext } from "../command-context.ts";
 import { answerPast, pagesAt } from "../past/past-reads.ts";
@@ -121,8 +121,7 @@ export function answerDeferred(
   if (!store.findAsOf(bucket, key, stamp) || !isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
   const request = { ...read, isStamped: read.type === "stamped" };
   if (!isCollection(store.kind)) return foundString(store, request);
-  const page: PageReader["page"] = (_, id, number) => storedPage(store, bucket, id, number, stamp);
-  return readCollection(store, request, meteredPages(store, { clockMs: nowMs, valueBytesMax, page }));
+  return readCollection(store, request, meteredPages(store, pageReader(store, bucket, nowMs, valueBytesMax, stamp)));
 }
 
 function getBefore({ store, fences, valueBytesMax }: CommandContext, read: ReadOf<"before">): Result {
