@@ -5,7 +5,6 @@ import type { Waiting } from "../../core/waiting.ts";
 import { MissingPage, type Surroundings } from "../../keys/loaded-keys.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import type { KeepingGrant } from "../../core/memory-pool.ts";
-import { resultBytes } from "../../record/result-bytes.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { Feature } from "../api/features.ts";
@@ -41,7 +40,7 @@ interface PageReading {
   readonly node: Node;
   readonly dispatcher: Shards;
   readonly grant: KeepingGrant;
-  /** Gets the bytes of each answer, and returns false if there is no room for them. */
+  /** Gets the bytes of the new pages in each answer, and returns false if there is no room for them. */
   readonly hasRead?: (byteCount: number) => boolean;
 }
 
@@ -61,8 +60,9 @@ export function* executeWithPages(
     const outcome = workspace.attempt(bucket, operation);
     if (!(outcome instanceof MissingPage)) return outcome;
     const [pages = NIL] = yield* askShards(dispatcher, [{ ...pagesWork(node, outcome), grant }]);
-    if (hasRead?.(resultBytes(pages)) === false) return NO_ROOM;
+    const before = workspace.pageBytes;
     const error = workspace.loadPages(outcome, pages);
     if (error !== null) return error;
+    if (hasRead?.(workspace.pageBytes - before) === false) return NO_ROOM;
   }
 }

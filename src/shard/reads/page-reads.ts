@@ -44,8 +44,15 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number)
     stringOf: () => read.key,
     change: () => undefined,
     page: (_, wanted, number) => {
-      isNeeded ||= number === read.number;
-      return wanted === id ? (pages.get(number) ?? take(number)) : null;
+      if (wanted !== id) return null;
+      if (!isNeeded && number === read.number) {
+        // The asker has come this far, so it has the pages before.
+        isNeeded = true;
+        for (const earlier of pages.keys()) if (earlier !== number) pages.delete(earlier);
+        byteCount = pages.get(number)?.length ?? 0;
+      }
+      const page = pages.get(number) ?? take(number);
+      return page ?? (isNeeded ? null : storedPage(store, bucket, id, number));
     },
   };
   if (version !== null) runCall(versions, decodeCall(rangeOf(read.call)));
