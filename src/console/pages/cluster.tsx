@@ -104,7 +104,7 @@ export function ClusterPage({ live }: PageProps): VNode {
 function memoryColumns({ figures }: Live): readonly Column<MemoryRow>[] {
   return [
     ["Part", 15, ([title]) => title],
-    ...figures.members.map(
+    ...figures.nodes.map(
       ({ name, report }): Column<MemoryRow> => [
         visibleText(name),
         6,
