@@ -2,10 +2,12 @@
  * Builds a tree (tree.ts) from all its entries, level by level, and writes each page once. Like the rules of
  * balance.ts, these are part of the stored format. Any thread.
  */
+import { copyBytes } from "../../core/bytes/bytes.ts";
 import { scratchBytes } from "../../core/bytes/slab-bytes.ts";
 import type { TreeRoot } from "../../record/collections/head-format.ts";
 import {
   type Entry,
+  EntryCursor,
   encodePage,
   entryBytes,
   memberHash,
@@ -34,41 +36,39 @@ interface Child {
 }
 
 /**
- * The entries of a new tree, by their positions from 0. They are in the tree's order (`sortKey`), except that those of
- * a hashed tree may have any order if they fit into a head. Keys differ, unless the tree is positional.
+ * The encoded entries of a new tree, one after the other. They are in the tree's order (`sortKey`), except that those
+ * of a hashed tree may have any order if they fit into a head. Keys differ, unless the tree is positional.
  */
 export interface OrderedEntries {
-  readonly count: number;
-  readonly bytesAt: (position: number) => number;
-  keyAt(position: number): string;
-  /** Returns the offset after the entry. */
-  write(position: number, page: Uint8Array, offset: number): number;
+  readonly bytes: Uint8Array;
+  /** Entry i lies between the offsets i and i + 1. */
+  readonly offsets: Uint32Array;
 }
 
 /** For a hashed or positional tree. A small hashed one keeps the order of the array, as if they had been inserted. */
 export function orderedEntries(order: Order, entries: readonly Entry[]): OrderedEntries {
-  const sizes = entries.map(({ key, value }) => entryBytes(key.length, value.length));
-  const isKept = order !== "hashed" || sizes.reduce((sum, size) => sum + size, PAGE_START) <= HEAD_BYTES;
-  const hashes = isKept ? null : entries.map(({ key }) => memberHash(key));
-  const places = hashes && ascendingOrder(hashes, (a, b) => (entries[a]!.key < entries[b]!.key ? -1 : 1));
-  const placeOf = (position: number): number => (places === null ? position : places[position]!);
-  return {
-    count: entries.length,
-    bytesAt: (position) => sizes[placeOf(position)]!,
-    keyAt: (position) => entries[placeOf(position)]!.key,
-    write(position, page, offset) {
-      const { key, value } = entries[placeOf(position)]!;
-      return writeEntry(page, offset, key, value);
-    },
-  };
+  let byteCount = 0;
+  for (const { key, value } of entries) byteCount += entryBytes(key.length, value.length);
+  const places = order === "hashed" && PAGE_START + byteCount > HEAD_BYTES ? hashOrder(entries) : null;
+  const bytes = scratchBytes(byteCount);
+  const offsets = new Uint32Array(entries.length + 1);
+  for (let i = 0; i < entries.length; i++) {
+    const { key, value } = entries[places === null ? i : places[i]!]!;
+    offsets[i + 1] = writeEntry(bytes, offsets[i]!, key, value);
+  }
+  return { bytes, offsets };
+}
+
+function hashOrder(entries: readonly Entry[]): Uint32Array {
+  const hashes = new Float64Array(entries.length);
+  for (let i = 0; i < entries.length; i++) hashes[i] = memberHash(entries[i]!.key);
+  return ascendingOrder(hashes, (a, b) => (entries[a]!.key < entries[b]!.key ? -1 : 1));
 }
 
 export function buildTree(order: Order, entries: OrderedEntries, pages: PageStore): TreeRoot {
-  const { count } = entries;
-  let byteCount = 0;
-  for (let i = 0; i < count; i++) byteCount += entries.bytesAt(i);
-  if (PAGE_START + byteCount <= HEAD_BYTES)
-    return { height: 0, count, byteCount, root: leafOf(entries, 0, count, PAGE_START + byteCount) };
+  const count = entries.offsets.length - 1;
+  const byteCount = entries.offsets[count]!;
+  if (PAGE_START + byteCount <= HEAD_BYTES) return { height: 0, count, byteCount, root: leafOf(entries, 0, count) };
   let level = writeLeaves(order, entries, pages);
   for (let height = 1; ; height++) {
     const levelBytes = level.reduce((sum, { encoded }) => sum + encoded.length, PAGE_START);
@@ -79,45 +79,42 @@ export function buildTree(order: Order, entries: OrderedEntries, pages: PageStor
 }
 
 function writeLeaves(order: Order, entries: OrderedEntries, pages: PageStore): Child[] {
+  const { offsets } = entries;
   const leaves: Child[] = [];
-  const sortKeyAt = (i: number): string => sortKey(order, entries.keyAt(i));
-  fillPages(order, entries.count, 1, entries.bytesAt, (from, to, byteCount) => {
-    const key = from === 0 || order === "positional" ? "" : shortestAbove(sortKeyAt(from - 1), sortKeyAt(from));
-    leaves.push(writePage(order, key, leafOf(entries, from, to, byteCount), 0, pages));
-  });
+  for (let from = 0, to = 0; from < offsets.length - 1; from = to) {
+    to = pageEnd(order, offsets, from, 1);
+    const key = from === 0 || order === "positional" ? "" : separatorAt(order, entries, from);
+    leaves.push(writePage(order, key, leafOf(entries, from, to), 0, pages));
+  }
   return leaves;
 }
 
 function writeParents(order: Order, children: readonly Child[], height: number, pages: PageStore): Child[] {
+  const offsets = new Uint32Array(children.length + 1);
+  for (let i = 0; i < children.length; i++) offsets[i + 1] = offsets[i]! + children[i]!.encoded.length;
   const parents: Child[] = [];
-  const bytesAt = (i: number): number => children[i]!.encoded.length;
-  fillPages(order, children.length, 2, bytesAt, (from, to) => {
+  for (let from = 0, to = 0; from < children.length; from = to) {
+    to = pageEnd(order, offsets, from, 2);
     parents.push(writePage(order, children[from]!.key, innerPageOf(children.slice(from, to)), height, pages));
-  });
+  }
   return parents;
 }
 
-/** Divides `count` entries into pages. Each page but the last has at least `countMin` of them. */
-function fillPages(
-  order: Order,
-  count: number,
-  countMin: number,
-  bytesAt: (index: number) => number,
-  take: (from: number, to: number, byteCount: number) => void,
-): void {
-  const bytesMax = order === "positional" ? PAGE_BYTES : KEYED_PAGE_BYTES;
-  let from = 0;
-  let byteCount = PAGE_START;
-  for (let i = 0; i < count; i++) {
-    const added = bytesAt(i);
-    if (byteCount + added > bytesMax && i - from >= countMin) {
-      take(from, i, byteCount);
-      from = i;
-      byteCount = PAGE_START;
-    }
-    byteCount += added;
-  }
-  take(from, count, byteCount);
+/** The entry after the page that begins with `from`. Each page but the last has at least `countMin` entries. */
+function pageEnd(order: Order, offsets: Uint32Array, from: number, countMin: number): number {
+  const offsetMax = offsets[from]! + (order === "positional" ? PAGE_BYTES : KEYED_PAGE_BYTES) - PAGE_START;
+  let to = Math.min(from + countMin, offsets.length - 1);
+  while (to < offsets.length - 1 && offsets[to + 1]! <= offsetMax) to++;
+  return to;
+}
+
+/** The key in the parent of the leaf that begins with this entry. */
+function separatorAt(order: Order, { bytes, offsets }: OrderedEntries, position: number): string {
+  const at = new EntryCursor(bytes, offsets[position - 1]);
+  at.next();
+  const low = sortKey(order, at.key);
+  at.next();
+  return shortestAbove(low, sortKey(order, at.key));
 }
 
 function writePage(order: Order, key: string, page: Uint8Array, height: number, pages: PageStore): Child {
@@ -126,9 +123,9 @@ function writePage(order: Order, key: string, page: Uint8Array, height: number, 
   return { key, encoded: childEntry(order, { key, page }, number, height) };
 }
 
-function leafOf(entries: OrderedEntries, from: number, to: number, byteCount: number): Uint8Array {
-  const page = scratchBytes(byteCount);
-  for (let i = from, at = PAGE_START; i < to; i++) at = entries.write(i, page, at);
+function leafOf({ bytes, offsets }: OrderedEntries, from: number, to: number): Uint8Array {
+  const page = scratchBytes(PAGE_START + offsets[to]! - offsets[from]!);
+  copyBytes(bytes, offsets[from]!, offsets[to]!, page, PAGE_START);
   return page;
 }
 

@@ -142,7 +142,7 @@ function build(keys: Keyspace, key: string, parts: Iterable<Part>): void {
   }
   if (kind === null) return;
   const collection = keys.open(key, kind);
-  if (kind === VersionKind.zset) return scored.merged((_, last) => last).build(collection);
+  if (kind === VersionKind.zset) return scored.merge((_, last) => last).build(collection);
   const distinct = kind === VersionKind.list ? entries : [...new Map(entries.map((one) => [one.key, one])).values()];
   collection.first.replaceAll(orderedEntries(collection.first.order, distinct));
 }

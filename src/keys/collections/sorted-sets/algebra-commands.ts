@@ -109,9 +109,8 @@ function combine(keys: Keyspace, args: Args, operation: "union" | "inter" | "dif
 
 function union(sources: readonly Source[], aggregate: Aggregate): ScoredList {
   const all = new ScoredList();
-  for (const { collection, weight } of sources)
-    if (collection !== null) all.addCollection(collection, (score) => zeroForNaN(weight * score));
-  return all.merged(aggregate);
+  for (const { collection, weight } of sources) if (collection !== null) all.addCollection(collection, weight);
+  return all.merge(aggregate);
 }
 
 /** The members of the first source that are in all others, or without `aggregate` in none. `limit` 0: all of them. */

@@ -1,126 +1,125 @@
 /**
- * The members and scores of a result, from which the trees of a sorted set are built. The members lie in one array of
- * bytes, because strings and objects for 100,000 members cost several times as much as the work on them. Any thread.
+ * The members and scores of a result, from which the trees of a sorted set are built. They lie in a few typed arrays,
+ * because strings and objects for 100,000 members cost several times as much as the work on them. Any thread.
  */
+import { noteAllocated } from "../../../core/bytes/allocation.ts";
 import { byteString, copyBytes, copyWithRoom, EMPTY_BYTES, writeLatin1 } from "../../../core/bytes/bytes.ts";
+import { scratchBytes } from "../../../core/bytes/slab-bytes.ts";
 import { EntryCursor, entryBytes, memberHashAt, writeLengths } from "../../../record/collections/page-format.ts";
-import {
-  encodeScore,
-  SCORE_BYTES,
-  type Scored,
-  scoreAt,
-  writeScore,
-} from "../../../record/collections/sorted-set-format.ts";
+import { SCORE_BYTES, type Scored, scoreAt, writeScore } from "../../../record/collections/sorted-set-format.ts";
 import { ascendingOrder } from "../ascending-order.ts";
 import type { OrderedEntries } from "../build-tree.ts";
 import type { Collection } from "../collection.ts";
 
-const ROOM_BYTES_MIN = 256;
-
 export class ScoredList {
+  count = 0;
   #bytes: Uint8Array = EMPTY_BYTES;
   /** Member i lies between the offsets i and i + 1. */
-  readonly #offsets = [0];
-  readonly #scores: number[] = [];
-  readonly #hashes: number[] = [];
-  #isInHashOrder = false;
-
-  get count(): number {
-    return this.#scores.length;
-  }
+  #offsets = new Uint32Array(1);
+  #scores = new Float64Array(0);
+  #hashes = new Float64Array(0);
+  /** The places of the members in the order of the first tree, without those that `merge` has dropped. */
+  #byHash: Uint32Array | null = null;
 
   /** A low estimate of the size of both trees. */
   get storedBytes(): number {
-    return 2 * (SCORE_BYTES * this.count + this.#offsets[this.count]!);
+    const byHash = this.#byHash;
+    let memberBytes = byHash === null ? this.#offsets[this.count]! : 0;
+    for (let i = 0; byHash !== null && i < byHash.length; i++) memberBytes += this.#lengthOf(byHash[i]!);
+    return 2 * (SCORE_BYTES * this.count + memberBytes);
   }
 
   addScored(members: readonly Scored[]): this {
+    this.#reserve(
+      members.length,
+      members.reduce((sum, { member }) => sum + member.length, 0),
+    );
     for (const { member, score } of members) {
-      const start = this.#reserve(member.length);
-      writeLatin1(member, this.#bytes, start);
-      this.#append(member.length, score, memberHashAt(this.#bytes, start, start + member.length));
+      writeLatin1(member, this.#bytes, this.#offsets[this.count]!);
+      this.#append(member.length, score);
     }
     return this;
   }
 
-  /** Adds the members of a sorted set, or those of a set with the score 1. `weigh` gives the score that is kept. */
-  addCollection({ first, second, hasStale }: Collection, weigh = (score: number): number => score): this {
+  /** Adds the members of a sorted set, or those of a set with the score 1. A product that is NaN counts as 0. */
+  addCollection({ first, second, hasStale }: Collection, weight = 1): this {
     const tree = hasStale ? second : first;
-    tree.forEachLeaf((leaf) => {
-      for (const at = new EntryCursor(leaf); at.next(); ) {
-        const { keyStart, keyEnd } = at;
-        if (at.end > leaf.length || (hasStale && keyEnd - keyStart < SCORE_BYTES)) throw new RangeError("a cut entry");
-        const start = hasStale ? keyStart + SCORE_BYTES : keyStart;
-        const score = hasStale ? scoreAt(leaf, keyStart) : at.end === keyEnd ? 1 : scoreAt(leaf, keyEnd);
-        this.#copy(leaf, start, keyEnd, weigh(score), memberHashAt(leaf, start, keyEnd));
-      }
-    });
+    const leaves: Uint8Array[] = [];
+    tree.forEachLeaf((leaf) => leaves.push(leaf));
+    // A malformed head must not decide the memory that is taken.
+    const leafBytes = leaves.reduce((sum, { length }) => sum + length, 0);
+    this.#reserve(Math.min(tree.count, leafBytes), leafBytes);
+    for (const leaf of leaves) this.#addLeaf(leaf, hasStale, weight);
     return this;
   }
 
-  /** A list with each member once. The scores of a repeated member are combined in the order of their addition. */
-  merged(combine: (total: number, score: number) => number): ScoredList {
-    const merged = new ScoredList();
+  /**
+   * Keeps each member once, and combines its scores in the order of their addition. Nothing may be added afterwards.
+   * The methods below need it unless all members differ.
+   */
+  merge(combine: (total: number, score: number) => number): this {
+    const order = this.#hashOrder();
     const hashes = this.#hashes;
     const scores = this.#scores;
-    merged.#reserve(this.#offsets[this.count]!);
-    let last = -1;
-    for (const i of ascendingOrder(hashes, (a, b) => this.#compare(a, b) || a - b)) {
-      const isRepeated = last >= 0 && hashes[last] === hashes[i] && this.#compare(last, i) === 0;
-      if (isRepeated) merged.#scores[merged.count - 1] = combine(merged.#scores[merged.count - 1]!, scores[i]!);
-      else merged.#copy(this.#bytes, this.#offsets[i]!, this.#offsets[i + 1]!, scores[i]!, hashes[i]!);
-      last = i;
+    let count = Math.min(1, order.length);
+    for (let i = 1; i < order.length; i++) {
+      const last = order[count - 1]!;
+      const place = order[i]!;
+      if (hashes[last] !== hashes[place] || this.#compare(last, place) !== 0) order[count++] = place;
+      else scores[last] = combine(scores[last]!, scores[place]!);
     }
-    merged.#isInHashOrder = true;
-    return merged;
+    this.#byHash = order.subarray(0, count);
+    this.count = count;
+    return this;
   }
 
-  /** The members must differ, here and below. */
   inScoreOrder(): Scored[] {
-    return this.#scoreOrder().map((i) => ({ member: this.#memberAt(i), score: this.#scores[i]! }));
+    return Array.from(this.#scoreOrder(), (place) => ({
+      member: byteString(this.#bytes, this.#offsets[place]!, this.#offsets[place + 1]!),
+      score: this.#scores[place]!,
+    }));
   }
 
   /** Replaces both trees. */
   build({ first, second }: Collection): void {
     first.replaceAll(this.byMember());
-    second.replaceAll(this.#byScore());
+    second.replaceAll(this.#encoded(this.#scoreOrder(), true));
   }
 
   /** The entries of the first tree. */
   byMember(): OrderedEntries {
-    const hashes = this.#hashes;
-    const order = this.#isInHashOrder ? null : ascendingOrder(hashes, (a, b) => this.#compare(a, b));
-    const placeOf = (position: number): number => (order === null ? position : order[position]!);
-    return {
-      count: this.count,
-      bytesAt: (position) => entryBytes(this.#lengthOf(placeOf(position)), SCORE_BYTES),
-      keyAt: (position) => this.#memberAt(placeOf(position)),
-      write: (position, page, offset) => {
-        const i = placeOf(position);
-        const valueStart = this.#writeMember(i, page, writeLengths(page, offset, this.#lengthOf(i), SCORE_BYTES));
-        writeScore(this.#scores[i]!, page, valueStart);
-        return valueStart + SCORE_BYTES;
-      },
-    };
+    return this.#encoded(this.#byHash ?? this.#hashOrder(), false);
   }
 
-  #byScore(): OrderedEntries {
-    const order = this.#scoreOrder();
-    return {
-      count: this.count,
-      bytesAt: (position) => entryBytes(SCORE_BYTES + this.#lengthOf(order[position]!), 0),
-      keyAt: (position) => encodeScore(this.#scores[order[position]!]!) + this.#memberAt(order[position]!),
-      write: (position, page, offset) => {
-        const i = order[position]!;
-        const keyStart = writeLengths(page, offset, SCORE_BYTES + this.#lengthOf(i), 0);
-        writeScore(this.#scores[i]!, page, keyStart);
-        return this.#writeMember(i, page, keyStart + SCORE_BYTES);
-      },
-    };
+  #encoded(order: Uint32Array, isByScore: boolean): OrderedEntries {
+    const scoreInKey = isByScore ? SCORE_BYTES : 0;
+    const offsets = new Uint32Array(order.length + 1);
+    for (let i = 0; i < order.length; i++)
+      offsets[i + 1] = offsets[i]! + entryBytes(scoreInKey + this.#lengthOf(order[i]!), SCORE_BYTES - scoreInKey);
+    const bytes = scratchBytes(offsets[order.length]!);
+    for (let i = 0; i < order.length; i++) this.#write(order[i]!, bytes, offsets[i]!, scoreInKey);
+    return { bytes, offsets };
   }
 
-  #scoreOrder(): number[] {
-    return ascendingOrder(this.#scores, (a, b) => this.#compare(a, b));
+  #write(place: number, bytes: Uint8Array, offset: number, scoreInKey: number): void {
+    const length = this.#lengthOf(place);
+    const keyStart = writeLengths(bytes, offset, scoreInKey + length, SCORE_BYTES - scoreInKey);
+    copyBytes(this.#bytes, this.#offsets[place]!, this.#offsets[place + 1]!, bytes, keyStart + scoreInKey);
+    writeScore(this.#scores[place]!, bytes, scoreInKey === 0 ? keyStart + length : keyStart);
+  }
+
+  #hashOrder(): Uint32Array {
+    return ascendingOrder(this.#hashes.subarray(0, this.count), (a, b) => this.#compare(a, b) || a - b);
+  }
+
+  #scoreOrder(): Uint32Array {
+    const places = this.#byHash;
+    if (places === null) return ascendingOrder(this.#scores.subarray(0, this.count), (a, b) => this.#compare(a, b));
+    const scores = new Float64Array(places.length);
+    for (let i = 0; i < places.length; i++) scores[i] = this.#scores[places[i]!]!;
+    const order = ascendingOrder(scores, (a, b) => this.#compare(places[a]!, places[b]!));
+    for (let i = 0; i < order.length; i++) order[i] = places[order[i]!]!;
+    return order;
   }
 
   #compare(a: number, b: number): number {
@@ -134,38 +133,45 @@ export class ScoredList {
     return this.#lengthOf(a) - this.#lengthOf(b);
   }
 
-  #lengthOf(i: number): number {
-    return this.#offsets[i + 1]! - this.#offsets[i]!;
+  #lengthOf(place: number): number {
+    return this.#offsets[place + 1]! - this.#offsets[place]!;
   }
 
-  #memberAt(i: number): string {
-    return byteString(this.#bytes, this.#offsets[i]!, this.#offsets[i + 1]!);
+  #addLeaf(leaf: Uint8Array, isByScore: boolean, weight: number): void {
+    for (const at = new EntryCursor(leaf); at.next(); ) {
+      const { keyStart, keyEnd, end } = at;
+      const start = isByScore ? keyStart + SCORE_BYTES : keyStart;
+      if (end > leaf.length || start > keyEnd || this.count === this.#scores.length)
+        throw new RangeError("the entries of a page do not fit it or its head");
+      const score = weight * (isByScore || end > keyEnd ? scoreAt(leaf, isByScore ? keyStart : keyEnd) : 1);
+      copyBytes(leaf, start, keyEnd, this.#bytes, this.#offsets[this.count]!);
+      this.#append(keyEnd - start, Number.isNaN(score) ? 0 : score);
+    }
   }
 
-  /** Returns the offset after the member. */
-  #writeMember(i: number, page: Uint8Array, offset: number): number {
-    copyBytes(this.#bytes, this.#offsets[i]!, this.#offsets[i + 1]!, page, offset);
-    return offset + this.#lengthOf(i);
-  }
-
-  #copy(bytes: Uint8Array, start: number, end: number, score: number, hash: number): void {
-    const offset = this.#reserve(end - start);
-    copyBytes(bytes, start, end, this.#bytes, offset);
-    this.#append(end - start, score, hash);
-  }
-
-  /** Makes room after the last member, and returns its offset. */
-  #reserve(byteCount: number): number {
+  /** The bytes of the member are in place. */
+  #append(byteCount: number, score: number): void {
     const start = this.#offsets[this.count]!;
-    if (start + byteCount > this.#bytes.length)
-      this.#bytes = copyWithRoom(this.#bytes, Math.max(ROOM_BYTES_MIN, start + byteCount, 2 * start));
-    return start;
+    this.#scores[this.count] = score;
+    this.#hashes[this.count] = memberHashAt(this.#bytes, start, start + byteCount);
+    this.#offsets[++this.count] = start + byteCount;
   }
 
-  #append(byteCount: number, score: number, hash: number): void {
-    this.#offsets.push(this.#offsets[this.count]! + byteCount);
-    this.#scores.push(score);
-    this.#hashes.push(hash);
-    this.#isInHashOrder = false;
+  /** Makes room for so many more members and bytes. */
+  #reserve(count: number, byteCount: number): void {
+    const usedBytes = this.#offsets[this.count]!;
+    if (usedBytes + byteCount > this.#bytes.length)
+      this.#bytes = copyWithRoom(this.#bytes, Math.max(usedBytes + byteCount, 2 * usedBytes));
+    if (this.count + count <= this.#scores.length) return;
+    const length = this.count + Math.max(count, this.count);
+    this.#offsets = withContent(new Uint32Array(length + 1), this.#offsets);
+    this.#scores = withContent(new Float64Array(length), this.#scores);
+    this.#hashes = withContent(new Float64Array(length), this.#hashes);
   }
+}
+
+function withContent<Numbers extends Uint32Array | Float64Array>(larger: Numbers, numbers: Numbers): Numbers {
+  noteAllocated(larger.byteLength);
+  larger.set(numbers);
+  return larger;
 }
