@@ -14,7 +14,7 @@ import { printTable } from "../support/table.ts";
 import { medians, takeTurns } from "../support/turns.ts";
 
 const PART_MEMBERS = 5_000;
-/** A trim takes a fresh million in each round, so it has fewer rounds than a STORE. */
+/** A trim needs a fresh collection in each round, so it has fewer rounds than a STORE. */
 const STORE_ROUNDS_FACTOR = 3;
 
 interface Load {
@@ -42,7 +42,7 @@ const LOADS: Record<string, Load> = {
     commands: ["zremrangebyrank key 0 1899", "zremrangebyscore key 100000 179999", "zremrangebyrank key 0 -1001"],
   },
   ltrim: { type: "list", memberCount: 1_000_000, commands: ["ltrim key 80000 -1", "ltrim key -1000 -1"] },
-  xtrim: { type: "stream", memberCount: 1_000_000, commands: ["xtrim key minid 80001", "xtrim key maxlen 1000"] },
+  xtrim: { type: "stream", memberCount: 200_000, commands: ["xtrim key minid 80001", "xtrim key maxlen 1000"] },
 };
 
 const { values } = parseArgs({ options: { rounds: { type: "string" }, only: { type: "string" } } });

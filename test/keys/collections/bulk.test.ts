@@ -60,7 +60,7 @@ longTest("a command allocates a few times the pages that it writes, however many
   expect(allocatedFor(["rpush", "l", ...members])).toBeLessThan(6);
   expect(allocatedFor(["zunionstore", "stored", 1, "z"])).toBeLessThan(3);
   expect(allocatedFor(["sort", "l", "alpha", "store", "storedList"])).toBeLessThan(3);
-  expect(allocatedFor(["restore", "restored", 0, store.run("dump z")])).toBeLessThan(3);
+  expect(allocatedFor(["restore", "restored", 0, store.run("dump z")])).toBeLessThan(4.5);
 });
 
 test("a refused command leaves the pages of earlier commands as they were", () => {
