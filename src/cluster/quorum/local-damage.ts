@@ -127,8 +127,8 @@ export class LocalDamage {
   }
 
   /**
-   * Repeats the sweep of one holder until it has reached this node, so that a lost frame does not void the sweeps of the
-   * others. It gives up instead if a file here is damaged, because other holders may be waiting for its repair.
+   * Repeats the sweep of one holder until it has reached this node, so that a lost frame does not void the sweeps of
+   * the others. It gives up instead if a file here is damaged, because other holders may be waiting for its repair.
    */
   *#sweepBy(holder: NodeId, layoutNumber: number): Waiting<boolean> {
     const { node, local } = this.#parts;
