@@ -103,7 +103,7 @@ export class Watch implements RunningWatch {
     const changes = this.#offered!;
     const last = changes[changes.length - 1]!.sequence;
     this.#offered = null;
-    if (cursor.position >= cursor.wanted && this.#mayDeliver()) this.#deliver(cursor, changes, last);
+    if (cursor.position >= cursor.wanted && this.#mayDeliver(changes)) this.#deliver(cursor, changes, last);
     else this.missed(shard, last);
   }
 
@@ -118,13 +118,16 @@ export class Watch implements RunningWatch {
   /** Sends a newer token, so that the last one of a quiet watch does not become too old. */
   reportProgress(): void {
     const token = this.#tokenPrefix + this.#fields(0, this.#cursors.length);
-    if (token === this.#lastToken || this.isStopped || !this.#sink.mayLeave()) return;
+    if (token === this.#lastToken || this.isStopped || !this.#sink.mayLeave(0)) return;
     this.#lastToken = token;
     this.#sink.page([], token);
   }
 
-  #mayDeliver(): boolean {
-    return !this.isStopped && this.#lastToken !== "" && this.#sink.mayLeave();
+  #mayDeliver(changes: readonly NumberedChange[] = []): boolean {
+    let valueBytes = 0;
+    for (const { change } of changes)
+      valueBytes += (change.value?.length ?? 0) + (this.withPrevious ? (change.previous?.length ?? 0) : 0);
+    return !this.isStopped && this.#lastToken !== "" && this.#sink.mayLeave(valueBytes);
   }
 
   #catchUp(cursor: Cursor): void {
@@ -139,7 +142,7 @@ export class Watch implements RunningWatch {
     cursor.read = null;
     if (page instanceof EnvelopeError) return this.fail(page.code, page.message);
     if (page.changes.length === 0) cursor.position = page.through;
-    else if (this.#mayDeliver()) this.#deliver(cursor, page.changes, page.through);
+    else if (this.#mayDeliver(page.changes)) this.#deliver(cursor, page.changes, page.through);
     this.#catchUp(cursor);
   }
 

@@ -16,8 +16,11 @@ export type WatchedChange = WatchReplyChange;
 
 /** Nothing is called before `watch` has returned, or after `stop`. */
 export interface WatchSink {
-  /** False pauses the watch until `resume`. A paused watch keeps only its position. */
-  mayLeave(): boolean;
+  /**
+   * False pauses the watch until `resume`. A paused watch keeps only its position. `valueBytes` is the size of the
+   * values in the next page, or 0 if that is not known yet.
+   */
+  mayLeave(valueBytes: number): boolean;
   /**
    * `token` resumes after these changes. The first page is empty and tells that the watch has begun; later empty ones
    * report progress. Bytes are valid during the call.

@@ -29,9 +29,10 @@ interface OpenWatch {
 export class ClientWatches {
   readonly #session: SessionParts;
   readonly #watches = new Map<number, OpenWatch>();
-  /** The watches that wait until the client reads its replies. */
+  /** The watches that wait until the client reads its replies, or the pool has room. */
   readonly #paused = new Set<OpenWatch>();
   #keyBytes = 0;
+  #lacksRoom = false;
 
   constructor(session: SessionParts) {
     this.#session = session;
@@ -46,7 +47,7 @@ export class ClientWatches {
     if (unfit !== null) return this.#session.sink.reply(id, failure("INVALID_ARGUMENT", unfit));
     const request = { ...asked, key: asked.key.slice() };
     const running = this.#session.coordinator.changes.watch(bucket, request, {
-      mayLeave: () => this.#mayLeave(watch),
+      mayLeave: (valueBytes) => this.#mayLeave(watch, valueBytes),
       page: (changes, token) => {
         // The user may have lost the right since the watch began.
         const objection = this.#session.guard.objection(request);
@@ -89,10 +90,28 @@ export class ClientWatches {
     for (const id of this.#watches.keys()) this.#end(id, ENDING);
   }
 
-  #mayLeave(watch: OpenWatch): boolean {
-    if (!this.#session.sink.isFull) return watch.credits > 0;
+  #mayLeave(watch: OpenWatch, valueBytes: number): boolean {
+    const { coordinator, sink } = this.#session;
+    if (valueBytes > coordinator.memory.smallBytes && coordinator.memory.isFull) this.#waitForRoom(valueBytes);
+    if (!sink.isFull && !this.#lacksRoom) return watch.credits > 0;
     this.#paused.add(watch);
     return false;
+  }
+
+  /**
+   * Each connection gets its own copy of a change, so a long one waits for the pool like a read. The reservation is
+   * given back at once, because the watch needs room to read the change again.
+   */
+  #waitForRoom(byteCount: number): void {
+    if (this.#lacksRoom) return;
+    this.#lacksRoom = true;
+    const { readGrant } = this.#session.sink;
+    readGrant.wait(byteCount, 0, (isReserved) => {
+      this.#lacksRoom = false;
+      if (!isReserved) return;
+      readGrant.release(byteCount);
+      this.resume();
+    });
   }
 
   #end(id: number, reply: ErrorReply): void {
