@@ -14,7 +14,7 @@ test("every test file is run by exactly one command", () => {
   const files = [...new Bun.Glob("**/*.test.ts").scanSync(import.meta.dir)].map((name) => `test/${name}`);
   const commandCount = (file) =>
     Number(!quick.test.pathIgnorePatterns.some((pattern) => new Bun.Glob(pattern).match(file))) +
-    ["test:long", "test:process", "test:memory", "test:planted", "test:package"].filter((script) =>
+    ["test:long", "test:process", "test:planted", "test:package"].filter((script) =>
       filtersOf(script).some((part) => file.includes(part)),
     ).length;
   expect(files).toContain("test/layout.test.ts");
