@@ -4,10 +4,12 @@
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { owningBucket } from "../../core/companions.ts";
+import { willCopy } from "../../core/read-meter.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { callKeys, decodeCall, runCall } from "../../keys/collections/commands.ts";
 import { type KeyVersion, type KeyVersions, storedCollection } from "../../keys/collections/versions.ts";
 import { Refusal, TOO_LARGE } from "../../keys/key-context.ts";
+import { collectionBytes } from "../../record/collections/head-format.ts";
 import { pageKey } from "../../record/collections/page-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -20,23 +22,26 @@ const ANSWER_BYTES = 4 * 1024 * 1024;
 
 type PagesRead = Extract<ReadRequest, { type: "pages" }>;
 
-export function readPages(store: VersionStore, read: PagesRead, clockMs: number): Result {
+export function readPages(store: VersionStore, read: PagesRead, clockMs: number, valueBytesMax: number): Result {
   const bucket = owningBucket(read.bucket);
   const [name, id] = [byteString(read.key), byteString(read.id)];
+  const version = collectionAt(store, bucket, read.key);
+  const wholeBytes = version?.collection ? collectionBytes(version.collection.head) : 0;
   const pages = new Map<number, Uint8Array | null>();
   let byteCount = 0;
   const take = (number: number): Uint8Array | null => {
     const page = byteCount < ANSWER_BYTES ? storedPage(store, bucket, id, number) : null;
     byteCount += page?.length ?? 0;
     pages.set(number, page);
+    // The command may need as many pages as an answer holds, or only a few.
+    willCopy(page?.length ?? 0, Math.min(wholeBytes, ANSWER_BYTES));
     return page;
   };
   let isNeeded = false;
   take(read.number);
-  const version = collectionAt(store, bucket, read.key);
   const versions: KeyVersions = {
     clockMs,
-    valueBytesMax: ANSWER_BYTES,
+    valueBytesMax,
     allowsBulk: true,
     // A STORE command has read its sources when its target needs an id, and building that would be wasted.
     nextSeed: () => (callKeys(rangeOf(read.call)).length > 1 ? abandon() : [0, 0, 0]),

@@ -69,7 +69,7 @@ export function answerRead(
       return page(cursor, read, nowMs);
     }
     case "pages":
-      return readPages(store, read, nowMs);
+      return readPages(store, read, nowMs, valueBytesMax);
     case "feed":
       return readFeed(store, read, nowMs);
     case "sample": {
