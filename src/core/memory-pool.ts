@@ -13,7 +13,6 @@
  *
  * docs/internals/memory-pool.md follows a read through it. Main thread only.
  */
-import { noteAllocated } from "./bytes/allocation.ts";
 import { awaited, type Waiting } from "./waiting.ts";
 
 /** A result of this size needs no reservation, because it takes about as much memory as its request. */
@@ -204,7 +203,6 @@ export class Grant implements ReadGrant {
   end(reservedBytes: number, resultBytes: number): void {
     (this.#parent ?? this).note(resultBytes);
     this.#pool.chargedBytes += resultBytes;
-    if (reservedBytes > 0) noteAllocated(resultBytes);
     const heldBytes = this.#isClosed || this.kind === "passing" ? 0 : resultBytes;
     if (this.kind === "request") this.#change(-reservedBytes, 0, 0, heldBytes);
     else this.#change(-reservedBytes, heldBytes, 0, 0);

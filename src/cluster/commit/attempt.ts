@@ -62,6 +62,8 @@ const PART_LEASE_SHARE = 0.02;
 const MIB = 1024 * 1024;
 /** The smallest memtable has room for this, however short the longest value is. */
 const PART_BYTES_MIN = 16 * 1024;
+/** A page is also decoded here, and copied into the reply. */
+const PAGE_COPIES = 3;
 /** The bytes that each part takes in a decision. */
 const PART_ENTRY_BYTES = 6;
 /** The room that every memtable has beyond a key, a value and the outcome of a session (core/arena-bytes.ts). */
@@ -184,9 +186,9 @@ export class Attempt {
     return null;
   }
 
-  /** Counts bytes that the attempt has read besides the answers to its locks. False if it must end for lack of room. */
+  /** Counts the pages of collections that the attempt has read. False if it must end for lack of room. */
   hasRead(byteCount: number): boolean {
-    this.#pageBytes += byteCount;
+    this.#pageBytes += PAGE_COPIES * byteCount;
     return this.#hasRoom;
   }
 

@@ -1,7 +1,8 @@
 /** The bytes that one read has reserved, which end with its result (core/memory-pool.ts). Main thread only. */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { noteAllocated } from "../../core/bytes/allocation.ts";
 import type { ReadGrant } from "../../core/memory-pool.ts";
-import type { Result } from "../../record/result.ts";
+import { type Result, ValueInPlace } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import type { Waiter } from "../api/request.ts";
 
@@ -34,7 +35,7 @@ export class Reservation implements Waiter, ReadAccount {
   }
 
   resolve(tag: number, result: Result): void {
-    this.grant.end(this.reservedBytes, resultBytes(result));
+    endReservation(this.grant, this.reservedBytes, result);
     this.reservedBytes = 0;
     this.#waiter.resolve(tag, result);
   }
@@ -44,6 +45,14 @@ export class Reservation implements Waiter, ReadAccount {
     this.grant.release(this.reservedBytes);
     this.reservedBytes = 0;
   }
+}
+
+/** Call it directly before the result is delivered. */
+export function endReservation(grant: ReadGrant, reservedBytes: number, result: Result): void {
+  const byteCount = resultBytes(result);
+  // A value in place goes straight into a buffer that is used again.
+  if (!(result instanceof ValueInPlace)) noteAllocated(byteCount);
+  grant.end(reservedBytes, byteCount);
 }
 
 /** The bytes to offer a read of many keys. A page ends with the entry that exceeds its limit. 0 for a single key. */

@@ -11,7 +11,7 @@ import { type Grant, type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts
 import type { Result } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import type { Operation } from "../api/operation.ts";
-import { pageBytesOf } from "../reads/reservation.ts";
+import { endReservation, pageBytesOf } from "../reads/reservation.ts";
 
 interface AskedRead {
   readonly operation: Operation;
@@ -76,7 +76,7 @@ export class AskedReads {
     if (read === undefined) return;
     this.#reads.delete(number);
     read.operation.grant.keep(-read.keptBytes);
-    read.operation.grant.end(read.reservedBytes, resultBytes(result));
+    endReservation(read.operation.grant, read.reservedBytes, result);
   }
 
   /** The round is settled, so its reads are repeated or have failed. */

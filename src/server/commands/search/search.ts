@@ -23,6 +23,8 @@ const BUILD_WAIT_MS = 30_000;
 const BUILD_POLL_MS = 10;
 /** The memory of a hit or a field in the reply, apart from its bytes. */
 const ITEM_BYTES = 64;
+/** The rows are kept until the reply has been written from them. */
+const ROW_COPIES = 2;
 /** Other clients get a turn after RETURN has searched through so many bytes. */
 const TURN_BYTES = 2 * 1024 * 1024;
 
@@ -70,7 +72,7 @@ export class SearchRun {
     );
     const returned = given.hasContent ? (given.returned ?? usual) : [];
     this.#columns = returned.map((one) => this.#column(one));
-    const keeping = { ...asker, keptBytes: () => this.byteCount };
+    const keeping = { ...asker, keptBytes: () => ROW_COPIES * this.byteCount };
     this.#asker = index.on === "json" ? keeping : { ...keeping, hashFields: this.#hashFields(returned) };
   }
 
@@ -143,7 +145,7 @@ export class SearchRun {
       yield (resume) => this.#client.port.clock.after(0, resume);
     }
     const { grant } = this.#asker;
-    grant.keep(this.byteCount - grant.keptBytes);
+    grant.keep(ROW_COPIES * this.byteCount - grant.keptBytes);
   }
 
   #add(hit: Hit): void {
