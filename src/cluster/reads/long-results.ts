@@ -1,6 +1,6 @@
 /**
- * Results of reads that have to wait, for a read round or for room in the connection to a peer. Hundreds of clients may
- * read the same long value at once, so equal long values share one copy. Main thread only.
+ * Results of reads that have to wait for a read round. Hundreds of clients may read the same long value at once, so
+ * equal long values share one copy. Main thread only.
  */
 import type { Result, StampedResult, VersionResult } from "../../record/result.ts";
 

@@ -53,6 +53,7 @@ export class OneMomentScan {
   #beginInPresent(bucket: BucketRef, scan: ShardScan, waiter: Waiter): void {
     const coordinator = this.#coordinator;
     const { changeCount } = coordinator.moments;
+    const { waitCount } = coordinator.memory;
     const pages = new Map<number, Result>();
     let isWhole = true;
     const deliver = (): void => {
@@ -62,7 +63,8 @@ export class OneMomentScan {
       isWhole &&= result.kind !== "entries" || !result.isCut || result.entries.length >= this.#limit;
       pages.set(shard, owned(result));
       if (pages.size < this.shardCount) return;
-      if (isWhole) return deliver();
+      // A page that has waited for memory was read later than the others.
+      if (isWhole && coordinator.memory.waitCount === waitCount) return deliver();
       this.#takeMoment(() => {
         const isSame =
           coordinator.moments.changeCount === changeCount &&
