@@ -37,7 +37,7 @@ const GIB = 1024 ** 3;
 const BYTES_PER_WORKER = 384 * MIB;
 const BYTES_PER_COMPACTOR = 768 * MIB;
 /** With less memory, threads collect their garbage up to twice as often. */
-const USUAL_GARBAGE_FROM_BYTES = 512 * MIB;
+const USUAL_GARBAGE_FROM_BYTES = GIB;
 /** More memory does not raise these settings above their defaults, and less would make the node slow. */
 const UNCOMMITTED_BYTES = { min: 2 * MIB, max: 64 * MIB };
 const INFLIGHT_BYTES = { min: MIB, max: 8 * MIB };

@@ -5,7 +5,7 @@
  * the size of its objects alone, which determines the cost of the collection. Each thread has its own instance of this
  * module.
  */
-import { fullGC } from "bun:jsc";
+import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
 import { setCollector } from "../../core/bytes/allocation.ts";
 
 /**
@@ -29,13 +29,22 @@ let liveBytes = Number.POSITIVE_INFINITY;
  */
 export function startCollecting(share = GARBAGE_SHARE_MAX): void {
   garbageShare = Math.min(share, GARBAGE_SHARE_MAX);
-  setCollector(collect, Math.min(1, share));
+  setCollector(share > 1 ? collect : collectTightly, Math.min(1, share));
 }
 
 function collect(): void {
   if (!hasGrown()) return void Bun.gc(false);
   liveBytes = fullGC();
   lastFullMs = performance.now();
+}
+
+/**
+ * The size of the heap is that after the last collection, so this waits for the young one before it judges the growth.
+ * Dead strings and buffers keep their memory until they are swept, which a thread without an event loop does late.
+ */
+function collectTightly(): void {
+  edenGC();
+  if (hasGrown()) liveBytes = gcAndSweep();
 }
 
 /** A new mapping makes the heap larger, but is no garbage. */
@@ -48,5 +57,5 @@ function hasGrown(): boolean {
   const { heapUsed, heapTotal } = process.memoryUsage();
   liveBytes = Math.min(liveBytes, heapUsed);
   const share = performance.now() - lastFullMs < FULL_PAUSE_MS ? garbageShare : Math.min(1, garbageShare);
-  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN * share, heapTotal);
+  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN * share, heapTotal * Math.min(1, share));
 }
