@@ -2,9 +2,10 @@
  * The session of a simulated client (record/system/session-format.ts), and its unanswered commands. A command is
  * identical in every attempt, so that a shard recognizes it. It is sent again, often through another node, until an
  * answer tells its outcome or the end of its session. All answers to its attempts, including late ones, must tell the
- * same outcome. A session is sometimes closed while commands are open.
+ * same outcome. A session is sometimes closed while commands are open. As the protocol demands, the client gives a
+ * command up when the session's time to live has passed since its first attempt.
  */
-import type { Result } from "../../record/result.ts";
+import { NIL, type Result } from "../../record/result.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
 import { isDefinite, isError, onceOutcomeOf, type Outcome, requestOf, type WriteInput } from "./client-commands.ts";
 import type { Call } from "../checks/history.ts";
@@ -48,6 +49,7 @@ interface Command {
   readonly input: WriteInput;
   /** 0: none. */
   readonly expiryMs: number;
+  readonly firstSentMs: number;
   attemptCount: number;
   /** The outcome in the first definite answer. */
   output: string | null;
@@ -96,7 +98,8 @@ export class ClientSession<Connection> {
     if (session === null || sequence >= oldest + SESSION_WINDOW) return false;
     this.#lastSequence = sequence;
     this.#unanswered.add(sequence);
-    this.#send(connection, { session, sequence, call, input, expiryMs, attemptCount: 0, output: null });
+    const firstSentMs = this.#scheduler.nowMs;
+    this.#send(connection, { session, sequence, call, input, expiryMs, firstSentMs, attemptCount: 0, output: null });
     return true;
   }
 
@@ -165,7 +168,16 @@ export class ClientSession<Connection> {
       if (connection === null) return this.#sendAgainLater();
       const commands = this.#retries.sort((a, b) => a.call.calledAt - b.call.calledAt);
       this.#retries = [];
-      for (const command of commands) this.#send(connection, command);
+      for (const command of commands) {
+        if (this.#scheduler.nowMs - command.firstSentMs <= this.#ttlMs) this.#send(connection, command);
+        else this.#giveUp(command);
+      }
     });
+  }
+
+  /** The command's number is never confirmed, so the session cannot be used further. */
+  #giveUp({ session, call }: Command): void {
+    if (session === this.#number) this.#number = null;
+    this.#host.note(call, "unknown", NIL);
   }
 }
