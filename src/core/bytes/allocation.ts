@@ -22,9 +22,18 @@ const LONG_VALUE_DISCOUNT = 3 / 4;
 /** A long write to a socket is mostly values that were copied to a reused buffer, so only this part of it is work. */
 export const LONG_WRITE_SHARE = 1 / 4;
 
+/** `releasedBytes`: the sum of `noteReleased` since the last call. */
+type Collector = (releasedBytes: number) => void;
+
 /** Fields of an object hold large numbers without allocating, which variables of a module do not. */
-const counts = { allocatedBytes: 0, uncollectedBytes: 0, dueBytes: DUE_BYTES, overdueBytes: OVERDUE_BYTES };
-let collector: (() => void) | null = null;
+const counts = {
+  allocatedBytes: 0,
+  uncollectedBytes: 0,
+  releasedBytes: 0,
+  dueBytes: DUE_BYTES,
+  overdueBytes: OVERDUE_BYTES,
+};
+let collector: Collector | null = null;
 
 /** May pause the thread for a collection, which changes nothing that the caller can see. */
 export function noteAllocated(byteCount: number): void {
@@ -55,6 +64,15 @@ export function discountWork(byteCount: number): void {
   counts.uncollectedBytes = Math.max(0, counts.uncollectedBytes - discount);
 }
 
+/**
+ * Objects of this size have outlived young collections, and are garbage from the next turn on. The heap has not grown
+ * by that, so nothing else would cause the full collection that frees them.
+ */
+export function noteReleased(byteCount: number): void {
+  counts.releasedBytes += byteCount;
+  counts.uncollectedBytes = Math.max(counts.uncollectedBytes, counts.dueBytes);
+}
+
 export function isCollectionDue(): boolean {
   return counts.uncollectedBytes >= counts.dueBytes;
 }
@@ -68,13 +86,15 @@ export function collectIfDue(): void {
  * Sets the function that collects (env/threads/thread-garbage.ts). Clients and the simulator have none. `share` scales
  * the bytes between two collections.
  */
-export function setCollector(next: () => void, share: number): void {
+export function setCollector(next: Collector, share: number): void {
   collector = next;
   counts.dueBytes = DUE_BYTES * share;
   counts.overdueBytes = OVERDUE_BYTES * share;
 }
 
 function collect(): void {
+  const { releasedBytes } = counts;
   counts.uncollectedBytes = 0;
-  collector?.();
+  counts.releasedBytes = 0;
+  collector?.(releasedBytes);
 }

@@ -32,8 +32,8 @@ export function startCollecting(share = GARBAGE_SHARE_MAX): void {
   setCollector(share > 1 ? collect : collectTightly, Math.min(1, share));
 }
 
-function collect(): void {
-  if (!hasGrown()) return void Bun.gc(false);
+function collect(releasedBytes: number): void {
+  if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown()) return void Bun.gc(false);
   liveBytes = fullGC();
   lastFullMs = performance.now();
 }

@@ -15,6 +15,7 @@ import { shownToWriter } from "../../cluster/writes/schema-gate.ts";
 import { type Ordering, type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
+import { noteReleased } from "../../core/bytes/allocation.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Grant } from "../../core/memory-pool.ts";
 import { type Wait, type Waiting, awaited } from "../../core/waiting.ts";
@@ -40,6 +41,9 @@ const MISREADS_MAX = 4;
 const TURN_WAITS_MAX = 6;
 /** The most bytes of replies that are logged with one commit. Guests with more run on their own nodes. */
 const NOTE_BYTES_MAX = 1024 * 1024;
+/** A run and its commit keep about this much for each key. With many keys, those objects outlive young collections. */
+const KEY_OBJECT_BYTES = 1024;
+const MANY_KEYS = 16_384;
 const LOCKS_MAX = 4096;
 const CONFLICTS_MAX = 16;
 /**
@@ -107,6 +111,8 @@ export class JobQueue extends ScriptLane {
     const jobs = isValid ? ahead.jobs : this.#nextJobs(this.jobs);
     yield* this.watched(jobs, isValid ? this.#conclude(jobs, ahead.batch) : this.#runBatch(jobs));
     this.#unlock();
+    const keyCount = this.#batches.reduce((sum, { view }) => sum + view.keyCount, 0);
+    if (keyCount > MANY_KEYS) noteReleased(keyCount * KEY_OBJECT_BYTES);
     this.#batches.length = 0;
     this.#dropFetched();
   }

@@ -58,7 +58,8 @@ interface Fetched {
 export class KeyView {
   /** Why the batch cannot continue. */
   failure: Result | null = null;
-  /** The size of the fetched keys and values. */
+  /** The number of the fetched keys, and their size with the values. */
+  keyCount = 0;
   byteCount = 0;
   /** Keys that `has` has missed. */
   readonly missing: BucketKey[] = [];
@@ -78,7 +79,6 @@ export class KeyView {
   /** By bucket and key. */
   readonly #fetched = new Map<string, Map<string, Fetched>>();
   readonly #conditions: (Condition & BucketKey)[] = [];
-  #keyCount = 0;
   #workspace: Overlay | null = null;
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
@@ -333,14 +333,14 @@ export class KeyView {
 
   count(byteCount: number): void {
     this.byteCount += KEY_OVERHEAD_BYTES + byteCount;
-    this.#keyCount += 1;
+    this.keyCount += 1;
     if (!this.fits(0, 0)) this.failure ??= TOO_MUCH;
   }
 
   /** Whether so many more keys and bytes are within the limits. */
   fits(keyCount: number, byteCount: number): boolean {
     const bytesMax = RESULT_VALUES_MAX * this.#host.settings.valueBytesMax;
-    return this.#keyCount + keyCount <= KEYS_MAX && this.byteCount + byteCount <= bytesMax;
+    return this.keyCount + keyCount <= KEYS_MAX && this.byteCount + byteCount <= bytesMax;
   }
 }
 
