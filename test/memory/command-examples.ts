@@ -86,7 +86,7 @@ const READS = list(`
 
 const WORK = [
   ...list(`
-    EXISTS $keys, TOUCH $keys, DBSIZE, BUCKET INFO $bucket, BITCOUNT long, BITPOS long 0, FT.INFO docs
+    FLUSH, MERGE, EXISTS $keys, TOUCH $keys, DBSIZE, BUCKET INFO $bucket, BITCOUNT long, BITPOS long 0, FT.INFO docs
     LPOS list none, SINTERCARD 2 set set, ZINTERCARD 1 zset, SET a $short; LCS a a IDX, PUBLISH a $long, SPUBLISH a $long
     MEMBER CHECK, MEMBER REPAIR, SET copy $long, SETEX copy 999 $long, PSETEX copy 999999 $long
     USE ledger; ADD $fresh $long
@@ -98,7 +98,7 @@ const WORK = [
     DEL copy; HSET copy $fields, DEL copy; HMSET copy $fields, DEL copy; LPUSH copy $values, DEL copy; RPUSH copy $values
     DEL copy; SADD copy $values, DEL copy; ZADD copy $scores, DEL copy; GEOADD copy $places, DEL copy; XADD copy * $fields
     FT.CREATE made ON JSON PREFIX 1 doc:000 SCHEMA $.n AS n NUMERIC
-    FT.CREATE dropped ON JSON PREFIX 1 doc:0000 SCHEMA $.n AS n NUMERIC; FT.DROPINDEX dropped, FLUSH, MERGE
+    FT.CREATE dropped ON JSON PREFIX 1 doc:0000 SCHEMA $.n AS n NUMERIC; FT.DROPINDEX dropped
   `),
   ...onCopy(
     "long",

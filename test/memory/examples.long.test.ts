@@ -81,8 +81,8 @@ const SPREAD: Way = { name: "over shards", bucket: "spread" };
 const QUORUM: Way = { name: "in a quorum bucket", bucket: "quorum", refusal: /quorum bucket/ };
 
 /**
- * A read of strings runs in every way. Writes cost more, and the commands on collections share their code for all ways,
- * so each of those takes one further way.
+ * A read of strings runs in every way. The commands on collections share their code for all ways, so a read of them
+ * takes one further way. Writes cost the most, so only one in three does.
  */
 function runsOf(claim: Claim, example: string): (readonly [Shape, Way])[] {
   if (claim === "control") return [[WIDE, DIRECT]];
@@ -92,7 +92,9 @@ function runsOf(claim: Claim, example: string): (readonly [Shape, Way])[] {
   const ways = [FOLLOWER, ...wrapped, ...(needsOwnBucket || row.collection ? [] : [SPREAD, QUORUM])];
   const shapes = /long|ledger/.test(example) ? [WIDE] : [WIDE, MANY];
   const isCheap = claim === "small" || claim === "read";
-  const chosen = isCheap && row.collection === undefined ? ways : [ways[Bun.hash.crc32(example) % ways.length]];
+  const turn = Bun.hash.crc32(example);
+  const one = isCheap || (turn >>> 16) % 3 === 0 ? [ways[turn % ways.length]] : [];
+  const chosen = isCheap && row.collection === undefined ? ways : one;
   return [
     ...(isCheap ? shapes : shapes.slice(-1)).map((shape) => [shape, DIRECT] as const),
     ...chosen.map((way) => [WIDE, way] as const),
@@ -184,6 +186,9 @@ async function checkPorts(claim: Claim, shape: Shape, way: Way): Promise<string[
 
 for (const claim of CLAIMS) {
   test(`the commands with the claim "${claim}" keep it`, async () => {
+    // Only reads need the past, and keeping it would make all compactions slow.
+    for (const { bucket } of claim === "work" ? [WIDE, MANY] : [])
+      await nodes.run(words(`BUCKET ALTER ${bucket} HISTORY 0 CHANGES 0`));
     const breaches: string[] = [];
     for (const example of COMMAND_EXAMPLES[claim]) {
       for (const [shape, way] of runsOf(claim, example))

@@ -151,6 +151,7 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
     small: [
       operation({ type: "metadata", key, versioned: true }),
       [...begin, ...one("lock", { ...transaction, isShared: true, keys: [key] })],
+      one("countAt", { at, ...range }),
       one("root", challenge),
       one("ledgerInfo", LEDGER),
       one("ledgerBlocks", { ...LEDGER, from: 0, limit: 0 }),
@@ -176,7 +177,6 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
     ],
     work: [
       one("count", range),
-      one("countAt", { at, ...range }),
       one("describeBucket", { countKeys: true }),
       one("countFound", query(EVERY_DOCUMENT)),
       one("checkSchema", { version: 0, json: JSON.stringify(SCHEMA), cursor: "" }),
