@@ -55,6 +55,8 @@ export class ForwardServers {
 
   /** The link does not tell results from Raft's messages, so results count until it has no more than their bytes. */
   #settle(peer: NodeId, grant: Grant): void {
+    // Late answers for a peer that may never return have a limit of their own.
+    if (!this.#transport.connected(peer)) return grant.settle(0, 0);
     let unsentBytes = this.#transport.backlogBytes(peer);
     for (const server of this.#servers.values()) if (server.peer === peer) unsentBytes += server.unsentBytes;
     grant.settle(Math.min(grant.outputBytes, unsentBytes), 0);
