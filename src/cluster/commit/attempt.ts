@@ -105,6 +105,7 @@ export interface AttemptTerms {
 }
 
 export const AGAIN: Ending = { kind: "again", cause: OUTLIVED };
+export const NEEDS_LOCKS: Ending = { ...AGAIN, needsLocks: true };
 
 /** job-steps.ts and bulk-steps.ts call its steps. A step returns null if the attempt continues. */
 export class Attempt {

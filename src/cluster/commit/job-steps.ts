@@ -14,7 +14,7 @@ import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
 import { isLiveLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
-import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
+import { AGAIN, type Attempt, done, type Ending, NEEDS_LOCKS } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
 import { executeWithPages, NO_ROOM, surroundingsOf } from "./page-steps.ts";
 import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
@@ -54,8 +54,7 @@ export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => W
   const result = yield* evaluate();
   if (result === NO_ROOM) return AGAIN;
   // Holds end before the pages are read, so a collection may have changed meanwhile.
-  if (attempt.isUnlogged)
-    return result === INCOMPLETE ? { kind: "again", cause: result, needsLocks: true } : done(result);
+  if (attempt.isUnlogged) return result === INCOMPLETE ? NEEDS_LOCKS : done(result);
   if (!attempt.fits(parts)) return done(TOO_LARGE);
   if (outgrowsLocks(attempt, parts)) return AGAIN;
   const byteCount = parts.reduce((sum, part) => sum + partBytes(part), 0);
