@@ -105,6 +105,8 @@ export class Reach {
 
   #isSound(node: SimNode): boolean {
     const isRunning = node.coordinator !== null && node.process!.pausedUntilMs <= this.#lookedMs;
+    // Writes with long replies wait while the pool is overdrawn, which in the smallest pools can outlast a request.
+    if (node.coordinator?.memory.isOverdrawn === true) return false;
     return isRunning && node.disk.isHealthy && !node.isDamaged && !node.isWiped && !node.isStopping;
   }
 
