@@ -101,6 +101,8 @@ class ClusterSim {
   readonly #seed: number;
   readonly #scheduler: Scheduler;
   readonly #trace: Trace;
+  /** All disks share this object. */
+  readonly #syncDelayMs: { min: number; max: number };
   readonly #history = new History(() => this.#scheduler.nowMs);
   readonly #rules = new RaftRules();
   readonly #states = new StateWatch(this.#rules);
@@ -137,7 +139,7 @@ class ClusterSim {
     const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, terms);
     this.#shape = { ...shapeInWeather(shape, weather, scenario, seed), ...smallPoolOf(seed) };
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
-    const syncDelayMs = syncDelayOf(random, scenario);
+    this.#syncDelayMs = syncDelayOf(random, scenario);
     this.#scenario = scenario;
     const world = {
       scheduler: this.#scheduler,
@@ -145,7 +147,7 @@ class ClusterSim {
       trace: this.#trace,
       rules: this.#rules,
       shape: this.#shape,
-      syncDelayMs,
+      syncDelayMs: this.#syncDelayMs,
     };
     this.#nodes = this.#shape.memberNames.map((name) => new SimNode(name, world));
     this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
@@ -299,6 +301,8 @@ class ClusterSim {
   #comeToRest(): number {
     if (this.#violations.length > 0) return 0;
     const beganMs = this.#scheduler.nowMs;
+    // Syncs that take nearly an election timeout are a fault too, because no leader lasts with them.
+    this.#syncDelayMs.max = Math.min(this.#syncDelayMs.max, this.#shape.electionMs / 2);
     const patienceMs = REST_ELECTIONS_MAX * this.#shape.electionMs;
     this.#advance(patienceMs, () => this.#isSeenAtRest());
     if (this.#violations.length > 0) return 0;
