@@ -25,6 +25,8 @@ const RESERVE_SHARE = 1 / 8;
 /** The moving bytes of one grant, beyond which its reads wait. */
 const WINDOW_BYTES_MAX = 16 * 1024 * 1024;
 const WINDOW_SHARE = 1 / 4;
+/** A result is copied several times on its way. Results pass one at a time, so only the last needs room for that. */
+const TRANSIT_COPIES = 3;
 /** With so few moving bytes, waiting for them makes no room. */
 const STILL_SHARE = 1 / 4;
 /** Reads of unknown size get an offer only while the pool is this empty, so that offers never make others wait. */
@@ -379,7 +381,7 @@ export class MemoryPool {
 
   admits(grant: Grant, byteCount: number): boolean {
     if (grant.kind === "peer" || this.#fitsReserve(grant, byteCount)) return true;
-    return !this.#isShort && this.grantedBytes + byteCount <= this.#commonBytes;
+    return !this.#isShort && this.grantedBytes + TRANSIT_COPIES * byteCount <= this.#commonBytes;
   }
 
   enqueue(grant: Grant): void {

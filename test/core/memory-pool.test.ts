@@ -39,15 +39,15 @@ test("a result counts until the socket has taken it, and later readers do not pa
   const { pool, pass, served, wait } = setUp();
   const first = wait("first", 5 * MIB);
   wait("second", 5 * MIB);
-  wait("third", MIB);
+  wait("third", MIB / 2);
   pass();
-  expect([served, pool.waitingCount, pool.open("connection").take(MIB)]).toEqual([["first"], 2, false]);
+  expect([served, pool.waitingCount, pool.open("connection").take(MIB / 2)]).toEqual([["first"], 2, false]);
   first.end(5 * MIB, 5 * MIB);
   pass(500);
   expect([served, pool.chargedBytes]).toEqual([["first"], 5 * MIB]);
   first.settle(0, 0);
   pass();
-  expect([served, pool.grantedBytes]).toEqual([["first", "second", "third"], 6 * MIB]);
+  expect([served, pool.grantedBytes]).toEqual([["first", "second", "third"], 5.5 * MIB]);
 });
 
 test("a request larger than the pool runs alone, and small ones use the reserve meanwhile", () => {
