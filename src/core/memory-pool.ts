@@ -61,7 +61,7 @@ export interface ReadGrant {
 }
 
 /** A grant in which a result can also wait for others. */
-export type KeepingGrant = ReadGrant & Pick<Grant, "keep">;
+export type KeepingGrant = ReadGrant & Pick<Grant, "keep" | "waitingBytes">;
 
 /** For reads that must never wait: the node's own records, and reads whose memory another grant covers. */
 export const UNCHARGED: KeepingGrant = {
@@ -72,6 +72,7 @@ export const UNCHARGED: KeepingGrant = {
   end: () => undefined,
   release: () => undefined,
   keep: () => undefined,
+  waitingBytes: 0,
 };
 
 /**

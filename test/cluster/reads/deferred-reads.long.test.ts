@@ -137,7 +137,7 @@ describe.each([
   });
 });
 
-test("a forwarded read that waits through a failover still sees no later write", () => {
+test("a forwarded read that waits through two changes of the leader still sees no later write", () => {
   const { cluster, leader, follower, expectEmptyPools } = started(3);
   const connection = new Connection(cluster, follower);
   connection.send(`set k ${OLD}`).resume();
@@ -145,6 +145,8 @@ test("a forwarded read that waits through a failover still sees no later write",
   connection.send("get k", `set k ${NEW}`, "get k");
   cluster.settle(100);
   cluster.must(leader, ({ members, buckets }) => members.transferShard(buckets.ref("b").shard, follower));
+  cluster.settle(LONG_WAIT_MS);
+  cluster.must(follower, ({ members, buckets }) => members.transferShard(buckets.ref("b").shard, leader));
   cluster.settle(LONG_WAIT_MS);
   expect(connection.resume()).toEqual([OLD, "ok", NEW]);
   expectEmptyPools();
