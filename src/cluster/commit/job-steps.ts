@@ -3,8 +3,9 @@
  */
 import { isLedger } from "../../core/bucket-kinds.ts";
 import { assert } from "../../core/assert.ts";
+import { noteAllocated } from "../../core/bytes/allocation.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import type { Waiting } from "../../core/waiting.ts";
+import type { Wait, Waiting } from "../../core/waiting.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
@@ -27,6 +28,7 @@ import { eventCode } from "../../record/notice-format.ts";
 
 /** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
+const KEY_GARBAGE_BYTES = 512;
 /** Larger transactions are staged. */
 export const DECISION_BYTES_MAX = 256 * 1024;
 const NEW_CONSUMER = eventCode("xgroup-createconsumer");
@@ -63,12 +65,20 @@ export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => W
   return (isStaged ? yield* attempt.stage(parts) : null) ?? (yield* attempt.decide(result));
 }
 
+/** Ends a turn that has processed KEYS_PER_TURN keys. */
+function afterKeys(node: Attempt["node"]): Wait {
+  return (resume) => {
+    noteAllocated(KEYS_PER_TURN * KEY_GARBAGE_BYTES);
+    node.later(resume);
+  };
+}
+
 export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob): Waiting<Plan> {
   const plan = new Plan(node);
   let count = 0;
   for (const use of job.uses()) {
     plan.add(use);
-    if (++count % KEYS_PER_TURN === 0) yield (resume) => node.later(resume);
+    if (++count % KEYS_PER_TURN === 0) yield afterKeys(node);
   }
   for (const [bucket, keys] of growths) {
     for (const [name, byteCount] of keys) {
@@ -99,7 +109,7 @@ export function* evaluateJob(
     (name) => isLiveLedger(node.catalog.ref(name)),
     surroundingsOf(node),
   );
-  const nextTurn = (resume: () => void): void => node.later(resume);
+  const nextTurn = afterKeys(node);
   let count = 0;
   for (const { ref, key, wanted, part, position } of keys) {
     if (wanted === Wanted.nothing) continue;

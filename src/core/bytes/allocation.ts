@@ -65,7 +65,7 @@ export function discountWork(byteCount: number): void {
 }
 
 /**
- * Objects of this size have outlived young collections, and are garbage from the next turn on. The heap has not grown
+ * Objects of this size have outlived young collections, and are now garbage. The heap has not grown
  * by that, so nothing else would cause the full collection that frees them.
  */
 export function noteReleased(byteCount: number): void {

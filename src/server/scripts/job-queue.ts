@@ -15,7 +15,6 @@ import { shownToWriter } from "../../cluster/writes/schema-gate.ts";
 import { type Ordering, type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
-import { noteReleased } from "../../core/bytes/allocation.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Grant } from "../../core/memory-pool.ts";
 import { type Wait, type Waiting, awaited } from "../../core/waiting.ts";
@@ -112,7 +111,7 @@ export class JobQueue extends ScriptLane {
     yield* this.watched(jobs, isValid ? this.#conclude(jobs, ahead.batch) : this.#runBatch(jobs));
     this.#unlock();
     const keyCount = this.#batches.reduce((sum, { view }) => sum + view.keyCount, 0);
-    if (keyCount > MANY_KEYS) noteReleased(keyCount * KEY_OBJECT_BYTES);
+    if (keyCount > MANY_KEYS) this.scheduler.releaseLater(keyCount * KEY_OBJECT_BYTES);
     this.#batches.length = 0;
     this.#dropFetched();
   }
