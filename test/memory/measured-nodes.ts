@@ -18,6 +18,8 @@ const POLLS_MAX = 300;
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 /** No time limit ends an example on a slow machine. */
 const SETTINGS = {
+  // These checks run in the background, and their allocations would count for whichever example is measured.
+  ...{ scrubBytesPerSecond: 0, compareBytesPerSecond: 0 },
   ...{ shards: 2, workers: 0, durability: "os", client: "127.0.0.1:0" },
   ...{ http: "127.0.0.1:0", requestTimeoutMs: 170_000, scriptTimeMs: 170_000, heartbeatMs: 150, electionMs: 1000 },
 };
