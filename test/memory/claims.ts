@@ -43,10 +43,12 @@ const COPIES_FIRST = /MULTI|MGET|^(SINTER|SUNION|SDIFF) |^DUMP long|^atomic batc
  * learns only from the leader's answer that a script has a long reply.
  */
 const NEVER_WAITS = /^(SINTER|SUNION|SDIFF) .* in MULTI$|EVAL.* through a follower$/;
+/** The replicas of a quorum bucket read a page of values even to list its keys. */
+const READS_VALUES = /^(KEYS|SCAN) .* in a quorum bucket$/;
 
 /** How the figures of an example contradict its claim. Its name ends with the way in which it has run. */
 export function breachesOf(name: string, stated: Claim, measured: Measured): string[] {
-  const claim = stated === "read" && NEVER_WAITS.test(name) ? "take" : stated;
+  const claim = READS_VALUES.test(name) ? "work" : stated === "read" && NEVER_WAITS.test(name) ? "take" : stated;
   const { requestBytes, replyBytes, allocatedBytes, chargedBytes, earlyBytes } = measured;
   const breaches: string[] = [];
   const atMost = (what: string, byteCount: number, bytesMax: number): void => {

@@ -6,7 +6,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import type { Argument } from "../../src/cli/resp/request.ts";
+import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
 import { BinaryClient } from "../server/binary/binary-client.ts";
+import { until } from "../until.ts";
 import { breachesOf, type Claim, claimed } from "./claims.ts";
 import { COMMAND_EXAMPLES, EMPTYING_EXAMPLES, subjectOf } from "./command-examples.ts";
 import { CountingClient, httpRequest, type Send } from "./counting-clients.ts";
@@ -15,6 +17,8 @@ import { requestExamples, routeExamples } from "./port-examples.ts";
 import { LISTS, LONG, MANY, SCRIPT, type Shape, storingCollections, storingStrings, WIDE } from "./stored-data.ts";
 
 const CLAIMS: readonly Claim[] = ["control", "small", "read", "work", "take"];
+const IDLE_MS = 1000;
+const IDLE_BYTES_MAX = 256 * 1024;
 const PRINTS_FIGURES = process.env["EDB_MEMORY_FIGURES"] === "1";
 const nodes = new MeasuredNodes();
 const words = (text: string): string[] => text.split(" ");
@@ -41,6 +45,12 @@ beforeAll(async () => {
     using client = await CountingClient.open(node.clientAddress);
     await client.commands(["FLUSH"], ["MERGE"])();
   }
+  // The shards read their new log entries once more when they are idle.
+  await until(async () => {
+    const before = allocatedBytes();
+    await Bun.sleep(IDLE_MS);
+    return allocatedBytes() - before < IDLE_BYTES_MAX;
+  });
 });
 
 afterAll(() => nodes.stop());
