@@ -31,6 +31,7 @@ const TRANSIT_COPIES = 3;
 const STILL_SHARE = 1 / 4;
 /** Reads of unknown size get an offer only while the pool is this empty, so that offers never make others wait. */
 const OFFERS_SHARE = 1 / 2;
+const BEGIN_BYTES_MAX = 1024 * 1024;
 /** The margin of an offer over the size of recent results. */
 const OFFER_FACTOR = 1.25;
 const EXPECTED_BYTES_AT_FIRST = 128 * 1024;
@@ -232,6 +233,16 @@ export class Grant implements ReadGrant {
     if (!this.#mayTake || !this.#pool.admits(this, byteCount)) return false;
     this.keep(byteCount);
     return true;
+  }
+
+  /**
+   * Waits before the first read of a request until there is room for a result like the recent ones. Otherwise the
+   * shards would begin thousands of reads only to defer them.
+   */
+  *begin(): Waiting {
+    const recentBytes = (this.#parent ?? this).#recentBytes;
+    const byteCount = recentBytes < 0 ? this.#pool.smallBytes : Math.min(recentBytes, BEGIN_BYTES_MAX);
+    if (byteCount > this.freeBytes) yield* this.keepInTurn(byteCount);
   }
 
   /** Keeps more bytes once there is room for them, unless the reader goes. */

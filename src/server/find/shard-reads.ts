@@ -88,7 +88,10 @@ export function* readShards<Query extends IndexQuery>(
   const keptBytes = asker.keptBytes?.() ?? 0;
   // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
   if (BEGUN.has(asker)) yield (resume) => coordinator.indexes.soon(resume);
-  else BEGUN.add(asker);
+  else {
+    BEGUN.add(asker);
+    if (asker.grant.kind === "request") yield* asker.grant.begin();
+  }
   yield* untilShare(pace);
   if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
