@@ -356,9 +356,12 @@ export class MemoryPool {
     return this.#isShort || this.grantedBytes > this.#commonBytes;
   }
 
-  /** Whether more is held than fits, so that even writes with long replies must wait. */
+  /**
+   * Whether writes with long replies must wait: more is held than fits, and waiting makes room. Bytes that do not move
+   * may be waiting for such a write themselves.
+   */
   get isOverdrawn(): boolean {
-    return this.grantedBytes > this.#capacityBytes;
+    return this.grantedBytes > this.#capacityBytes && this.#movingBytes > this.#capacityBytes * STILL_SHARE;
   }
 
   resize(capacityBytes: number): void {

@@ -4,7 +4,9 @@ import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { Redis } from "ioredis";
 import { connect } from "../../../src/client.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { until } from "../../until.ts";
+import { BinaryClient } from "../binary/binary-client.ts";
 import { figure, type Served, serve } from "../http/served.ts";
 
 const POOL_BYTES = 1024 * 1024;
@@ -77,6 +79,21 @@ test.each(Object.keys(READS))("%s by many clients at once", async (name) => {
   expect(answers.filter((answer) => !Bun.deepEquals(answer, VALUES)).length).toBe(0);
   expect(await figure(served, "evicted_clients")).toBe(0);
   await until(async () => (await figure(served, "clients_memory_bytes")) < POOL_BYTES / 8);
+});
+
+test("a write with a long reply does not wait for the results that its own batch keeps", async () => {
+  await redis.set("taken", VALUES[0]);
+  const client = await BinaryClient.open(Number(served.client.split(":")[1]));
+  try {
+    // The write begins the second portion, so the results of the first have overdrawn the pool by then.
+    const reads = Array.from({ length: 64 }, () => ({ type: "get", key: utf8(KEYS[0]) }));
+    const take = { type: "delete", key: utf8("taken"), condition: { kind: "always" }, returnOld: true };
+    const terms = { deadlineMs: 0, bucket: "b", mode: "linearizable", staleMs: 0, once: null, isAtomic: false };
+    const { results } = await client.call({ type: "batch", ...terms, operations: [...reads, take] });
+    expect(results.map(({ value }) => value?.length)).toEqual(Array(65).fill(VALUES[0].length));
+  } finally {
+    client.close();
+  }
 });
 
 test("a client that has stopped reading is closed when others wait, and a small read passes them", async () => {
