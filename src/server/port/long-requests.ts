@@ -51,7 +51,8 @@ export class LongRequests {
   ended(sender: LongSender): void {
     if (this.#admitted.size + this.#waiting.size === 0) return;
     this.#admitted.delete(sender);
-    this.#waiting.delete(sender);
+    // A paused socket may still deliver what it has decrypted, and that may complete the request.
+    if (this.#waiting.delete(sender)) sender.readOn();
     if (this.#admitted.size === 0) this.#admitNext();
   }
 

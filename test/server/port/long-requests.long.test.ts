@@ -30,6 +30,12 @@ test("the next connection is read when a request is complete, and all are when t
   expect([state.resumed, state.timers]).toEqual([["b", "c", "a"], []]);
 });
 
+test("a connection whose request is completed during its pause is read again", () => {
+  const { state, requests, senders } = crowded();
+  requests.ended(senders[2]);
+  expect(state.resumed).toEqual(["c"]);
+});
+
 test("a slow client loses its sole turn, but neither a fast one nor one that waits for the node does", () => {
   const { state, requests, senders, tick } = crowded();
   requests.admits(senders[0], 1024 * KIB);
