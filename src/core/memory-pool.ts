@@ -19,7 +19,7 @@ import { awaited, type Waiting } from "./waiting.ts";
 const FREE_BYTES = 1024;
 /** A grant that holds at most this may use the reserve. */
 const SMALL_BYTES = 64 * 1024;
-/** Both shrink with a pool below this size, which only the simulator has. */
+/** FREE_BYTES and SMALL_BYTES shrink with a pool below this size, which only the simulator has. */
 const FULL_SCALE_BYTES = 1024 * 1024;
 const RESERVE_SHARE = 1 / 8;
 /** The moving bytes of one grant, beyond which its reads wait. */
@@ -44,8 +44,8 @@ export interface ReadGrant {
   /** A result up to this size needs no reservation. */
   readonly freeBytes: number;
   /**
-   * Reserves bytes for a read whose size is unknown, and returns their number. It may be 0. A read of many keys gives
-   * the usual size of its page, and any other 0.
+   * Reserves bytes for a read whose size is unknown, and returns their number, which may be 0. `pageBytes` is the
+   * usual size of a page for a read of many keys, and 0 for any other read.
    */
   offer(pageBytes: number): number;
   /** Reserves the bytes if there is room now. */
@@ -408,7 +408,7 @@ export class MemoryPool {
     this.#watchLater();
   }
 
-  /** The grant held `before`, and its moving bytes have changed by `movingChange`. */
+  /** `before` is the number of bytes that the grant held until now. `movingChange` is the change of its moving ones. */
   changed(grant: Grant, before: number, movingChange: number): void {
     const after = grant.heldBytes;
     this.grantedBytes += after - before;

@@ -102,11 +102,11 @@ export class Raft {
   get lastIndex(): LogIndex {
     return this.#log.lastIndex;
   }
-  /** The last entry that is durable on this member's disk. */
   /** Bytes of the entries in memory. */
   get heldBytes(): number {
     return this.#log.heldBytes;
   }
+  /** The last entry that is durable on this member's disk. */
   get persistedIndex(): LogIndex {
     return this.#log.persistedIndex;
   }

@@ -56,8 +56,9 @@ import {
 
 /** The lease is this share of `requestTimeoutMs`, so operations that meet a lost coordinator's locks still succeed. */
 const LEASE_SHARE = 0.4;
-/** The lease grows by this much for each MiB and for each part. With a short timeout, a part adds only this share. */
+/** The lease grows by this much for each MiB and for each part. */
 const STEP_LEASE_MS = 100;
+/** A part adds at most this share of `requestTimeoutMs` to the lease. */
 const PART_LEASE_SHARE = 0.02;
 const MIB = 1024 * 1024;
 /** The smallest memtable has room for this, however short the longest value is. */
@@ -100,7 +101,7 @@ export interface AttemptTerms {
   readonly epochs: number[];
   /** Shared by the attempts of a transaction. See `Attempt.growths`. */
   readonly growths: Map<string, Map<string, number>>;
-  /** Shared too. Null for a merged commit. */
+  /** The memory for the values that the attempts of a transaction read. Null for a merged commit. */
   readonly allowance: ReadAllowance | null;
 }
 

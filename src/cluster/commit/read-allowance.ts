@@ -8,7 +8,7 @@ import type { Waiting } from "../../core/waiting.ts";
 
 export class ReadAllowance {
   readonly #connection: Grant;
-  /** Most transactions read too little to need one. */
+  /** Null at first, because most transactions read too little to need a grant of their own. */
   #grant: Grant | null = null;
   /** The bytes for which the last attempt has found no room. */
   #missedBytes = 0;
@@ -30,7 +30,7 @@ export class ReadAllowance {
     return false;
   }
 
-  /** Call it between two attempts if it is short. */
+  /** Waits for more room. Call it between two attempts if `isShort` is true. */
   *grow(): Waiting {
     const grant = this.#grant!;
     const byteCount = 2 * this.#missedBytes;

@@ -51,10 +51,10 @@ const STRENGTHS: Readonly<Record<Level, number>> = { one: 0, local_quorum: 1, qu
 const STAMP_STEP_MAX = 0x1_0000;
 const LOST = errorResult("CONFLICT", "the key has a version with a later stamp, which stays");
 
-/** The client's side of an operation. The operation keeps `key`. */
 /** The header of a version does not count towards the grant of its value. */
 const HEADER_ROOM_BYTES = 32;
 
+/** The client's side of an operation. The operation keeps `key`. */
 interface KeyRequest {
   readonly ordering: ConnectionOrdering;
   readonly ref: BucketRef;
@@ -106,7 +106,7 @@ class GetPoll extends Poll {
 }
 
 class SummaryPoll extends Poll {
-  /** That of the first owner. It is empty if this owner lacks the key. */
+  /** The summary from the first owner that has answered. It is empty if this owner lacks the key. */
   summary: Uint8Array | null = null;
   isUnanimous = true;
   readonly #ended: Ended<SummaryPoll>;

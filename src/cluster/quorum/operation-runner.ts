@@ -146,7 +146,7 @@ export class OperationRunner implements PollContext {
     return this.parts.node.members.nameOf(node) ?? `node ${node}`;
   }
 
-  /** Each level has its own, so that requests that wait for a silent owner do not hold up those that can do without. */
+  /** Each level has its own grant, so that requests that wait for a silent owner do not hold up weaker levels. */
   grantOf(level: Level): LevelGrant {
     const known = this.#grants.get(level);
     return known ?? this.#grants.getOrInsert(level, { grant: this.parts.node.memory.open("peer"), hasFailed: false });

@@ -75,7 +75,7 @@ export interface NodeFigures {
   /** Null for a database in memory. */
   readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
   readonly residentBytes: number;
-  /** Older releases report only some of the parts, and no use. */
+  /** Older releases report only some of the parts, and no `memoryUse`. */
   readonly memoryBytes: Partial<MemoryFigures["memoryBytes"]>;
   readonly memoryUse?: MemoryFigures["memoryUse"];
   readonly connections: ConnectionFigures;

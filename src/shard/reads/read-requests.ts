@@ -163,7 +163,7 @@ export class ReadRequests {
 
   #finish(task: Task, result: Result): void {
     const byteCount = resultBytes(result);
-    // A result of the present may have grown by its next run.
+    // A read that is repeated in the present may find a longer result, so it asks for twice as much.
     if (byteCount > task.grantBytes) return this.#defer(task, isOfOneKey(task.read) ? byteCount : 2 * byteCount);
     task.state?.release();
     this.#reply({ type: "readResult", requestId: task.requestId, result });

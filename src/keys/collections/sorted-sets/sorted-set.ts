@@ -128,7 +128,7 @@ export class SortedSet {
     return count > 1 && workBytes > Math.min(DELETING_BYTES_MAX, keys.valueBytesMax / 2) && keys.allowsBulk;
   }
 
-  /** The sweep is that of the longest range that is deleted, so the work does not grow with the range. */
+  /** It sweeps at most as much as after the longest range that is deleted one by one, so its work has a limit. */
   #cut(keys: Keyspace, from: number, to: number): void {
     cutMembers(this.#collection, from, to);
     this.noteChanged(keys, Math.min(to - from, DELETING_BYTES_MAX / PAGE_BYTES));
