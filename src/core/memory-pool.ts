@@ -356,12 +356,17 @@ export class MemoryPool {
     return this.#isShort || this.grantedBytes > this.#commonBytes;
   }
 
+  /** Whether so many bytes are moving that waiting for them makes room. The others may stay for any time. */
+  get isDraining(): boolean {
+    return this.#movingBytes > this.#capacityBytes * STILL_SHARE;
+  }
+
   /**
    * Whether writes with long replies must wait: more is held than fits, and waiting makes room. Bytes that do not move
    * may be waiting for such a write themselves.
    */
   get isOverdrawn(): boolean {
-    return this.grantedBytes > this.#capacityBytes && this.#movingBytes > this.#capacityBytes * STILL_SHARE;
+    return this.grantedBytes > this.#capacityBytes && this.isDraining;
   }
 
   resize(capacityBytes: number): void {
@@ -476,7 +481,7 @@ export class MemoryPool {
 
   /** Whether waiting makes no room: little is moving, or it moves too slowly. */
   #isStill(nowMs: number): boolean {
-    if (this.#movingBytes <= this.#capacityBytes * STILL_SHARE) return true;
+    if (!this.isDraining) return true;
     return nowMs - this.#servedMs > STALL_MS && this.grantedBytes <= this.#capacityBytes;
   }
 

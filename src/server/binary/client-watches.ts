@@ -92,7 +92,8 @@ export class ClientWatches {
 
   #mayLeave(watch: OpenWatch, valueBytes: number): boolean {
     const { coordinator, sink } = this.#session;
-    if (valueBytes > coordinator.memory.smallBytes && coordinator.memory.isFull) this.#waitForRoom(valueBytes);
+    const { smallBytes, isFull, isDraining } = coordinator.memory;
+    if (valueBytes > smallBytes && isFull && isDraining) this.#waitForRoom(valueBytes);
     if (!sink.isFull && !this.#lacksRoom) return watch.credits > 0;
     this.#paused.add(watch);
     return false;

@@ -1,10 +1,11 @@
 /** Readers on every port wait for a small pool and get their answers. Only a client that stops reading is closed. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { Redis } from "ioredis";
 import { connect } from "../../../src/client.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { MemoryPool } from "../../../src/core/memory-pool.ts";
 import { until } from "../../until.ts";
 import { BinaryClient } from "../binary/binary-client.ts";
 import { figure, type Served, serve } from "../http/served.ts";
@@ -93,6 +94,24 @@ test("a write with a long reply does not wait for the results that its own batch
     expect(results.map(({ value }) => value?.length)).toEqual(Array(65).fill(VALUES[0].length));
   } finally {
     client.close();
+  }
+});
+
+test("a watch gets a long change while bytes that do not move fill the pool", async () => {
+  using opens = spyOn(MemoryPool.prototype, "open");
+  await using db = await connect({ nodes: [served.client], timeoutMs: 120_000 });
+  await db.buckets.create("watched", { changes: "1h" });
+  const watcher = db.bucket("watched").watch("key");
+  await watcher.ready;
+  // It stands for scans whose clients grant no credits.
+  const idle = opens.mock.contexts[0].open("request");
+  idle.keep(POOL_BYTES);
+  try {
+    await db.bucket("watched").put("key", VALUES[0]);
+    expect((await watcher.next()).value.value).toBe(VALUES[0]);
+  } finally {
+    idle.close();
+    watcher.close();
   }
 });
 
