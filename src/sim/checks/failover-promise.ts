@@ -65,7 +65,7 @@ export class FailoverPromise {
       const error = errorsIn(result).find(({ code }) => OF_NETWORK.includes(code) || code === "FENCED");
       if (error === undefined || node.isStopping) return;
       // The promise is for clients whose node survives, and a node ends when one of its shards has failed.
-      if (node.lanes.some(({ group }) => group.hasFailed)) return;
+      if (node.lanes.some(({ group }) => group.isStopped)) return;
       // The client has repeated a command of its session, which keeps no long results.
       if (error.message === NOT_KEPT_TEXT) return;
       // A waiter or a commit makes several requests, and each has a timeout of its own.
