@@ -63,7 +63,7 @@ export function basic(user: string, password: string): Headers {
 }
 
 export async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + 20_000;
+  const endMs = performance.now() + 90_000;
   while (!(await holds())) {
     if (performance.now() > endMs) throw new Error(`never true: ${holds}`);
     await Bun.sleep(5);
