@@ -40,6 +40,7 @@ const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = [
   "tableBytes",
   "stateBytes",
   "vectorBytes",
+  "clientMemoryBytes",
 ];
 
 const TLS_FILES = ["tlsCertificate", "tlsKey", "tlsAuthority"] as const;

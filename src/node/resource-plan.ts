@@ -11,6 +11,8 @@
 const MEMTABLES_SHARE = 1 / 8;
 const POOL_SHARE = 1 / 4;
 const REQUESTS_SHARE = 1 / 16;
+/** Only a client that sends without reading fills this share, and it is closed beyond it. */
+const BUFFERED_REQUESTS_SHARE = 1 / 2;
 const LOG_TAILS_SHARE = 1 / 64;
 /** Each of these bytes is also copied to the shard, to its log and to the followers. */
 const UNCOMMITTED_SHARE = 1 / 32;
@@ -42,6 +44,7 @@ const USUAL_GARBAGE_FROM_BYTES = GIB;
 const UNCOMMITTED_BYTES = { min: 2 * MIB, max: 64 * MIB };
 const INFLIGHT_BYTES = { min: MIB, max: 8 * MIB };
 const TABLE_BYTES = { min: 4 * MIB, max: 16 * MIB };
+const CLIENT_MEMORY_BYTES = { min: 128 * MIB, max: 512 * MIB };
 /** The upper limits of these settings. */
 const MEMTABLE_BYTES_MAX = 2 * GIB;
 const BLOCK_CACHE_BYTES_MAX = 64 * GIB;
@@ -61,6 +64,7 @@ export interface MemoryPlan {
   readonly tableBytes: number;
   readonly stateBytes: number;
   readonly vectorBytes: number;
+  readonly clientMemoryBytes: number;
 }
 
 export type LocalPlan = Readonly<Record<"memtableBytes" | "blockCacheBytes" | "replayBytes", number>>;
@@ -117,8 +121,8 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
   /** Number of threads with shards; 1 if only the main thread has some. */
   const hosts = Math.max(1, Math.min(workers, shards));
   const part = (share: number, count: number): number => Math.floor((memoryBytes * share) / count);
-  const partWithin = (share: number, { min, max }: typeof TABLE_BYTES): number =>
-    Math.max(min, Math.min(max, part(share, shards)));
+  const partWithin = (share: number, { min, max }: typeof TABLE_BYTES, count = shards): number =>
+    Math.max(min, Math.min(max, part(share, count)));
   const blocksShare = tableIo === "direct" ? DIRECT_BLOCKS_SHARE : UNPACKED_BLOCKS_SHARE;
   const memtableBytesMax = Math.min(MEMTABLE_BYTES_MAX, Math.max(MEMTABLE_BYTES_USUAL, replayBytes));
   const plan: MemoryPlan = {
@@ -131,6 +135,7 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
     tableBytes: partWithin(TABLES_SHARE, TABLE_BYTES),
     stateBytes: Math.min(STATE_BYTES_MAX, part(STATES_SHARE, shards)),
     vectorBytes: part(VECTORS_SHARE, 1),
+    clientMemoryBytes: partWithin(BUFFERED_REQUESTS_SHARE, CLIENT_MEMORY_BYTES, 1),
   };
   return Object.fromEntries(follows.map((key) => [key, Math.min(plan[key], ceiling[key] ?? plan[key])]));
 }

@@ -109,6 +109,8 @@ describe("settings", () => {
     expect(plan({ memoryBytes: "1GiB", shards: "8" })).toMatchObject({ workers: 2, compactors: 1, ...sizes(4, 2, 4) });
     expect(plan({ memoryBytes: "64GiB" })).toMatchObject({ workers: 4, compactors: 4, ...sizes(64, 8, 16) });
     expect(plan({})).toMatchObject(sizes(64, 8, 16));
+    const clientMib = ["128MiB", "512MiB", "8GiB"].map((memoryBytes) => plan({ memoryBytes }).clientMemoryBytes / MIB);
+    expect(clientMib).toEqual([128, 256, 512]);
     const given = plan({ memoryBytes: "256MiB", compactors: "2", tableBytes: "64MiB" });
     expect(given).toMatchObject({ compactors: 2, tableBytes: 64 * MIB, stateBytes: 64 * MIB });
   });
