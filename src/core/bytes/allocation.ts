@@ -22,14 +22,16 @@ const LONG_VALUE_DISCOUNT = 3 / 4;
 /** A long write to a socket is mostly values that were copied to a reused buffer, so only this part of it is work. */
 export const LONG_WRITE_SHARE = 1 / 4;
 
-/** `releasedBytes`: the sum of `noteReleased` since the last call. */
+/** The objects of a finished commit were still reachable after 10 ms, and no longer after this time. */
+const RELEASE_MS = 400;
+
+/** `releasedBytes`: see `releaseLater`. */
 type Collector = (releasedBytes: number) => void;
 
 /** Fields of an object hold large numbers without allocating, which variables of a module do not. */
 const counts = {
   allocatedBytes: 0,
   uncollectedBytes: 0,
-  releasedBytes: 0,
   dueBytes: DUE_BYTES,
   overdueBytes: OVERDUE_BYTES,
 };
@@ -65,12 +67,13 @@ export function discountWork(byteCount: number): void {
 }
 
 /**
- * Objects of this size have outlived young collections, and are now garbage. The heap has not grown
- * by that, so nothing else would cause the full collection that frees them.
+ * Objects of this size have outlived young collections, and are about to become garbage. The heap has not grown by
+ * that, so nothing else would cause the full collection that frees them.
  */
-export function noteReleased(byteCount: number): void {
-  counts.releasedBytes += byteCount;
-  counts.uncollectedBytes = Math.max(counts.uncollectedBytes, counts.dueBytes);
+export function releaseLater(byteCount: number, clock: { after(delayMs: number, run: () => void): unknown }): void {
+  clock.after(RELEASE_MS, () => {
+    collect(byteCount);
+  });
 }
 
 export function isCollectionDue(): boolean {
@@ -92,9 +95,7 @@ export function setCollector(next: Collector, share: number): void {
   counts.overdueBytes = OVERDUE_BYTES * share;
 }
 
-function collect(): void {
-  const { releasedBytes } = counts;
+function collect(releasedBytes = 0): void {
   counts.uncollectedBytes = 0;
-  counts.releasedBytes = 0;
   collector?.(releasedBytes);
 }

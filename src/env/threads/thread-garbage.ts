@@ -42,9 +42,9 @@ function collect(releasedBytes: number): void {
  * The size of the heap is that after the last collection, so this waits for the young one before it judges the growth.
  * Dead strings and buffers keep their memory until they are swept, which a thread without an event loop does late.
  */
-function collectTightly(): void {
+function collectTightly(releasedBytes: number): void {
   edenGC();
-  if (hasGrown()) liveBytes = gcAndSweep();
+  if (releasedBytes >= GROWTH_BYTES_MIN || hasGrown()) liveBytes = gcAndSweep();
 }
 
 /** A new mapping makes the heap larger, but is no garbage. */

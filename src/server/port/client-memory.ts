@@ -9,7 +9,7 @@
  *
  * Main thread only.
  */
-import { noteAllocated } from "../../core/bytes/allocation.ts";
+import { releaseLater } from "../../core/bytes/allocation.ts";
 import type { Grant, MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 
@@ -107,9 +107,8 @@ export class ClientMemory {
   }
 
   #close(holder: MemoryHolder, reason: string): void {
-    const before = this.bytes;
     this.cutOffCount += 1;
+    releaseLater(holder.countedBytes + holder.grant.heldBytes, this.#clock);
     holder.abort(reason);
-    noteAllocated(before - this.bytes);
   }
 }

@@ -11,6 +11,7 @@
  * so the wait for locks is short. Transactions over several shards ignore these locks, so a further conflict leads to
  * locked-batch.ts. A batch is repeated only if it certainly had no effect. Main thread only.
  */
+import { releaseLater } from "../../core/bytes/allocation.ts";
 import { shownToWriter } from "../../cluster/writes/schema-gate.ts";
 import { type Ordering, type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
@@ -111,7 +112,7 @@ export class JobQueue extends ScriptLane {
     yield* this.watched(jobs, isValid ? this.#conclude(jobs, ahead.batch) : this.#runBatch(jobs));
     this.#unlock();
     const keyCount = this.#batches.reduce((sum, { view }) => sum + view.keyCount, 0);
-    if (keyCount > MANY_KEYS) this.scheduler.releaseLater(keyCount * KEY_OBJECT_BYTES);
+    if (keyCount > MANY_KEYS) releaseLater(keyCount * KEY_OBJECT_BYTES, this.scheduler.host.clock);
     this.#batches.length = 0;
     this.#dropFetched();
   }

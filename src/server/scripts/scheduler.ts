@@ -3,7 +3,7 @@
  * and one slow script gets another, so the delay of other clients does not grow with the number of scripts. Main thread
  * only.
  */
-import { collectIfDue, noteReleased, noteWork } from "../../core/bytes/allocation.ts";
+import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { Wait } from "../../core/waiting.ts";
@@ -41,8 +41,6 @@ const ASSURED_BYTES = 4 * 1024 * 1024;
 const TRAFFIC_BYTES_PER_MS = 32 * 1024;
 /** For shorter work the real traffic causes enough collections. */
 const UNCOUNTED_MS = 0.1;
-/** The objects of a finished commit were still reachable after 10 ms, and no longer after this time. */
-const RELEASE_MS = 400;
 
 /** A job that has become slow. */
 export interface SlowJob {
@@ -89,14 +87,6 @@ export class ScriptScheduler {
     const { scriptMemoryBytes } = this.host.settings;
     if (this.#heldBytes <= MEMORY_SHARES * scriptMemoryBytes) return true;
     return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
-  }
-
-  /** Has the objects of a large batch collected, once its commit has let go of them. */
-  releaseLater(byteCount: number): void {
-    this.host.clock.after(RELEASE_MS, () => {
-      noteReleased(byteCount);
-      collectIfDue();
-    });
   }
 
   /** Work begins. Returns the time. */
