@@ -52,7 +52,7 @@ export abstract class GroupState {
   /** Null until the shard has recovered. */
   protected core: GroupCore | null = null;
   protected readonly latency: DiskLatency;
-  hasFailed = false;
+  protected hasFailed = false;
   protected hasStopped = false;
 
   constructor({ options, clock, log }: GroupContext) {
