@@ -10,6 +10,31 @@ var __esm = (fn, res, err) => () => {
   return res;
 };
 
+// src/core/bytes/allocation.ts
+function noteAllocated(byteCount) {
+  counts.allocatedBytes += byteCount;
+  counts.uncollectedBytes += byteCount;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function collect(releasedBytes = 0) {
+  counts.uncollectedBytes = 0;
+  collector?.(releasedBytes);
+}
+var DUE_BYTES, OVERDUE_BYTES, LONG_VALUE_DISCOUNT, LONG_WRITE_SHARE, counts, collector = null;
+var init_allocation = __esm(() => {
+  DUE_BYTES = 12 * 1024 * 1024;
+  OVERDUE_BYTES = 16 * 1024 * 1024;
+  LONG_VALUE_DISCOUNT = 3 / 4;
+  LONG_WRITE_SHARE = 1 / 4;
+  counts = {
+    allocatedBytes: 0,
+    uncollectedBytes: 0,
+    dueBytes: DUE_BYTES,
+    overdueBytes: OVERDUE_BYTES
+  };
+});
+
 // src/core/bytes/bytes.ts
 function utf8(text) {
   return ENCODER.encode(text);
@@ -50,6 +75,7 @@ function concatBytes(pieces) {
   let byteCount = 0;
   for (const piece of pieces)
     byteCount += piece.length;
+  noteAllocated(byteCount);
   const whole = new Uint8Array(byteCount);
   let offset = 0;
   for (const piece of pieces) {
@@ -62,12 +88,14 @@ function readU32(bytes, offset) {
   return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
 }
 function copyWithRoom(bytes, byteCount) {
+  noteAllocated(byteCount);
   const larger = new Uint8Array(byteCount);
   larger.set(bytes);
   return larger;
 }
 var ENCODER, DECODER, RECENT, TWO_32 = 4294967296, EMPTY_BYTES, LOOP_BYTES_MAX = 24, copy;
 var init_bytes = __esm(() => {
+  init_allocation();
   ENCODER = new TextEncoder;
   DECODER = new TextDecoder;
   RECENT = new Array(256).fill("");
@@ -1663,6 +1691,10 @@ class ByteWriter {
     if (this.bytes.length > keepBytesMax)
       this.#replace(new Uint8Array(keepBytesMax));
   }
+  expect(byteCount) {
+    if (this.length + byteCount > this.bytes.length)
+      this.#grow(this.length + byteCount + (byteCount >>> 4));
+  }
   reserve(byteCount) {
     const start = this.length;
     const end = start + byteCount;
@@ -1731,6 +1763,7 @@ class ByteWriter {
     return this.bytes.subarray(0, this.length);
   }
   copy() {
+    noteAllocated(this.length);
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
@@ -1743,6 +1776,7 @@ class ByteWriter {
 }
 var init_byte_writer = __esm(() => {
   init_assert();
+  init_allocation();
   init_bytes();
 });
 

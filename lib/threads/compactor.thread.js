@@ -812,54 +812,82 @@ function allocate(fd, byteCount) {
 }
 
 // src/env/threads/thread-garbage.ts
-import { fullGC } from "bun:jsc";
+import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
 
-// src/core/young-garbage.ts
-var WORK_BYTES = 4 * 1024 * 1024;
-var STORED_SHARE = 1 / 2;
+// src/core/bytes/allocation.ts
+var DUE_BYTES = 12 * 1024 * 1024;
+var OVERDUE_BYTES = 16 * 1024 * 1024;
+var BYTES_PER_WORK_BYTE = 2;
+var LONG_VALUE_DISCOUNT = 3 / 4;
 var LONG_WRITE_SHARE = 1 / 4;
-var LONG_VALUE_SHARE = 1 / 4;
-
-class YoungGarbage {
-  #collect;
-  #workBytes = 0;
-  constructor(collect) {
-    this.#collect = collect;
-  }
-  note(byteCount) {
-    this.#workBytes += byteCount;
-    return this.#workBytes >= WORK_BYTES;
-  }
-  discount(byteCount) {
-    this.#workBytes = Math.max(0, this.#workBytes - byteCount * (1 - LONG_VALUE_SHARE));
-  }
-  noteStored(byteCount) {
-    this.#workBytes += byteCount * STORED_SHARE;
-  }
-  collectIfDue() {
-    if (this.#workBytes < WORK_BYTES)
-      return;
-    this.#workBytes = 0;
-    this.#collect();
-  }
+var counts = {
+  allocatedBytes: 0,
+  uncollectedBytes: 0,
+  dueBytes: DUE_BYTES,
+  overdueBytes: OVERDUE_BYTES
+};
+var collector = null;
+function noteAllocated(byteCount) {
+  counts.allocatedBytes += byteCount;
+  counts.uncollectedBytes += byteCount;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function noteWork(byteCount) {
+  counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function noteStored(byteCount) {
+  noteWork(byteCount / 2);
+}
+function isCollectionDue() {
+  return counts.uncollectedBytes >= counts.dueBytes;
+}
+function collectIfDue() {
+  if (isCollectionDue())
+    collect();
+}
+function setCollector(next, share) {
+  collector = next;
+  counts.dueBytes = DUE_BYTES * share;
+  counts.overdueBytes = OVERDUE_BYTES * share;
+}
+function collect(releasedBytes = 0) {
+  counts.uncollectedBytes = 0;
+  collector?.(releasedBytes);
 }
 
 // src/env/threads/thread-garbage.ts
 var GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
+var FULL_PAUSE_MS = 1000;
+var GARBAGE_SHARE_MAX = 4;
+var garbageShare = GARBAGE_SHARE_MAX;
+var lastFullMs = Number.NEGATIVE_INFINITY;
 var liveBytes = Number.POSITIVE_INFINITY;
-var THREAD_GARBAGE = new YoungGarbage(() => {
-  if (hasGrown())
-    liveBytes = fullGC();
-  else
-    Bun.gc(false);
-});
+function startCollecting(share = GARBAGE_SHARE_MAX) {
+  garbageShare = Math.min(share, GARBAGE_SHARE_MAX);
+  setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
+}
+function collect2(releasedBytes) {
+  if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
+    return void Bun.gc(false);
+  liveBytes = fullGC();
+  lastFullMs = performance.now();
+}
+function collectTightly(releasedBytes) {
+  edenGC();
+  if (releasedBytes >= GROWTH_BYTES_MIN || hasGrown())
+    liveBytes = gcAndSweep();
+}
 function noteMapped(byteCount) {
   liveBytes += byteCount;
 }
 function hasGrown() {
   const { heapUsed, heapTotal } = process.memoryUsage();
   liveBytes = Math.min(liveBytes, heapUsed);
-  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN, heapTotal);
+  const share = performance.now() - lastFullMs < FULL_PAUSE_MS ? garbageShare : Math.min(1, garbageShare);
+  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN * share, heapTotal * Math.min(1, share));
 }
 
 // src/env/disk/real-disk.ts
@@ -1155,6 +1183,7 @@ function grown(numbers, length = 2 * numbers.length) {
   return larger;
 }
 function copyWithRoom(bytes, byteCount) {
+  noteAllocated(byteCount);
   const larger = new Uint8Array(byteCount);
   larger.set(bytes);
   return larger;
@@ -1767,6 +1796,10 @@ class ByteWriter {
     if (this.bytes.length > keepBytesMax)
       this.#replace(new Uint8Array(keepBytesMax));
   }
+  expect(byteCount) {
+    if (this.length + byteCount > this.bytes.length)
+      this.#grow(this.length + byteCount + (byteCount >>> 4));
+  }
   reserve(byteCount) {
     const start = this.length;
     const end = start + byteCount;
@@ -1835,6 +1868,7 @@ class ByteWriter {
     return this.bytes.subarray(0, this.length);
   }
   copy() {
+    noteAllocated(this.length);
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
@@ -4735,11 +4769,11 @@ var JobControl = { running: 0, cancelled: 1, ended: 2 };
 
 // src/shard/maintenance/compactor-loop.ts
 var STEP_BYTES = 1024 * 1024;
-function runCompactor(disk, data, garbage) {
+function runCompactor(disk, data) {
   const state = new Int32Array(data.state);
   for (const port of data.ports) {
     port.on("message", (order) => {
-      answer(disk, order, port, garbage);
+      answer(disk, order, port);
       Atomics.store(state, 0, CompactorState.idle);
     });
   }
@@ -4748,11 +4782,11 @@ function closeCompactor(data) {
   for (const port of data.ports)
     port.close();
 }
-function answer(disk, order, port, garbage) {
+function answer(disk, order, port) {
   const control = new Int32Array(order.control);
   const reply = carryOut(disk, order, () => {
-    garbage.noteStored(STEP_BYTES);
-    garbage.collectIfDue();
+    noteStored(STEP_BYTES);
+    collectIfDue();
     return Atomics.load(control, 0) === JobControl.cancelled;
   });
   if (reply !== null)
@@ -4830,7 +4864,8 @@ function rewrite(disk, order, source, isCancelled) {
 }
 
 // workers/compactor.worker.ts
+startCollecting();
 var data = workerData;
 lowerPriority();
-runCompactor(diskUnder(data.hold, data.dataKey), data, THREAD_GARBAGE);
+runCompactor(diskUnder(data.hold, data.dataKey), data);
 parentPort?.once("message", () => closeCompactor(data));

@@ -801,54 +801,79 @@ function allocate(fd, byteCount) {
 }
 
 // src/env/threads/thread-garbage.ts
-import { fullGC } from "bun:jsc";
+import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
 
-// src/core/young-garbage.ts
-var WORK_BYTES = 4 * 1024 * 1024;
-var STORED_SHARE = 1 / 2;
+// src/core/bytes/allocation.ts
+var DUE_BYTES = 12 * 1024 * 1024;
+var OVERDUE_BYTES = 16 * 1024 * 1024;
+var BYTES_PER_WORK_BYTE = 2;
+var LONG_VALUE_DISCOUNT = 3 / 4;
 var LONG_WRITE_SHARE = 1 / 4;
-var LONG_VALUE_SHARE = 1 / 4;
-
-class YoungGarbage {
-  #collect;
-  #workBytes = 0;
-  constructor(collect) {
-    this.#collect = collect;
-  }
-  note(byteCount) {
-    this.#workBytes += byteCount;
-    return this.#workBytes >= WORK_BYTES;
-  }
-  discount(byteCount) {
-    this.#workBytes = Math.max(0, this.#workBytes - byteCount * (1 - LONG_VALUE_SHARE));
-  }
-  noteStored(byteCount) {
-    this.#workBytes += byteCount * STORED_SHARE;
-  }
-  collectIfDue() {
-    if (this.#workBytes < WORK_BYTES)
-      return;
-    this.#workBytes = 0;
-    this.#collect();
-  }
+var counts = {
+  allocatedBytes: 0,
+  uncollectedBytes: 0,
+  dueBytes: DUE_BYTES,
+  overdueBytes: OVERDUE_BYTES
+};
+var collector = null;
+function noteAllocated(byteCount) {
+  counts.allocatedBytes += byteCount;
+  counts.uncollectedBytes += byteCount;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function noteWork(byteCount) {
+  counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function isCollectionDue() {
+  return counts.uncollectedBytes >= counts.dueBytes;
+}
+function collectIfDue() {
+  if (isCollectionDue())
+    collect();
+}
+function setCollector(next, share) {
+  collector = next;
+  counts.dueBytes = DUE_BYTES * share;
+  counts.overdueBytes = OVERDUE_BYTES * share;
+}
+function collect(releasedBytes = 0) {
+  counts.uncollectedBytes = 0;
+  collector?.(releasedBytes);
 }
 
 // src/env/threads/thread-garbage.ts
 var GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
+var FULL_PAUSE_MS = 1000;
+var GARBAGE_SHARE_MAX = 4;
+var garbageShare = GARBAGE_SHARE_MAX;
+var lastFullMs = Number.NEGATIVE_INFINITY;
 var liveBytes = Number.POSITIVE_INFINITY;
-var THREAD_GARBAGE = new YoungGarbage(() => {
-  if (hasGrown())
-    liveBytes = fullGC();
-  else
-    Bun.gc(false);
-});
+function startCollecting(share = GARBAGE_SHARE_MAX) {
+  garbageShare = Math.min(share, GARBAGE_SHARE_MAX);
+  setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
+}
+function collect2(releasedBytes) {
+  if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
+    return void Bun.gc(false);
+  liveBytes = fullGC();
+  lastFullMs = performance.now();
+}
+function collectTightly(releasedBytes) {
+  edenGC();
+  if (releasedBytes >= GROWTH_BYTES_MIN || hasGrown())
+    liveBytes = gcAndSweep();
+}
 function noteMapped(byteCount) {
   liveBytes += byteCount;
 }
 function hasGrown() {
   const { heapUsed, heapTotal } = process.memoryUsage();
   liveBytes = Math.min(liveBytes, heapUsed);
-  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN, heapTotal);
+  const share = performance.now() - lastFullMs < FULL_PAUSE_MS ? garbageShare : Math.min(1, garbageShare);
+  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN * share, heapTotal * Math.min(1, share));
 }
 
 // src/env/disk/real-disk.ts
@@ -1139,6 +1164,7 @@ function copyBytes(source, start, end, target, offset) {
 var LOOP_BYTES_MAX = 24;
 var copy = Buffer.prototype.copy;
 function copyWithRoom(bytes, byteCount) {
+  noteAllocated(byteCount);
   const larger = new Uint8Array(byteCount);
   larger.set(bytes);
   return larger;
@@ -1716,6 +1742,10 @@ class ByteWriter {
     if (this.bytes.length > keepBytesMax)
       this.#replace(new Uint8Array(keepBytesMax));
   }
+  expect(byteCount) {
+    if (this.length + byteCount > this.bytes.length)
+      this.#grow(this.length + byteCount + (byteCount >>> 4));
+  }
   reserve(byteCount) {
     const start = this.length;
     const end = start + byteCount;
@@ -1784,6 +1814,7 @@ class ByteWriter {
     return this.bytes.subarray(0, this.length);
   }
   copy() {
+    noteAllocated(this.length);
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
@@ -1800,9 +1831,12 @@ var SLAB_BYTES = 16 * 1024;
 var slab = new ArrayBuffer(0);
 var usedBytes = 0;
 function slabBytes(byteCount) {
-  if (byteCount > SLAB_BYTES / 4)
+  if (byteCount > SLAB_BYTES / 4) {
+    noteAllocated(byteCount);
     return new Uint8Array(byteCount);
+  }
   if (usedBytes + byteCount > slab.byteLength) {
+    noteAllocated(SLAB_BYTES);
     slab = new ArrayBuffer(SLAB_BYTES);
     usedBytes = 0;
   }
@@ -1812,6 +1846,7 @@ function slabBytes(byteCount) {
 function unclearedBytes(byteCount) {
   if (byteCount <= SLAB_BYTES / 4)
     return slabBytes(byteCount);
+  noteAllocated(byteCount);
   const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
   return new Uint8Array(buffer, byteOffset, byteCount);
 }
@@ -1880,8 +1915,7 @@ class RingProducer {
       this.#put(writer.bytes, this.#sent, this.queuedBytes);
       for (const bytes of this.#attached)
         this.#put(bytes, 0, bytes.length);
-      writer.reset(QUEUE_BYTES_KEPT);
-      this.#sent = 0;
+      this.#clearQueue();
       this.#publish();
     } else
       for (const bytes of this.#attached)
@@ -1901,8 +1935,7 @@ class RingProducer {
       this.#dropSent();
       return false;
     }
-    this.writer.reset(QUEUE_BYTES_KEPT);
-    this.#sent = 0;
+    this.#clearQueue();
     return true;
   }
   wake() {
@@ -1913,6 +1946,14 @@ class RingProducer {
   }
   get mayContinue() {
     return this.#roomBytes() > 0 || Atomics.load(this.#words, STARVED) === 0;
+  }
+  #clearQueue() {
+    const { bytes } = this.writer;
+    const isTooLarge = bytes.length > QUEUE_BYTES_KEPT;
+    this.writer.reset(isTooLarge ? QUEUE_BYTES_AT_FIRST : QUEUE_BYTES_KEPT);
+    if (isTooLarge)
+      freeBytes(bytes);
+    this.#sent = 0;
   }
   #roomBytes() {
     return this.#data.length - (this.#published - Atomics.load(this.#words, CONSUMED) | 0);
@@ -3533,7 +3574,7 @@ var GRAPH_REPLY = variants("type", { graph: u32 }, {
 var RING_BYTES = 1024 * 1024;
 var REPORT_MS = 100;
 var ALL_GRAPHS = 0;
-function runGraphs({ disk, clock, garbage }, { options, rings, sleepsOn }, collect) {
+function runGraphs({ disk, clock }, { options, rings, sleepsOn }, collect) {
   const port = new WorkerRingPort(rings, Number.POSITIVE_INFINITY);
   const sleeper = sleepsOn === null ? null : new RingProducer(sleepsOn, 0);
   const reader = new ByteReader("PROTOCOL", "a shard");
@@ -3552,7 +3593,7 @@ function runGraphs({ disk, clock, garbage }, { options, rings, sleepsOn }, colle
   const host = new GraphHost(disk, options, reply);
   const take = (bytes, start, end) => {
     const order = GRAPH_ORDER.read(reader.over(bytes, start, end));
-    garbage?.noteStored(end - start);
+    noteWork(end - start);
     if (order.graph === ALL_GRAPHS)
       isStopped = true;
     else
@@ -3568,7 +3609,7 @@ function runGraphs({ disk, clock, garbage }, { options, rings, sleepsOn }, colle
       if (hasClosed)
         collect();
       hasClosed = false;
-      garbage?.collectIfDue();
+      collectIfDue();
       const hasWorked = !isStopped && host.step();
       if (host.hasFigures && clock.monotonicMs() >= reportMs) {
         host.reportAll();
@@ -3584,10 +3625,10 @@ function runGraphs({ disk, clock, garbage }, { options, rings, sleepsOn }, colle
 }
 
 // workers/graphs.worker.ts
+startCollecting();
 var data = workerData;
 var env = {
   disk: diskUnder(data.options.hold, data.options.dataKey),
-  clock: new RealClock,
-  garbage: THREAD_GARBAGE
+  clock: new RealClock
 };
 runGraphs(env, data, () => Bun.gc(true));

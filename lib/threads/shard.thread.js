@@ -1183,54 +1183,82 @@ function allocate(fd, byteCount) {
 }
 
 // src/env/threads/thread-garbage.ts
-import { fullGC } from "bun:jsc";
+import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
 
-// src/core/young-garbage.ts
-var WORK_BYTES = 4 * 1024 * 1024;
-var STORED_SHARE = 1 / 2;
+// src/core/bytes/allocation.ts
+var DUE_BYTES = 12 * 1024 * 1024;
+var OVERDUE_BYTES = 16 * 1024 * 1024;
+var BYTES_PER_WORK_BYTE = 2;
+var LONG_VALUE_DISCOUNT = 3 / 4;
 var LONG_WRITE_SHARE = 1 / 4;
-var LONG_VALUE_SHARE = 1 / 4;
-
-class YoungGarbage {
-  #collect;
-  #workBytes = 0;
-  constructor(collect) {
-    this.#collect = collect;
-  }
-  note(byteCount) {
-    this.#workBytes += byteCount;
-    return this.#workBytes >= WORK_BYTES;
-  }
-  discount(byteCount) {
-    this.#workBytes = Math.max(0, this.#workBytes - byteCount * (1 - LONG_VALUE_SHARE));
-  }
-  noteStored(byteCount) {
-    this.#workBytes += byteCount * STORED_SHARE;
-  }
-  collectIfDue() {
-    if (this.#workBytes < WORK_BYTES)
-      return;
-    this.#workBytes = 0;
-    this.#collect();
-  }
+var counts = {
+  allocatedBytes: 0,
+  uncollectedBytes: 0,
+  dueBytes: DUE_BYTES,
+  overdueBytes: OVERDUE_BYTES
+};
+var collector = null;
+function noteAllocated(byteCount) {
+  counts.allocatedBytes += byteCount;
+  counts.uncollectedBytes += byteCount;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function noteWork(byteCount) {
+  counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function noteStored(byteCount) {
+  noteWork(byteCount / 2);
+}
+function isCollectionDue() {
+  return counts.uncollectedBytes >= counts.dueBytes;
+}
+function collectIfDue() {
+  if (isCollectionDue())
+    collect();
+}
+function setCollector(next, share) {
+  collector = next;
+  counts.dueBytes = DUE_BYTES * share;
+  counts.overdueBytes = OVERDUE_BYTES * share;
+}
+function collect(releasedBytes = 0) {
+  counts.uncollectedBytes = 0;
+  collector?.(releasedBytes);
 }
 
 // src/env/threads/thread-garbage.ts
 var GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
+var FULL_PAUSE_MS = 1000;
+var GARBAGE_SHARE_MAX = 4;
+var garbageShare = GARBAGE_SHARE_MAX;
+var lastFullMs = Number.NEGATIVE_INFINITY;
 var liveBytes = Number.POSITIVE_INFINITY;
-var THREAD_GARBAGE = new YoungGarbage(() => {
-  if (hasGrown())
-    liveBytes = fullGC();
-  else
-    Bun.gc(false);
-});
+function startCollecting(share = GARBAGE_SHARE_MAX) {
+  garbageShare = Math.min(share, GARBAGE_SHARE_MAX);
+  setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
+}
+function collect2(releasedBytes) {
+  if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
+    return void Bun.gc(false);
+  liveBytes = fullGC();
+  lastFullMs = performance.now();
+}
+function collectTightly(releasedBytes) {
+  edenGC();
+  if (releasedBytes >= GROWTH_BYTES_MIN || hasGrown())
+    liveBytes = gcAndSweep();
+}
 function noteMapped(byteCount) {
   liveBytes += byteCount;
 }
 function hasGrown() {
   const { heapUsed, heapTotal } = process.memoryUsage();
   liveBytes = Math.min(liveBytes, heapUsed);
-  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN, heapTotal);
+  const share = performance.now() - lastFullMs < FULL_PAUSE_MS ? garbageShare : Math.min(1, garbageShare);
+  return heapUsed - liveBytes > Math.max(GROWTH_BYTES_MIN * share, heapTotal * Math.min(1, share));
 }
 
 // src/env/disk/real-disk.ts
@@ -1536,6 +1564,7 @@ function concatBytes(pieces) {
   let byteCount = 0;
   for (const piece of pieces)
     byteCount += piece.length;
+  noteAllocated(byteCount);
   const whole = new Uint8Array(byteCount);
   let offset = 0;
   for (const piece of pieces) {
@@ -1562,6 +1591,7 @@ function grown(numbers, length = 2 * numbers.length) {
   return larger;
 }
 function copyWithRoom(bytes, byteCount) {
+  noteAllocated(byteCount);
   const larger = new Uint8Array(byteCount);
   larger.set(bytes);
   return larger;
@@ -2584,6 +2614,10 @@ class ByteWriter {
     if (this.bytes.length > keepBytesMax)
       this.#replace(new Uint8Array(keepBytesMax));
   }
+  expect(byteCount) {
+    if (this.length + byteCount > this.bytes.length)
+      this.#grow(this.length + byteCount + (byteCount >>> 4));
+  }
   reserve(byteCount) {
     const start = this.length;
     const end = start + byteCount;
@@ -2652,6 +2686,7 @@ class ByteWriter {
     return this.bytes.subarray(0, this.length);
   }
   copy() {
+    noteAllocated(this.length);
     return this.bytes.slice(0, this.length);
   }
   #grow(needed) {
@@ -2668,9 +2703,12 @@ var SLAB_BYTES = 16 * 1024;
 var slab = new ArrayBuffer(0);
 var usedBytes = 0;
 function slabBytes(byteCount) {
-  if (byteCount > SLAB_BYTES / 4)
+  if (byteCount > SLAB_BYTES / 4) {
+    noteAllocated(byteCount);
     return new Uint8Array(byteCount);
+  }
   if (usedBytes + byteCount > slab.byteLength) {
+    noteAllocated(SLAB_BYTES);
     slab = new ArrayBuffer(SLAB_BYTES);
     usedBytes = 0;
   }
@@ -2680,6 +2718,7 @@ function slabBytes(byteCount) {
 function unclearedBytes(byteCount) {
   if (byteCount <= SLAB_BYTES / 4)
     return slabBytes(byteCount);
+  noteAllocated(byteCount);
   const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
   return new Uint8Array(buffer, byteOffset, byteCount);
 }
@@ -2696,6 +2735,10 @@ function scratchBytes(byteCount) {
     return unclearedBytes(byteCount);
   scratchLeft -= byteCount;
   return new Uint8Array(scratch2, scratchLeft, byteCount);
+}
+function keepScratch() {
+  scratch2 = null;
+  scratchLeft = 0;
 }
 function withScratch(work) {
   scratch2 ??= new ArrayBuffer(SCRATCH_BYTES);
@@ -2776,8 +2819,7 @@ class RingProducer {
       this.#put(writer.bytes, this.#sent, this.queuedBytes);
       for (const bytes of this.#attached)
         this.#put(bytes, 0, bytes.length);
-      writer.reset(QUEUE_BYTES_KEPT);
-      this.#sent = 0;
+      this.#clearQueue();
       this.#publish();
     } else
       for (const bytes of this.#attached)
@@ -2797,8 +2839,7 @@ class RingProducer {
       this.#dropSent();
       return false;
     }
-    this.writer.reset(QUEUE_BYTES_KEPT);
-    this.#sent = 0;
+    this.#clearQueue();
     return true;
   }
   wake() {
@@ -2809,6 +2850,14 @@ class RingProducer {
   }
   get mayContinue() {
     return this.#roomBytes() > 0 || Atomics.load(this.#words, STARVED) === 0;
+  }
+  #clearQueue() {
+    const { bytes } = this.writer;
+    const isTooLarge = bytes.length > QUEUE_BYTES_KEPT;
+    this.writer.reset(isTooLarge ? QUEUE_BYTES_AT_FIRST : QUEUE_BYTES_KEPT);
+    if (isTooLarge)
+      freeBytes(bytes);
+    this.#sent = 0;
   }
   #roomBytes() {
     return this.#data.length - (this.#published - Atomics.load(this.#words, CONSUMED) | 0);
@@ -3221,6 +3270,19 @@ function parseDurability(text) {
 }
 
 // src/record/result.ts
+class ValueInPlace {
+  constructor(source, start, end, expiryMs) {
+    this.kind = "version";
+    this.source = source;
+    this.start = start;
+    this.end = end;
+    this.valueBytes = end - start;
+    this.expiryMs = expiryMs;
+  }
+  get value() {
+    return this.source.subarray(this.start, this.end);
+  }
+}
 var OK = { kind: "ok", durability: "sync" };
 var OK_INTERVAL = { kind: "ok", durability: "interval" };
 var OK_OS = { kind: "ok", durability: "os" };
@@ -3560,6 +3622,7 @@ function encodeResult(result, into) {
       return;
     case "reply":
       into.u8(KIND_REPLY);
+      into.expect(replyBytes(result.reply));
       encodeReply(result.reply, into);
       return;
     case "version":
@@ -4132,6 +4195,9 @@ function decodeRead(from) {
     throw from.invalid(`a read of unknown type ${code}`);
   return row.decode(from, code);
 }
+function outlivesFence(read) {
+  return BY_TYPE[read.type].outlivesFence === true;
+}
 
 // src/core/bytes/murmur3.ts
 var C1 = 3432918353 | 0;
@@ -4402,6 +4468,7 @@ var RARE_REQUESTS = variants("type", {}, {
   returnArena: [15, { arena: u32 }],
   stop: [16, { tidyUntilMs: u64 }],
   gets: [17, { requestId: u64, minIndex: indexField, nowMs: u64, keys: blob }],
+  resumeRead: [18, { ticket: u64, requestId: u64, grantBytes: u32 }],
   listen: [90, { requestId: u64, interest: INTEREST, nowMs: u64 }],
   sweep: [91, { requestId: u64, nowMs: u64 }],
   reportWrites: [99, { requestId: u64, isOn: flag }],
@@ -4433,6 +4500,7 @@ var RARE_REPLIES = variants("type", {}, {
   failed: [17, { code: ERROR_CODE, message: words }],
   stopped: [18, {}],
   notices: [90, { batch: blob }],
+  readDeferred: [98, { requestId: u64, place: u32, ticket: u64, neededBytes: u32 }],
   swept: [91, { requestId: u64, hasFeeds: flag, hasMore: flag, bucket: u32, keys: list(blob, 4) }],
   written: [99, { writes: list(u64, 8) }],
   snapshotMade: [
@@ -4472,7 +4540,7 @@ function decodeRequest(from) {
       return { type: "saveHardState", term: term(from.u64()), vote: nodeId(from.u16()) };
     case REQUEST.read: {
       const [requestId, minIndex, nowMs] = [from.u64(), logIndex(from.u64()), from.u64()];
-      return { type: "read", requestId, minIndex, nowMs, read: decodeRead(from) };
+      return { type: "read", requestId, minIndex, nowMs, grantBytes: from.u32(), read: decodeRead(from) };
     }
     default: {
       const request = RARE_REQUESTS.readVariant(code, from);
@@ -4539,350 +4607,6 @@ function encodeResults(results, into) {
     into.u32(ordinal);
     encodeResult(result, into);
   }
-}
-
-// src/record/command-format.ts
-var COMMAND_HEADER_BYTES = 28;
-var KEY_BYTES_LIMIT = 16777215;
-var SystemCommand = {
-  fence: 12,
-  createBucket: 13,
-  dropBucket: 14,
-  renewBucket: 15,
-  fenceDone: 16,
-  foundCluster: 19,
-  admitMember: 20,
-  retireMember: 21,
-  forgetMember: 22,
-  changeAccess: 29,
-  removeAccess: 30,
-  foundAccess: 31,
-  alterBucket: 32,
-  setLimits: 33,
-  setReplication: 34,
-  lockPart: 37,
-  stagePart: 38,
-  decideCommit: 39,
-  finishPart: 40,
-  resolveCommit: 41,
-  forgetCommit: 42,
-  setBucket: 43,
-  pinMoment: 44,
-  renewPins: 45,
-  indexStep: 46,
-  checkUnique: 47,
-  dropPages: 49,
-  changeSchema: 53,
-  noteAnswer: 55,
-  changeSettings: 56,
-  reportBackup: 59,
-  prove: 60,
-  hashPage: 61,
-  judgePage: 63,
-  changeKeyList: 62,
-  changeLayout: 57,
-  nameMaster: 58
-};
-var SessionCommand = {
-  openSession: 17,
-  closeSession: 18
-};
-var NamedKeyCommand = {
-  put: 1,
-  delete: 2,
-  conditionalPut: 5,
-  increment: 6,
-  append: 7,
-  expire: 8,
-  persist: 9,
-  getDelete: 10,
-  getExpire: 11,
-  setRange: 23,
-  setBit: 24,
-  incrementFloat: 25,
-  rename: 27,
-  copy: 28,
-  bitField: 35,
-  combineBits: 36,
-  noteExpiry: 48,
-  addRecord: 64,
-  restoreRecord: 65,
-  merge: 66,
-  jsonSet: 70,
-  jsonDelete: 71,
-  growCollection: 80,
-  changeCollection: 81,
-  combineCollections: 82,
-  patch: 83,
-  restoreCollection: 84
-};
-var ROW_NUMBERS = { first: 64, last: 125 };
-var CommandType = {
-  ...NamedKeyCommand,
-  ...SystemCommand,
-  ...SessionCommand,
-  commit: 3,
-  rollback: 4,
-  transaction: 26
-};
-function isRowNumber(type) {
-  return type >= ROW_NUMBERS.first && type <= ROW_NUMBERS.last || Object.values(NamedKeyCommand).includes(type);
-}
-var KNOWN_TYPES = new Uint8Array(256).fill(1, ROW_NUMBERS.first, ROW_NUMBERS.last + 1);
-for (const type of Object.values(CommandType))
-  KNOWN_TYPES[type] = 1;
-var FLAG_EXPIRY = 1;
-var FLAG_TRANSACTION = 2;
-var FLAG_SESSION = 4;
-var FLAG_RUN = 8;
-var FLAG_IN_RUN = 16;
-var FLAG_AFTER_READ = 32;
-var FLAG_VERSIONED = 64;
-var RECEIPT_FLAGS = FLAG_RUN | FLAG_IN_RUN;
-var FIELD_FLAGS = 15;
-var FLAGS_KNOWN = 127;
-var MODIFIER_NX = 1;
-var MODIFIER_XX = 2;
-var MODIFIER_GET = 4;
-var MODIFIER_KEEPTTL = 8;
-var MODIFIER_PERSIST = 16;
-var MODIFIER_GT = 32;
-var MODIFIER_LT = 64;
-var SAFE_MAX = Number.MAX_SAFE_INTEGER;
-var BUCKET_OFFSET = 16;
-var KEY_WORD_OFFSET = 20;
-var VALUE_BYTES_OFFSET = 24;
-var SESSION_BYTES = 12;
-var OPTIONAL_BYTES = [0, 8, 8, 16, 12, 20, 20, 28, 16, 24, 24, 32, 28, 36, 36, 44];
-function commandBytes(flags, keyBytes, valueBytes) {
-  return COMMAND_HEADER_BYTES + OPTIONAL_BYTES[flags & FIELD_FLAGS] + keyBytes + valueBytes;
-}
-function rangeOf(bytes) {
-  return { bytes, start: 0, end: bytes.length };
-}
-function bytesIn({ bytes, start, end }) {
-  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
-}
-function copyOf({ bytes, start, end }) {
-  const copy = new Uint8Array(end - start);
-  copyBytes(bytes, start, end, copy, 0);
-  return copy;
-}
-function fencedBucket({ value: { bytes, start, end } }) {
-  return end - start === 4 ? viewOf(bytes).getUint32(start, true) : null;
-}
-var VIEW_OF_NOTHING = viewOf(EMPTY_BYTES);
-
-class CommandReader {
-  bytes = EMPTY_BYTES;
-  view = VIEW_OF_NOTHING;
-  type = CommandType.put;
-  flags = 0;
-  modifiers = 0;
-  origin = 0;
-  stampHigh = 0;
-  stampLow = 0;
-  bucket = 0;
-  keyStart = 0;
-  keyEnd = 0;
-  valueStart = 0;
-  valueEnd = 0;
-  expiryMs = 0;
-  transactionId = 0;
-  sessionId = 0;
-  sequence = 0;
-  round = 0;
-  requestNumber = 0;
-  confirmedNumber = 0;
-  over(bytes) {
-    if (bytes === this.bytes)
-      return this;
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    return this;
-  }
-  read(offset, limit) {
-    if (offset + COMMAND_HEADER_BYTES > limit)
-      return -1;
-    const view = this.view;
-    const type = view.getUint8(offset + 4);
-    const flags = view.getUint8(offset + 5);
-    if (KNOWN_TYPES[type] === 0 || flags > FLAGS_KNOWN)
-      return -1;
-    this.type = type;
-    this.flags = flags;
-    this.origin = view.getUint16(offset + 6, true);
-    this.stampHigh = view.getUint32(offset + 8, true);
-    this.stampLow = view.getUint32(offset + 12, true);
-    this.bucket = view.getUint32(offset + BUCKET_OFFSET, true);
-    const keyWord = view.getUint32(offset + KEY_WORD_OFFSET, true);
-    this.modifiers = keyWord >>> 24;
-    const keyBytes = keyWord & KEY_BYTES_LIMIT;
-    const valueBytes = view.getUint32(offset + VALUE_BYTES_OFFSET, true);
-    const end = offset + commandBytes(flags, keyBytes, valueBytes);
-    if (end > limit)
-      return -1;
-    this.expiryMs = 0;
-    if ((flags & FIELD_FLAGS) !== 0 && !this.#readOptional(offset + COMMAND_HEADER_BYTES, flags))
-      return -1;
-    this.valueEnd = end;
-    this.valueStart = end - valueBytes;
-    this.keyEnd = this.valueStart;
-    this.keyStart = this.valueStart - keyBytes;
-    return end;
-  }
-  readWhole({ bytes, start, end }) {
-    return this.over(bytes).read(start, end) === end;
-  }
-  #readOptional(offset, flags) {
-    let cursor = offset;
-    if ((flags & FLAG_EXPIRY) !== 0) {
-      this.expiryMs = getU64(this.view, cursor);
-      if (this.expiryMs > SAFE_MAX)
-        return false;
-      cursor += 8;
-    }
-    if ((flags & FLAG_TRANSACTION) !== 0) {
-      this.transactionId = getU64(this.view, cursor);
-      if (this.transactionId > SAFE_MAX)
-        return false;
-      cursor += 8;
-    }
-    if ((flags & FLAG_SESSION) !== 0) {
-      this.sessionId = getU64(this.view, cursor);
-      if (this.sessionId > SAFE_MAX)
-        return false;
-      this.sequence = this.view.getUint32(cursor + 8, true);
-      cursor += SESSION_BYTES;
-    }
-    if ((flags & FLAG_RUN) !== 0) {
-      this.round = getU64(this.view, cursor);
-      if (this.round > SAFE_MAX)
-        return false;
-      this.requestNumber = this.view.getUint32(cursor + 8, true);
-      this.confirmedNumber = this.view.getUint32(cursor + 12, true);
-    }
-    return true;
-  }
-  command() {
-    const { bytes, type, modifiers, bucket, expiryMs } = this;
-    const key = { bytes, start: this.keyStart, end: this.keyEnd };
-    const value = { bytes, start: this.valueStart, end: this.valueEnd };
-    const once = (this.flags & FLAG_SESSION) === 0 ? undefined : { session: this.sessionId, sequence: this.sequence };
-    return { type, modifiers, bucket, key, value, expiryMs, once };
-  }
-  key() {
-    return this.bytes.subarray(this.keyStart, this.keyEnd);
-  }
-  value() {
-    return this.bytes.subarray(this.valueStart, this.valueEnd);
-  }
-}
-function verifyCommands(bytes, start, end, count, file) {
-  const reader = new CommandReader().over(bytes);
-  let offset = start;
-  for (let i = 0;i < count; i++) {
-    const next = reader.read(offset, end);
-    if (next < 0)
-      return corruption(file, offset, "a command that does not parse");
-    if (crc32Range(bytes, offset + 4, next) !== reader.view.getUint32(offset, true)) {
-      return corruption(file, offset, "a command with a wrong checksum");
-    }
-    offset = next;
-  }
-  return offset === end ? null : corruption(file, offset, "bytes behind the last command");
-}
-
-// src/record/configuration-format.ts
-var CHECKSUM_BYTES = 4;
-var NODE_ID_MAX = 65535;
-var ROLES = ["", "voter", "learner"];
-function decodeConfiguration(body, source) {
-  if (body.length < CHECKSUM_BYTES)
-    return corruption(source, 0, "a configuration cut short");
-  const map = body.subarray(CHECKSUM_BYTES);
-  if (crc32(map) !== viewOf(body).getUint32(0, true)) {
-    return corruption(source, 0, "a configuration with a wrong checksum");
-  }
-  const members = membersIn(map);
-  return members ?? corruption(source, CHECKSUM_BYTES, "a configuration that is none");
-}
-function membersIn(map) {
-  const fields = caught(() => decodePack(map, "a configuration"));
-  if (fields instanceof EnvelopeError || !Array.isArray(fields?.members))
-    return null;
-  const members = [];
-  let lastId = 0;
-  for (const item of fields.members) {
-    const member = memberOf(item);
-    if (member === null || member.id <= lastId)
-      return null;
-    lastId = member.id;
-    members.push(member);
-  }
-  return members.some(({ role }) => role === "voter") ? members : null;
-}
-function memberOf(item) {
-  const { id, name, incarnation, peerAddress, role } = item ?? {};
-  const isId = typeof id === "number" && Number.isInteger(id) && id >= 1 && id <= NODE_ID_MAX;
-  const isNamed = typeof name === "string" && typeof incarnation === "string" && typeof peerAddress === "string";
-  const roleName = typeof role === "number" ? ROLES[role] : undefined;
-  if (!isId || !isNamed || roleName === undefined || roleName === "")
-    return null;
-  return { id, name, incarnation, peerAddress, role: roleName };
-}
-
-// src/record/entry-format.ts
-var ENTRY_HEADER_BYTES = 32;
-var COUNT_OFFSET = 24;
-var KIND_OFFSET = 28;
-var DURABILITY_OFFSET = 30;
-var EntryKind = { commands: 1, empty: 2, configuration: 3 };
-function decodeEntryHeader(bytes, view, offset, limit, file) {
-  if (offset + ENTRY_HEADER_BYTES > limit)
-    return corruption(file, offset, "an entry header cut short");
-  if (crc32Range(bytes, offset + 4, offset + ENTRY_HEADER_BYTES) !== view.getUint32(offset, true)) {
-    return corruption(file, offset, "an entry header with a wrong checksum");
-  }
-  const entryBytes = view.getUint32(offset + 4, true);
-  const kind = view.getUint16(offset + KIND_OFFSET, true);
-  const index = getU64(view, offset + 8);
-  const entryTerm = getU64(view, offset + 16);
-  if (entryBytes < ENTRY_HEADER_BYTES || offset + entryBytes > limit)
-    return corruption(file, offset, "an entry cut short");
-  if (kind < EntryKind.commands || kind > EntryKind.configuration)
-    return corruption(file, offset, "an entry of unknown kind");
-  if (!Number.isSafeInteger(index) || !Number.isSafeInteger(entryTerm))
-    return corruption(file, offset, "an absurd entry");
-  return {
-    entryBytes,
-    index: logIndex(index),
-    term: term(entryTerm),
-    commandCount: view.getUint32(offset + COUNT_OFFSET, true),
-    kind,
-    durability: view.getUint16(offset + DURABILITY_OFFSET, true)
-  };
-}
-function entryIndex(entry) {
-  return u64At(entry, 8);
-}
-function entryKind(view) {
-  return view.getUint16(KIND_OFFSET, true);
-}
-function entryCommandCount(view) {
-  return entryKind(view) === EntryKind.commands ? view.getUint32(COUNT_OFFSET, true) : 0;
-}
-function entryDurability(entry) {
-  return entry[DURABILITY_OFFSET] | entry[DURABILITY_OFFSET + 1] << 8;
-}
-function longValueBytes(entry) {
-  return Math.max(0, entry.length - 512 * readU32(entry, COUNT_OFFSET));
-}
-function entryTerm(entry) {
-  return u64At(entry, 16);
-}
-function u64At(bytes, offset) {
-  return readU32(bytes, offset + 4) * 4294967296 + readU32(bytes, offset);
 }
 
 // src/log/log-files.ts
@@ -5140,6 +4864,351 @@ class FileClearing {
   }
 }
 
+// src/record/command-format.ts
+var COMMAND_HEADER_BYTES = 28;
+var KEY_BYTES_LIMIT = 16777215;
+var SystemCommand = {
+  fence: 12,
+  createBucket: 13,
+  dropBucket: 14,
+  renewBucket: 15,
+  fenceDone: 16,
+  foundCluster: 19,
+  admitMember: 20,
+  retireMember: 21,
+  forgetMember: 22,
+  changeAccess: 29,
+  removeAccess: 30,
+  foundAccess: 31,
+  alterBucket: 32,
+  setLimits: 33,
+  setReplication: 34,
+  lockPart: 37,
+  stagePart: 38,
+  decideCommit: 39,
+  finishPart: 40,
+  resolveCommit: 41,
+  forgetCommit: 42,
+  setBucket: 43,
+  pinMoment: 44,
+  renewPins: 45,
+  indexStep: 46,
+  checkUnique: 47,
+  dropPages: 49,
+  changeSchema: 53,
+  noteAnswer: 55,
+  changeSettings: 56,
+  reportBackup: 59,
+  prove: 60,
+  hashPage: 61,
+  judgePage: 63,
+  changeKeyList: 62,
+  changeLayout: 57,
+  nameMaster: 58
+};
+var SessionCommand = {
+  openSession: 17,
+  closeSession: 18
+};
+var NamedKeyCommand = {
+  put: 1,
+  delete: 2,
+  conditionalPut: 5,
+  increment: 6,
+  append: 7,
+  expire: 8,
+  persist: 9,
+  getDelete: 10,
+  getExpire: 11,
+  setRange: 23,
+  setBit: 24,
+  incrementFloat: 25,
+  rename: 27,
+  copy: 28,
+  bitField: 35,
+  combineBits: 36,
+  noteExpiry: 48,
+  addRecord: 64,
+  restoreRecord: 65,
+  merge: 66,
+  jsonSet: 70,
+  jsonDelete: 71,
+  growCollection: 80,
+  changeCollection: 81,
+  combineCollections: 82,
+  patch: 83,
+  restoreCollection: 84
+};
+var ROW_NUMBERS = { first: 64, last: 125 };
+var CommandType = {
+  ...NamedKeyCommand,
+  ...SystemCommand,
+  ...SessionCommand,
+  commit: 3,
+  rollback: 4,
+  transaction: 26
+};
+function isRowNumber(type) {
+  return type >= ROW_NUMBERS.first && type <= ROW_NUMBERS.last || Object.values(NamedKeyCommand).includes(type);
+}
+var KNOWN_TYPES = new Uint8Array(256).fill(1, ROW_NUMBERS.first, ROW_NUMBERS.last + 1);
+for (const type of Object.values(CommandType))
+  KNOWN_TYPES[type] = 1;
+var FLAG_EXPIRY = 1;
+var FLAG_TRANSACTION = 2;
+var FLAG_SESSION = 4;
+var FLAG_RUN = 8;
+var FLAG_IN_RUN = 16;
+var FLAG_AFTER_READ = 32;
+var FLAG_VERSIONED = 64;
+var RECEIPT_FLAGS = FLAG_RUN | FLAG_IN_RUN;
+var FIELD_FLAGS = 15;
+var FLAGS_KNOWN = 127;
+var MODIFIER_NX = 1;
+var MODIFIER_XX = 2;
+var MODIFIER_GET = 4;
+var MODIFIER_KEEPTTL = 8;
+var MODIFIER_PERSIST = 16;
+var MODIFIER_GT = 32;
+var MODIFIER_LT = 64;
+var MODIFIER_BULK = 128;
+var SAFE_MAX = Number.MAX_SAFE_INTEGER;
+var BUCKET_OFFSET = 16;
+var KEY_WORD_OFFSET = 20;
+var VALUE_BYTES_OFFSET = 24;
+var SESSION_BYTES = 12;
+var OPTIONAL_BYTES = [0, 8, 8, 16, 12, 20, 20, 28, 16, 24, 24, 32, 28, 36, 36, 44];
+function commandBytes(flags, keyBytes, valueBytes) {
+  return COMMAND_HEADER_BYTES + OPTIONAL_BYTES[flags & FIELD_FLAGS] + keyBytes + valueBytes;
+}
+function rangeOf(bytes) {
+  return { bytes, start: 0, end: bytes.length };
+}
+function bytesIn({ bytes, start, end }) {
+  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
+}
+function copyOf({ bytes, start, end }) {
+  const copy = new Uint8Array(end - start);
+  copyBytes(bytes, start, end, copy, 0);
+  return copy;
+}
+function fencedBucket({ value: { bytes, start, end } }) {
+  return end - start === 4 ? viewOf(bytes).getUint32(start, true) : null;
+}
+var VIEW_OF_NOTHING = viewOf(EMPTY_BYTES);
+
+class CommandReader {
+  bytes = EMPTY_BYTES;
+  view = VIEW_OF_NOTHING;
+  type = CommandType.put;
+  flags = 0;
+  modifiers = 0;
+  origin = 0;
+  stampHigh = 0;
+  stampLow = 0;
+  bucket = 0;
+  keyStart = 0;
+  keyEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  expiryMs = 0;
+  transactionId = 0;
+  sessionId = 0;
+  sequence = 0;
+  round = 0;
+  requestNumber = 0;
+  confirmedNumber = 0;
+  over(bytes) {
+    if (bytes === this.bytes)
+      return this;
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    return this;
+  }
+  read(offset, limit) {
+    if (offset + COMMAND_HEADER_BYTES > limit)
+      return -1;
+    const view = this.view;
+    const type = view.getUint8(offset + 4);
+    const flags = view.getUint8(offset + 5);
+    if (KNOWN_TYPES[type] === 0 || flags > FLAGS_KNOWN)
+      return -1;
+    this.type = type;
+    this.flags = flags;
+    this.origin = view.getUint16(offset + 6, true);
+    this.stampHigh = view.getUint32(offset + 8, true);
+    this.stampLow = view.getUint32(offset + 12, true);
+    this.bucket = view.getUint32(offset + BUCKET_OFFSET, true);
+    const keyWord = view.getUint32(offset + KEY_WORD_OFFSET, true);
+    this.modifiers = keyWord >>> 24;
+    const keyBytes = keyWord & KEY_BYTES_LIMIT;
+    const valueBytes = view.getUint32(offset + VALUE_BYTES_OFFSET, true);
+    const end = offset + commandBytes(flags, keyBytes, valueBytes);
+    if (end > limit)
+      return -1;
+    this.expiryMs = 0;
+    if ((flags & FIELD_FLAGS) !== 0 && !this.#readOptional(offset + COMMAND_HEADER_BYTES, flags))
+      return -1;
+    this.valueEnd = end;
+    this.valueStart = end - valueBytes;
+    this.keyEnd = this.valueStart;
+    this.keyStart = this.valueStart - keyBytes;
+    return end;
+  }
+  readWhole({ bytes, start, end }) {
+    return this.over(bytes).read(start, end) === end;
+  }
+  #readOptional(offset, flags) {
+    let cursor = offset;
+    if ((flags & FLAG_EXPIRY) !== 0) {
+      this.expiryMs = getU64(this.view, cursor);
+      if (this.expiryMs > SAFE_MAX)
+        return false;
+      cursor += 8;
+    }
+    if ((flags & FLAG_TRANSACTION) !== 0) {
+      this.transactionId = getU64(this.view, cursor);
+      if (this.transactionId > SAFE_MAX)
+        return false;
+      cursor += 8;
+    }
+    if ((flags & FLAG_SESSION) !== 0) {
+      this.sessionId = getU64(this.view, cursor);
+      if (this.sessionId > SAFE_MAX)
+        return false;
+      this.sequence = this.view.getUint32(cursor + 8, true);
+      cursor += SESSION_BYTES;
+    }
+    if ((flags & FLAG_RUN) !== 0) {
+      this.round = getU64(this.view, cursor);
+      if (this.round > SAFE_MAX)
+        return false;
+      this.requestNumber = this.view.getUint32(cursor + 8, true);
+      this.confirmedNumber = this.view.getUint32(cursor + 12, true);
+    }
+    return true;
+  }
+  command() {
+    const { bytes, type, modifiers, bucket, expiryMs } = this;
+    const key = { bytes, start: this.keyStart, end: this.keyEnd };
+    const value = { bytes, start: this.valueStart, end: this.valueEnd };
+    const once = (this.flags & FLAG_SESSION) === 0 ? undefined : { session: this.sessionId, sequence: this.sequence };
+    return { type, modifiers, bucket, key, value, expiryMs, once };
+  }
+  key() {
+    return this.bytes.subarray(this.keyStart, this.keyEnd);
+  }
+  value() {
+    return this.bytes.subarray(this.valueStart, this.valueEnd);
+  }
+}
+function verifyCommands(bytes, start, end, count, file) {
+  const reader = new CommandReader().over(bytes);
+  let offset = start;
+  for (let i = 0;i < count; i++) {
+    const next = reader.read(offset, end);
+    if (next < 0)
+      return corruption(file, offset, "a command that does not parse");
+    if (crc32Range(bytes, offset + 4, next) !== reader.view.getUint32(offset, true)) {
+      return corruption(file, offset, "a command with a wrong checksum");
+    }
+    offset = next;
+  }
+  return offset === end ? null : corruption(file, offset, "bytes behind the last command");
+}
+
+// src/record/configuration-format.ts
+var CHECKSUM_BYTES = 4;
+var NODE_ID_MAX = 65535;
+var ROLES = ["", "voter", "learner"];
+function decodeConfiguration(body, source) {
+  if (body.length < CHECKSUM_BYTES)
+    return corruption(source, 0, "a configuration cut short");
+  const map = body.subarray(CHECKSUM_BYTES);
+  if (crc32(map) !== viewOf(body).getUint32(0, true)) {
+    return corruption(source, 0, "a configuration with a wrong checksum");
+  }
+  const members = membersIn(map);
+  return members ?? corruption(source, CHECKSUM_BYTES, "a configuration that is none");
+}
+function membersIn(map) {
+  const fields = caught(() => decodePack(map, "a configuration"));
+  if (fields instanceof EnvelopeError || !Array.isArray(fields?.members))
+    return null;
+  const members = [];
+  let lastId = 0;
+  for (const item of fields.members) {
+    const member = memberOf(item);
+    if (member === null || member.id <= lastId)
+      return null;
+    lastId = member.id;
+    members.push(member);
+  }
+  return members.some(({ role }) => role === "voter") ? members : null;
+}
+function memberOf(item) {
+  const { id, name, incarnation, peerAddress, role } = item ?? {};
+  const isId = typeof id === "number" && Number.isInteger(id) && id >= 1 && id <= NODE_ID_MAX;
+  const isNamed = typeof name === "string" && typeof incarnation === "string" && typeof peerAddress === "string";
+  const roleName = typeof role === "number" ? ROLES[role] : undefined;
+  if (!isId || !isNamed || roleName === undefined || roleName === "")
+    return null;
+  return { id, name, incarnation, peerAddress, role: roleName };
+}
+
+// src/record/entry-format.ts
+var ENTRY_HEADER_BYTES = 32;
+var COUNT_OFFSET = 24;
+var KIND_OFFSET = 28;
+var DURABILITY_OFFSET = 30;
+var EntryKind = { commands: 1, empty: 2, configuration: 3 };
+function decodeEntryHeader(bytes, view, offset, limit, file) {
+  if (offset + ENTRY_HEADER_BYTES > limit)
+    return corruption(file, offset, "an entry header cut short");
+  if (crc32Range(bytes, offset + 4, offset + ENTRY_HEADER_BYTES) !== view.getUint32(offset, true)) {
+    return corruption(file, offset, "an entry header with a wrong checksum");
+  }
+  const entryBytes = view.getUint32(offset + 4, true);
+  const kind = view.getUint16(offset + KIND_OFFSET, true);
+  const index = getU64(view, offset + 8);
+  const entryTerm = getU64(view, offset + 16);
+  if (entryBytes < ENTRY_HEADER_BYTES || offset + entryBytes > limit)
+    return corruption(file, offset, "an entry cut short");
+  if (kind < EntryKind.commands || kind > EntryKind.configuration)
+    return corruption(file, offset, "an entry of unknown kind");
+  if (!Number.isSafeInteger(index) || !Number.isSafeInteger(entryTerm))
+    return corruption(file, offset, "an absurd entry");
+  return {
+    entryBytes,
+    index: logIndex(index),
+    term: term(entryTerm),
+    commandCount: view.getUint32(offset + COUNT_OFFSET, true),
+    kind,
+    durability: view.getUint16(offset + DURABILITY_OFFSET, true)
+  };
+}
+function entryIndex(entry) {
+  return u64At(entry, 8);
+}
+function entryKind(view) {
+  return view.getUint16(KIND_OFFSET, true);
+}
+function entryCommandCount(view) {
+  return entryKind(view) === EntryKind.commands ? view.getUint32(COUNT_OFFSET, true) : 0;
+}
+function entryDurability(entry) {
+  return entry[DURABILITY_OFFSET] | entry[DURABILITY_OFFSET + 1] << 8;
+}
+function longValueBytes(entry) {
+  return Math.max(0, entry.length - 512 * readU32(entry, COUNT_OFFSET));
+}
+function entryTerm(entry) {
+  return u64At(entry, 16);
+}
+function u64At(bytes, offset) {
+  return readU32(bytes, offset + 4) * 4294967296 + readU32(bytes, offset);
+}
+
 // src/core/text/repeated-line.ts
 var PERIOD_MS = 1000;
 
@@ -5356,6 +5425,7 @@ var STORAGE_FIGURES = [
   "memtableBytesMax",
   "memtableEntries",
   "arenasInUse",
+  "arenaMemoryBytes",
   "segmentCount",
   "segmentBytes",
   "logBytes",
@@ -5473,6 +5543,7 @@ class PublishedFigures {
     storage[PLACE.memtableBytes] = store.active.bytesUsed;
     storage[PLACE.memtableEntries] = store.active.entryCount;
     storage[PLACE.arenasInUse] = store.arenas.inUseCount;
+    storage[PLACE.arenaMemoryBytes] = store.arenas.memoryBytes;
     storage[PLACE.snapshotCount] = store.readPoints.count;
     storage[PLACE.segmentCount] = segments.segmentCount;
     storage[PLACE.segmentBytes] = segments.segmentBytes;
@@ -7381,7 +7452,7 @@ function keepingRule(store, atMs, fences) {
   const { from } = pins;
   const stamps = [...pins.stamps, ...receipts.keptStamps()];
   return {
-    fences: new Set([...fences].filter((bucket) => !pins.holdsFenced(bucket))),
+    fences: new Set([...fences].filter((bucket) => !store.holdsFenced(bucket))),
     expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
     retention: {
       readPoints: [...local, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),
@@ -7509,18 +7580,20 @@ function withGap(page, start, end, gapBytes) {
 
 class EntryCursor {
   page;
+  limit;
   start = 0;
   keyStart = 0;
   keyEnd = 0;
   end;
-  constructor(page, offset = PAGE_START) {
+  constructor(page, offset = PAGE_START, limit = page.length) {
     this.page = page;
+    this.limit = limit;
     this.end = offset;
   }
   next() {
     const { page, end } = this;
     this.start = end;
-    if (end + 1 >= page.length)
+    if (end + 1 >= this.limit)
       return false;
     let keyBytes = page[end];
     let valueBytes = page[end + 1];
@@ -7553,11 +7626,9 @@ class EntryCursor {
   get childBytes() {
     return u40At(this.page, this.keyEnd + 2 * U40_BYTES);
   }
-  withChildGrown(count, byteCount) {
-    const copy = withGap(this.page, this.page.length, this.page.length, 0);
-    setU40(copy, this.keyEnd + U40_BYTES, this.childCount + count);
-    setU40(copy, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
-    return copy;
+  growChild(page, count, byteCount) {
+    setU40(page, this.keyEnd + U40_BYTES, this.childCount + count);
+    setU40(page, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
   }
   compare(key) {
     const { page, keyStart } = this;
@@ -7587,11 +7658,22 @@ class EntryCursor {
     return value;
   }
 }
+var FNV_BASIS = 2166136261;
+var FNV_PRIME = 16777619;
 function memberHash(member) {
-  let hash = 2166136261;
+  let hash = FNV_BASIS;
   for (let i = 0;i < member.length; i++)
-    hash = Math.imul(hash ^ member.charCodeAt(i), 16777619);
-  hash = Math.imul(hash ^ hash >>> 16, 2246822507);
+    hash = Math.imul(hash ^ member.charCodeAt(i), FNV_PRIME);
+  return finalized(hash);
+}
+function memberHashAt(bytes, start, end) {
+  let hash = FNV_BASIS;
+  for (let i = start;i < end; i++)
+    hash = Math.imul(hash ^ bytes[i], FNV_PRIME);
+  return finalized(hash);
+}
+function finalized(fnv) {
+  let hash = Math.imul(fnv ^ fnv >>> 16, 2246822507);
   hash = Math.imul(hash ^ hash >>> 13, 3266489909);
   return (hash ^ hash >>> 16) >>> 0;
 }
@@ -7626,12 +7708,9 @@ function settleChild(tree, at, height, page, change) {
   }
   const isSparse = page.length < MERGED_BELOW_BYTES && change.byteChange < 0 && change.edge === null;
   const merged = isSparse ? mergeChild(tree, at, height, page) : null;
-  if (merged !== null)
-    return merged;
-  pages.write(child, page);
-  if (order === "hashed" || change.countChange === 0 && change.byteChange === 0)
-    return null;
-  return at.withChildGrown(change.countChange, change.byteChange);
+  if (merged === null)
+    pages.write(child, page);
+  return merged;
 }
 function replaced({ page, start }, { end }, entries) {
   return encodePage2(contentOf(page, PAGE_START, start) + entries + contentOf(page, end));
@@ -7728,7 +7807,6 @@ class Maintenance {
   #fences;
   #clock;
   #log;
-  #garbage;
   #compactors;
   #events;
   #ageMs;
@@ -7759,7 +7837,6 @@ class Maintenance {
     this.#fences = fences;
     this.#clock = env.clock;
     this.#log = env.log;
-    this.#garbage = env.garbage;
     this.#compactors = env.compactors ?? null;
     this.#compactions = new Compactions(store.tree, env);
     this.#ageMs = limits.memtableAgeMs;
@@ -7894,7 +7971,7 @@ class Maintenance {
         return true;
       const isFree = flushing === "idle" || flushing === "waiting";
       const paced = this.#compactionWork.next(this.#compactionRatio);
-      this.#garbage?.noteStored(pacedFlush + paced);
+      noteStored(pacedFlush + paced);
       const compaction = isFree ? Math.max(stepBytes, paced) : paced;
       return this.#stepCompaction(compaction) || !isFree;
     });
@@ -8040,7 +8117,7 @@ class Maintenance {
     const unnoted = this.#unnotedFences;
     for (const bucket of this.#fences.takeFlushed())
       unnoted.push(bucket);
-    while (unnoted.length > 0 && !this.#store.pins.holdsFenced(unnoted[0])) {
+    while (unnoted.length > 0 && !this.#store.holdsFenced(unnoted[0])) {
       this.#tree.noteFence(unnoted.shift());
       this.#compactions.resume();
     }
@@ -8395,8 +8472,10 @@ class GroupBuffer {
     this.#end = GROUP_HEADER_BYTES;
     this.entryCount = 0;
     this.#bodyChecksum = 0;
-    if (this.#bytes.length > KEPT_BYTES_MAX)
-      this.#replaceBytes(INITIAL_BYTES);
+    if (this.#bytes.length <= KEPT_BYTES_MAX)
+      return;
+    freeBytes(this.#bytes);
+    this.#replaceBytes(INITIAL_BYTES);
   }
   #makeRoom(entryBytes) {
     const needed = this.#end + entryBytes;
@@ -8410,6 +8489,7 @@ class GroupBuffer {
       this.#growColumns();
   }
   #replaceBytes(byteCount) {
+    noteAllocated(byteCount);
     this.#bytes = new Uint8Array(byteCount);
     this.#view = new DataView(this.#bytes.buffer);
   }
@@ -8452,7 +8532,7 @@ class SegmentReader {
         break;
       end = nextEnd;
     }
-    const span = end - start <= scratch.length ? scratch.subarray(0, end - start) : new Uint8Array(end - start);
+    const span = end - start <= scratch.length ? scratch.subarray(0, end - start) : unclearedBytes(end - start);
     this.#read(segment.path, start, span);
     for (let i = ordinal;i < next; i++) {
       const entryStart = offsets[i] - start;
@@ -14101,16 +14181,25 @@ function mayHoldPrefix(run, { bucket, prefix }) {
 
 // src/record/collections/head-format.ts
 var VERSION4 = 1;
+var STALE_VERSION = 2;
 var FIRST_TREE = 11;
 var SECOND_TREE = 22;
 var FIXED_BYTES2 = 33;
 var EMPTY_TREE = { height: 0, count: 0, byteCount: 0, root: EMPTY_PAGE };
-var EMPTY_HEAD = { revision: 0, nextPage: 1, id: "", meta: "", first: EMPTY_TREE, second: EMPTY_TREE };
-function encodeHead({ revision, nextPage, id, meta, first, second }) {
+var EMPTY_HEAD = {
+  hasStale: false,
+  revision: 0,
+  nextPage: 1,
+  id: "",
+  meta: "",
+  first: EMPTY_TREE,
+  second: EMPTY_TREE
+};
+function encodeHead({ hasStale, revision, nextPage, id, meta, first, second }) {
   const firstBytes = first.root.length - PAGE_START;
   const secondBytes = second.root.length - PAGE_START;
   const head = scratchBytes(FIXED_BYTES2 + entryBytes(id.length, meta.length) + entryBytes(firstBytes, secondBytes));
-  head[0] = VERSION4;
+  head[0] = hasStale ? STALE_VERSION : VERSION4;
   setU40(head, 1, revision);
   setU40(head, 1 + U40_BYTES, nextPage);
   writeTree(head, FIRST_TREE, first);
@@ -14127,20 +14216,35 @@ function writeTree(head, at, { height, count, byteCount }) {
 }
 function decodeHead(head) {
   const at = new EntryCursor(head, FIXED_BYTES2);
-  if (head[0] !== VERSION4 || !at.next())
+  const hasStale = head[0] === STALE_VERSION;
+  if (head[0] !== VERSION4 && !hasStale || !at.next())
     return null;
   const { key: id, value: meta } = at;
   if (!at.next() || at.end !== head.length)
     return null;
   const first = treeAt(head, FIRST_TREE, at.keyStart, at.keyEnd);
   const second = treeAt(head, SECOND_TREE, at.keyEnd, at.end);
-  return { revision: u40At(head, 1), nextPage: u40At(head, 1 + U40_BYTES), id, meta, first, second };
+  return { hasStale, revision: u40At(head, 1), nextPage: u40At(head, 1 + U40_BYTES), id, meta, first, second };
 }
 function treeAt(head, at, rootStart, rootEnd) {
   if (rootStart === rootEnd)
     return EMPTY_TREE;
   const root = head.subarray(rootStart - PAGE_START, rootEnd);
   return { height: head[at], count: u40At(head, at + 1), byteCount: u40At(head, at + 1 + U40_BYTES), root };
+}
+function headInPlace(bytes, start, end) {
+  const at = new EntryCursor(bytes, start + FIXED_BYTES2, end);
+  if (bytes[start] !== VERSION4 || !at.next() || at.end > end)
+    return null;
+  const id = at.key;
+  if (!at.next() || at.end !== end)
+    return null;
+  const first = rootAt(bytes, start + FIRST_TREE, at.keyStart, at.keyEnd);
+  const second = rootAt(bytes, start + SECOND_TREE, at.keyEnd, end);
+  return { bytes, revision: u40At(bytes, start + 1), id, first, second };
+}
+function rootAt(bytes, at, rootStart, rootEnd) {
+  return { height: bytes[at], count: u40At(bytes, at + 1), rootStart, rootEnd };
 }
 function idOf(head) {
   const at = new EntryCursor(head, FIXED_BYTES2);
@@ -14930,6 +15034,7 @@ function checkPointedTo(command, pointer, path) {
   throw corruption(path, commandOffset, "a command with a wrong checksum");
 }
 function checkInFile(file, pointer) {
+  noteAllocated(pointer.commandBytes);
   const command = new Uint8Array(pointer.commandBytes);
   if (file.read(command, pointer.commandOffset) !== command.length) {
     throw corruption(file.path, pointer.commandOffset, "a value cut short");
@@ -17229,9 +17334,145 @@ function countedKeys(at, ...others) {
   };
 }
 
+// src/keys/collections/ascending-order.ts
+var LOW = 0;
+var HIGH = 1;
+function ascendingOrder(numbers, compareEqual) {
+  const mask = 2 ** (32 - Math.clz32(numbers.length)) - 1;
+  const halves = new Int32Array(withPositions(numbers, mask).sort().buffer);
+  const order = positionsIn(halves, mask);
+  const compare = (a, b) => numbers[a] - numbers[b] || compareEqual(a, b);
+  for (let from = nextNear(halves, mask, 0);from < order.length; ) {
+    let to = from + 2;
+    while (to < order.length && areNear(halves, mask, from, to))
+      to++;
+    sortPart(order, from, to, compare);
+    from = nextNear(halves, mask, to);
+  }
+  return order;
+}
+function withPositions(numbers, mask) {
+  const packed = new Float64Array(numbers.length);
+  const halves = new Int32Array(packed.buffer);
+  for (let i = 0;i < numbers.length; i++) {
+    packed[i] = Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, numbers[i])) + 0;
+    halves[2 * i + LOW] = halves[2 * i + LOW] & ~mask | i;
+  }
+  return packed;
+}
+function positionsIn(halves, mask) {
+  const order = new Uint32Array(halves.length / 2);
+  for (let i = 0;i < order.length; i++)
+    order[i] = halves[2 * i + LOW] & mask;
+  return order;
+}
+function nextNear(halves, mask, from) {
+  const count = halves.length / 2;
+  for (let i = from;i + 1 < count; i++)
+    if (areNear(halves, mask, i, i + 1))
+      return i;
+  return count;
+}
+function areNear(halves, mask, a, b) {
+  return halves[2 * a + HIGH] === halves[2 * b + HIGH] && ((halves[2 * a + LOW] ^ halves[2 * b + LOW]) & ~mask) === 0;
+}
+function sortPart(order, from, to, compare) {
+  let next = from + 1;
+  while (next < to && compare(order[next - 1], order[next]) < 0)
+    next++;
+  if (next < to)
+    order.subarray(from, to).sort(compare);
+}
+
+// src/keys/collections/build-tree.ts
+var KEYED_PAGE_BYTES = 7 / 8 * PAGE_BYTES2;
+function orderedEntries(order, entries) {
+  let byteCount = 0;
+  for (const { key, value } of entries)
+    byteCount += entryBytes(key.length, value.length);
+  const places = order === "hashed" && PAGE_START + byteCount > HEAD_BYTES ? hashOrder(entries) : null;
+  const bytes = scratchBytes(byteCount);
+  const offsets = new Uint32Array(entries.length + 1);
+  for (let i = 0;i < entries.length; i++) {
+    const { key, value } = entries[places === null ? i : places[i]];
+    offsets[i + 1] = writeEntry(bytes, offsets[i], key, value);
+  }
+  return { bytes, offsets };
+}
+function hashOrder(entries) {
+  const hashes = new Float64Array(entries.length);
+  for (let i = 0;i < entries.length; i++)
+    hashes[i] = memberHash(entries[i].key);
+  return ascendingOrder(hashes, (a, b) => entries[a].key < entries[b].key ? -1 : 1);
+}
+function buildTree(order, entries, pages) {
+  const count = entries.offsets.length - 1;
+  const byteCount = entries.offsets[count];
+  if (PAGE_START + byteCount <= HEAD_BYTES)
+    return { height: 0, count, byteCount, root: leafOf(entries, 0, count) };
+  let level = writeLeaves(order, entries, pages);
+  for (let height = 1;; height++) {
+    const levelBytes = level.reduce((sum, { encoded }) => sum + encoded.length, PAGE_START);
+    if (levelBytes <= PAGE_BYTES2 || level.length < SPLIT_CHILDREN_MIN)
+      return { height, count, byteCount, root: innerPageOf(level) };
+    level = writeParents(order, level, height, pages);
+  }
+}
+function writeLeaves(order, entries, pages) {
+  const { offsets } = entries;
+  const leaves = [];
+  for (let from = 0, to = 0;from < offsets.length - 1; from = to) {
+    to = pageEnd(order, offsets, from, 1);
+    const key = from === 0 || order === "positional" ? "" : separatorAt(order, entries, from);
+    leaves.push(writePage(order, key, leafOf(entries, from, to), 0, pages));
+  }
+  return leaves;
+}
+function writeParents(order, children, height, pages) {
+  const offsets = new Uint32Array(children.length + 1);
+  for (let i = 0;i < children.length; i++)
+    offsets[i + 1] = offsets[i] + children[i].encoded.length;
+  const parents = [];
+  for (let from = 0, to = 0;from < children.length; from = to) {
+    to = pageEnd(order, offsets, from, 2);
+    parents.push(writePage(order, children[from].key, innerPageOf(children.slice(from, to)), height, pages));
+  }
+  return parents;
+}
+function pageEnd(order, offsets, from, countMin) {
+  const offsetMax = offsets[from] + (order === "positional" ? PAGE_BYTES2 : KEYED_PAGE_BYTES) - PAGE_START;
+  let to = Math.min(from + countMin, offsets.length - 1);
+  while (to < offsets.length - 1 && offsets[to + 1] <= offsetMax)
+    to++;
+  return to;
+}
+function separatorAt(order, { bytes, offsets }, position) {
+  const at = new EntryCursor(bytes, offsets[position - 1]);
+  at.next();
+  const low = sortKey(order, at.key);
+  at.next();
+  return shortestAbove(low, sortKey(order, at.key));
+}
+function writePage(order, key, page, height, pages) {
+  const number = pages.allocate();
+  pages.write(number, page);
+  return { key, encoded: childEntry(order, { key, page }, number, height) };
+}
+function leafOf({ bytes, offsets }, from, to) {
+  const page = scratchBytes(PAGE_START + offsets[to] - offsets[from]);
+  copyBytes(bytes, offsets[from], offsets[to], page, PAGE_START);
+  return page;
+}
+function innerPageOf(children) {
+  return encodePage2(children.map(({ encoded }) => encoded).join(""));
+}
+
 // src/record/collections/sorted-set-format.ts
 var SCORE_BYTES = 8;
+var CUT_KEY_BYTES = 32;
+var CURSOR_BYTES = 4;
 var SIGN = 2147483648;
+var SIGN_BIT = 128;
 var BITS2 = new DataView(new ArrayBuffer(SCORE_BYTES));
 function encodeScore(score, isAfter = false) {
   BITS2.setFloat64(0, score + 0);
@@ -17246,8 +17487,170 @@ function decodeScore(encoded) {
   BITS2.setInt32(4, u32At(encoded, 4) ^ flip);
   return BITS2.getFloat64(0);
 }
+function writeScore(score, bytes, offset) {
+  BITS2.setFloat64(0, score + 0);
+  const flip = score < 0 ? 255 : 0;
+  for (let i = 0;i < SCORE_BYTES; i++)
+    bytes[offset + i] = BITS2.getUint8(i) ^ (i === 0 ? flip | SIGN_BIT : flip);
+}
+function scoreAt(bytes, offset) {
+  const flip = bytes[offset] < SIGN_BIT ? 255 : 0;
+  for (let i = 0;i < SCORE_BYTES; i++)
+    BITS2.setUint8(i, bytes[offset + i] ^ (i === 0 ? flip | SIGN_BIT : flip));
+  return BITS2.getFloat64(0);
+}
 function decodeScored(key) {
   return { member: key.slice(SCORE_BYTES), score: decodeScore(key) };
+}
+function encodeStaleness({ cursor, cuts }) {
+  return u32Text(cursor) + cuts.map(({ low, high }) => encodeEntry(low, high)).join("");
+}
+function decodeStaleness(meta) {
+  const cuts = entriesIn(encodePage2(meta.slice(CURSOR_BYTES))).map(({ key, value }) => ({ low: key, high: value }));
+  return { cursor: meta === "" ? 0 : u32At(meta, 0), cuts };
+}
+
+// src/keys/collections/sorted-sets/scored-list.ts
+class ScoredList {
+  count = 0;
+  #bytes = EMPTY_BYTES;
+  #offsets = new Uint32Array(1);
+  #scores = new Float64Array(0);
+  #hashes = new Float64Array(0);
+  #byHash = null;
+  get storedBytes() {
+    const byHash = this.#byHash;
+    let memberBytes = byHash === null ? this.#offsets[this.count] : 0;
+    for (let i = 0;byHash !== null && i < byHash.length; i++)
+      memberBytes += this.#lengthOf(byHash[i]);
+    return 2 * (SCORE_BYTES * this.count + memberBytes);
+  }
+  addScored(members) {
+    this.#reserve(members.length, members.reduce((sum, { member }) => sum + member.length, 0));
+    for (const { member, score } of members) {
+      writeLatin1(member, this.#bytes, this.#offsets[this.count]);
+      this.#append(member.length, score);
+    }
+    return this;
+  }
+  addCollection({ first, second, hasStale }, weight = 1) {
+    const tree = hasStale ? second : first;
+    const leaves = [];
+    tree.forEachLeaf((leaf) => leaves.push(leaf));
+    const leafBytes = leaves.reduce((sum, { length }) => sum + length, 0);
+    this.#reserve(Math.min(tree.count, leafBytes), leafBytes);
+    for (const leaf of leaves)
+      this.#addLeaf(leaf, hasStale, weight);
+    return this;
+  }
+  merge(combine) {
+    const order = this.#hashOrder();
+    const hashes = this.#hashes;
+    const scores = this.#scores;
+    let count = Math.min(1, order.length);
+    for (let i = 1;i < order.length; i++) {
+      const last = order[count - 1];
+      const place = order[i];
+      if (hashes[last] !== hashes[place] || this.#compare(last, place) !== 0)
+        order[count++] = place;
+      else
+        scores[last] = combine(scores[last], scores[place]);
+    }
+    this.#byHash = order.subarray(0, count);
+    this.count = count;
+    return this;
+  }
+  inScoreOrder() {
+    return Array.from(this.#scoreOrder(), (place) => ({
+      member: byteString(this.#bytes, this.#offsets[place], this.#offsets[place + 1]),
+      score: this.#scores[place]
+    }));
+  }
+  build({ first, second }) {
+    first.replaceAll(this.byMember());
+    second.replaceAll(this.#encoded(this.#scoreOrder(), true));
+  }
+  byMember() {
+    return this.#encoded(this.#byHash ?? this.#hashOrder(), false);
+  }
+  #encoded(order, isByScore) {
+    const scoreInKey = isByScore ? SCORE_BYTES : 0;
+    const offsets = new Uint32Array(order.length + 1);
+    for (let i = 0;i < order.length; i++)
+      offsets[i + 1] = offsets[i] + entryBytes(scoreInKey + this.#lengthOf(order[i]), SCORE_BYTES - scoreInKey);
+    const bytes = scratchBytes(offsets[order.length]);
+    for (let i = 0;i < order.length; i++)
+      this.#write(order[i], bytes, offsets[i], scoreInKey);
+    return { bytes, offsets };
+  }
+  #write(place, bytes, offset, scoreInKey) {
+    const length = this.#lengthOf(place);
+    const keyStart = writeLengths(bytes, offset, scoreInKey + length, SCORE_BYTES - scoreInKey);
+    copyBytes(this.#bytes, this.#offsets[place], this.#offsets[place + 1], bytes, keyStart + scoreInKey);
+    writeScore(this.#scores[place], bytes, scoreInKey === 0 ? keyStart + length : keyStart);
+  }
+  #hashOrder() {
+    return ascendingOrder(this.#hashes.subarray(0, this.count), (a, b) => this.#compare(a, b) || a - b);
+  }
+  #scoreOrder() {
+    const places = this.#byHash;
+    if (places === null)
+      return ascendingOrder(this.#scores.subarray(0, this.count), (a, b) => this.#compare(a, b));
+    const scores = new Float64Array(places.length);
+    for (let i = 0;i < places.length; i++)
+      scores[i] = this.#scores[places[i]];
+    const order = ascendingOrder(scores, (a, b) => this.#compare(places[a], places[b]));
+    for (let i = 0;i < order.length; i++)
+      order[i] = places[order[i]];
+    return order;
+  }
+  #compare(a, b) {
+    const bytes = this.#bytes;
+    const startA = this.#offsets[a];
+    const startB = this.#offsets[b];
+    for (let i = 0, shared = Math.min(this.#lengthOf(a), this.#lengthOf(b));i < shared; i++) {
+      const difference = bytes[startA + i] - bytes[startB + i];
+      if (difference !== 0)
+        return difference;
+    }
+    return this.#lengthOf(a) - this.#lengthOf(b);
+  }
+  #lengthOf(place) {
+    return this.#offsets[place + 1] - this.#offsets[place];
+  }
+  #addLeaf(leaf, isByScore, weight) {
+    for (const at = new EntryCursor(leaf);at.next(); ) {
+      const { keyStart, keyEnd, end } = at;
+      const start = isByScore ? keyStart + SCORE_BYTES : keyStart;
+      if (end > leaf.length || start > keyEnd || this.count === this.#scores.length)
+        throw new RangeError("the entries of a page do not fit it or its head");
+      const score = weight * (isByScore || end > keyEnd ? scoreAt(leaf, isByScore ? keyStart : keyEnd) : 1);
+      copyBytes(leaf, start, keyEnd, this.#bytes, this.#offsets[this.count]);
+      this.#append(keyEnd - start, Number.isNaN(score) ? 0 : score);
+    }
+  }
+  #append(byteCount, score) {
+    const start = this.#offsets[this.count];
+    this.#scores[this.count] = score;
+    this.#hashes[this.count] = memberHashAt(this.#bytes, start, start + byteCount);
+    this.#offsets[++this.count] = start + byteCount;
+  }
+  #reserve(count, byteCount) {
+    const usedBytes = this.#offsets[this.count];
+    if (usedBytes + byteCount > this.#bytes.length)
+      this.#bytes = copyWithRoom(this.#bytes, Math.max(usedBytes + byteCount, 2 * usedBytes));
+    if (this.count + count <= this.#scores.length)
+      return;
+    const length = this.count + Math.max(count, this.count);
+    this.#offsets = withContent(new Uint32Array(length + 1), this.#offsets);
+    this.#scores = withContent(new Float64Array(length), this.#scores);
+    this.#hashes = withContent(new Float64Array(length), this.#hashes);
+  }
+}
+function withContent(larger, numbers) {
+  noteAllocated(larger.byteLength);
+  larger.set(numbers);
+  return larger;
 }
 
 // src/keys/collections/sorted-sets/scores.ts
@@ -17309,24 +17712,124 @@ function roundedToEven(value, write) {
   return tie === null ? write(0) : tie[1] + (tie[2] ?? "");
 }
 
-// src/keys/collections/sorted-sets/sorted-set.ts
-class SortedSet {
-  #byMember;
-  #byScore;
-  constructor({ first, second }) {
-    this.#byMember = first;
-    this.#byScore = second;
+// src/keys/collections/sorted-sets/stale-entries.ts
+var CUTS_MAX = 4;
+var REBUILD_BYTES_MAX = 1024 * 1024;
+var REBUILD_MEMBER_BYTES = 16;
+var SWEPT_PER_MEMBER = 4;
+var PART_MEMBERS = 32;
+function membersOf(collection) {
+  return collection.hasStale ? new LiveMembers(collection) : collection.first;
+}
+function cutMembers(collection, from, to) {
+  const { second } = collection;
+  const { cursor, cuts } = decodeStaleness(collection.meta);
+  const cut = { low: shortened(second.at(from).key), high: shortened(second.at(to - 1).key) };
+  second.removeRange(from, to);
+  collection.meta = encodeStaleness({ cursor, cuts: withinLimit([...cuts, cut], second) });
+}
+function sweep(keys, collection, changedCount) {
+  const { first, second } = collection;
+  if (second.count === 0)
+    return;
+  const rebuildBytes = second.byteCount + REBUILD_MEMBER_BYTES * second.count;
+  if (rebuildBytes <= Math.min(REBUILD_BYTES_MAX, keys.valueBytesMax / 4) && keys.hasSpareRoom)
+    first.replaceAll(new ScoredList().addCollection(collection).byMember());
+  let { cursor, cuts } = decodeStaleness(collection.meta);
+  for (let left = SWEPT_PER_MEMBER * changedCount;left > 0 && first.count > second.count && keys.hasSpareRoom; ) {
+    const part = first.scan(cursor, 1);
+    for (const { key, value } of part.entries)
+      if (isStale(second, cuts, value + key))
+        first.delete(key);
+    left -= Math.max(1, part.entries.length);
+    cursor = part.cursor;
+  }
+  collection.meta = first.count > second.count ? encodeStaleness({ cursor, cuts }) : "";
+}
+function isStale(second, cuts, scoredKey) {
+  const short = shortened(scoredKey);
+  return cuts.some(({ low, high }) => low <= short && short <= high) && second.get(scoredKey) === null;
+}
+function shortened(scoredKey) {
+  return scoredKey.slice(0, CUT_KEY_BYTES);
+}
+function withinLimit(cuts, second) {
+  if (cuts.length <= CUTS_MAX)
+    return cuts;
+  cuts.sort((a, b) => a.low < b.low ? -1 : Number(a.low > b.low));
+  const gaps = cuts.slice(1).map(({ low }, i) => second.rankOf(low) - second.rankOf(cuts[i].high));
+  const at = gaps.indexOf(Math.min(...gaps));
+  const left = cuts[at];
+  const right = cuts[at + 1];
+  return cuts.toSpliced(at, 2, left.high > right.high ? left : { low: left.low, high: right.high });
+}
+function byMember({ key }) {
+  return { key: key.slice(SCORE_BYTES), value: key.slice(0, SCORE_BYTES) };
+}
+
+class LiveMembers {
+  pages;
+  #first;
+  #second;
+  #cuts;
+  constructor(collection) {
+    this.pages = collection;
+    this.#first = collection.first;
+    this.#second = collection.second;
+    this.#cuts = decodeStaleness(collection.meta).cuts;
   }
   get count() {
-    return this.#byMember.count;
+    return this.#second.count;
+  }
+  get byteCount() {
+    return this.#second.byteCount;
+  }
+  get(member) {
+    const score = this.#first.get(member);
+    return score === null || isStale(this.#second, this.#cuts, score + member) ? null : score;
+  }
+  entries() {
+    return this.#second.entries().map(byMember);
+  }
+  *parts() {
+    for (let from = 0;from < this.count; from += PART_MEMBERS)
+      yield this.#second.slice(from, from + PART_MEMBERS).map(byMember);
+  }
+  scan(from, count) {
+    const { cursor, entries } = this.#first.scan(from, count);
+    return { cursor, entries: entries.filter(({ key, value }) => !isStale(this.#second, this.#cuts, value + key)) };
+  }
+  sample(random) {
+    return byMember(this.#second.at(random.below(this.count)));
+  }
+}
+
+// src/keys/collections/sorted-sets/sorted-set.ts
+var DELETING_BYTES_MAX = 2 * 1024 * 1024;
+
+class SortedSet {
+  #collection;
+  #byMember;
+  #byScore;
+  #members;
+  constructor(collection) {
+    this.#collection = collection;
+    this.#members = membersOf(collection);
+    this.#byMember = collection.first;
+    this.#byScore = collection.second;
+  }
+  get count() {
+    return this.#byScore.count;
   }
   scoreOf(member) {
-    const encoded = this.#byMember.get(member);
+    const encoded = this.#members.get(member);
     return encoded === null ? null : decodeScore(encoded);
   }
   set(member, score) {
     const encoded = encodeScore(score);
-    const previous = this.#byMember.set(member, encoded);
+    const isAbsent = this.#collection.hasStale && this.#members.get(member) === null;
+    const replaced = this.#byMember.set(member, encoded);
+    const previous = isAbsent ? null : replaced;
     if (previous !== null && previous !== encoded)
       this.#byScore.delete(previous + member);
     if (previous !== encoded)
@@ -17334,13 +17837,15 @@ class SortedSet {
     return previous === null ? null : decodeScore(previous);
   }
   delete(member) {
+    if (this.#collection.hasStale && this.#members.get(member) === null)
+      return false;
     const previous = this.#byMember.delete(member);
     if (previous !== null)
       this.#byScore.delete(previous + member);
     return previous !== null;
   }
   rankOf(member) {
-    const encoded = this.#byMember.get(member);
+    const encoded = this.#members.get(member);
     return encoded === null ? null : this.#byScore.rankOf(encoded + member);
   }
   countBelow(score, isAfter = false) {
@@ -17370,15 +17875,43 @@ class SortedSet {
       yield decodeScored(key);
   }
   bytesOf(count) {
-    return count * this.#byMember.byteCount / this.count;
+    return count * this.#members.byteCount / this.count;
   }
   take(keys, from, to) {
-    keys.willWrite(Math.min((to - from) * PAGE_BYTES2, this.bytesOf(this.count - (to - from))) / 3);
+    const count = to - from;
+    const isCut = this.#isCut(keys, count);
+    if (!isCut)
+      keys.willWrite(Math.min(count * PAGE_BYTES2, this.bytesOf(this.count - count)) / 3);
     const taken = this.slice(from, to);
-    this.#byScore.removeRange(from, to);
-    for (const { member } of taken)
-      this.#byMember.delete(member);
+    if (isCut)
+      this.#cut(keys, from, to);
+    else {
+      this.#byScore.removeRange(from, to);
+      for (const { member } of taken)
+        this.#byMember.delete(member);
+      this.noteChanged(keys, count);
+    }
     return taken;
+  }
+  removeRange(keys, from, to) {
+    if (this.#isCut(keys, to - from))
+      this.#cut(keys, from, to);
+    else
+      this.take(keys, from, to);
+  }
+  noteChanged(keys, count) {
+    if (count === 0 || !this.#collection.hasStale)
+      return;
+    sweep(keys, this.#collection, count);
+    this.#members = membersOf(this.#collection);
+  }
+  #isCut(keys, count) {
+    const workBytes = count * PAGE_BYTES2 + this.bytesOf(count);
+    return count > 1 && workBytes > Math.min(DELETING_BYTES_MAX, keys.valueBytesMax / 2) && keys.allowsBulk;
+  }
+  #cut(keys, from, to) {
+    cutMembers(this.#collection, from, to);
+    this.noteChanged(keys, Math.min(to - from, DELETING_BYTES_MAX / PAGE_BYTES2));
   }
   #at(rank) {
     return decodeScored(this.#byScore.at(rank).key);
@@ -17389,13 +17922,19 @@ function findSortedSet(keys, key) {
   return collection === null ? null : new SortedSet(collection);
 }
 function storeScored(keys, key, members, event) {
-  keys.willWrite(members.reduce((sum, { member }) => sum + 2 * (SCORE_BYTES + member.length), 0));
-  const set = new SortedSet(keys.replace(key, VersionKind.zset));
-  for (const { member, score } of members)
-    set.set(member, score);
-  if (members.length > 0)
+  const list = members instanceof ScoredList ? members : new ScoredList().addScored(members);
+  keys.willWrite(list.storedBytes);
+  const collection = keys.replace(key, VersionKind.zset);
+  if (keys.allowsBulk)
+    list.build(collection);
+  else {
+    const set = new SortedSet(collection);
+    for (const { member, score } of members instanceof ScoredList ? list.inScoreOrder() : members)
+      set.set(member, score);
+  }
+  if (list.count > 0)
     keys.notify(key, event);
-  return members.length;
+  return list.count;
 }
 function flatScored(members) {
   const items = [];
@@ -17650,7 +18189,7 @@ function wholeValue(keys, key) {
     return { type: "string", words: [byteString(keys.string(key))] };
   const [collection, type] = [keys.find(key, kind), typeName(kind)];
   if (type === "zset")
-    return { type, members: new SortedSet(collection).slice(0, collection.first.count) };
+    return { type, members: new SortedSet(collection).slice(0, collection.second.count) };
   const members = collection.first.entries();
   if (type !== "stream")
     return { type, words: members.flatMap(({ key, value }) => type === "hash" ? [key, value] : key) };
@@ -17675,8 +18214,12 @@ function restore(keys, args) {
   if (!options.has("append"))
     keys.remove(key);
   try {
-    for (const part of readPayload(payload, keys.valueBytesMax, PART_BYTES))
-      add(keys, key, part);
+    const parts = readPayload(payload, keys.valueBytesMax, PART_BYTES);
+    if (keys.allowsBulk && keys.kindOf(key) === null)
+      build(keys, key, parts);
+    else
+      for (const part of parts)
+        add(keys, key, part);
     if (keys.kindOf(key) === null)
       throw refusal("Bad data format: the value has no members");
   } catch (cause) {
@@ -17721,6 +18264,37 @@ function optionsIn(args) {
   }
   return options;
 }
+function build(keys, key, parts) {
+  const entries = [];
+  const scored = new ScoredList;
+  let kind = null;
+  let byteCount = 0;
+  for (const part of parts) {
+    if (part.type === "stream" || part.type === "string") {
+      add(keys, key, part);
+      continue;
+    }
+    kind = VersionKind[part.type];
+    if (part.type === "zset")
+      scored.addScored(part.members);
+    else if (hasExpiringFields(part))
+      throw refusal(EXPIRING_FIELDS);
+    else
+      for (let i = 0;i < part.words.length; i++) {
+        const entry = { key: part.words[i], value: part.type === "hash" ? part.words[++i] : "" };
+        entries.push(entry);
+        byteCount += entryBytes(entry.key.length, entry.value.length);
+      }
+    keys.willWrite(byteCount + scored.storedBytes);
+  }
+  if (kind === null)
+    return;
+  const collection = keys.open(key, kind);
+  if (kind === VersionKind.zset)
+    return scored.merge((_, last) => last).build(collection);
+  const distinct = kind === VersionKind.list ? entries : [...new Map(entries.map((one) => [one.key, one])).values()];
+  collection.first.replaceAll(orderedEntries(collection.first.order, distinct));
+}
 function add(keys, key, part) {
   if (part.type === "stream")
     addToStream(openStream(keys, key), part);
@@ -17728,6 +18302,7 @@ function add(keys, key, part) {
     const set = new SortedSet(keys.open(key, VersionKind.zset));
     for (const { member, score } of part.members)
       set.set(member, score);
+    set.noteChanged(keys, part.members.length);
   } else if (part.type === "string")
     keys.setString(key, bytesOfString(part.words[0]));
   else {
@@ -18046,7 +18621,11 @@ function cursorIn(argument) {
 function scannedTree(keys, args, kind) {
   if (cursorIn(args[2]) === null)
     throw refusal("invalid cursor");
-  return keys.find(args[1], kind)?.first ?? null;
+  return findMembers(keys, args[1], kind);
+}
+function findMembers(keys, key, kind) {
+  const collection = keys.find(key, kind);
+  return collection && membersOf(collection);
 }
 function scanReply(tree, args, render) {
   const cursor = cursorIn(args[2]);
@@ -18085,14 +18664,14 @@ function sampleCountOf(text) {
 }
 function sampleReply(keys, args, kind, option, detail) {
   if (args.length === 2)
-    return keys.find(args[1], kind)?.first.sample(keys.random).key ?? null;
+    return findMembers(keys, args[1], kind)?.sample(keys.random).key ?? null;
   const count = sampleCountOf(args[2]);
   if (args.length > 4 || args.length === 4 && wordAt(args, 3) !== option)
     throw SYNTAX;
   if (args.length === 4 && [1n, -1n].some((sign) => sign * BigInt(args[2]) > I64_MAX / 2n))
     throw refusal("value is out of range");
-  const tree = keys.find(args[1], kind)?.first;
-  const entries = tree === undefined ? [] : randomEntries(keys, tree, count);
+  const tree = findMembers(keys, args[1], kind);
+  const entries = tree === null ? [] : randomEntries(keys, tree, count);
   if (args.length === 3)
     return entries.map(({ key }) => key);
   return formed("pairs", entries.flatMap((entry) => [entry.key, detail(entry)]));
@@ -18131,7 +18710,7 @@ function randomEntries(keys, tree, count) {
 
 // src/keys/collections/sets.ts
 var INTSET_MEMBERS_MAX = 512;
-var PART_MEMBERS = 256;
+var PART_MEMBERS2 = 256;
 var READ = "readonly fast @set";
 var RANDOM = "nondeterministic_output";
 var ALL = { arity: -2, flags: "readonly @set", keys: [1, -1, 1], tips: "nondeterministic_output_order" };
@@ -18244,7 +18823,7 @@ var SET_COMMANDS = [
     arity: 2,
     keys: [1, 1, 1],
     docs: "set 1.0.0 O(N)",
-    run: (keys, args) => setReply(membersOf(setOf(keys, args[1])))
+    run: (keys, args) => setReply(membersOf2(setOf(keys, args[1])))
   },
   {
     number: 61,
@@ -18311,7 +18890,7 @@ function setsOf(keys, names) {
 function has(set, member) {
   return set !== undefined && set.get(member) !== null;
 }
-function membersOf(set) {
+function membersOf2(set) {
   return set?.entries().map(({ key }) => key) ?? [];
 }
 function isIntset(members) {
@@ -18377,7 +18956,7 @@ function sample(keys, args) {
   const set = setOf(keys, args[1]);
   if (set === undefined)
     return [];
-  return count >= set.count ? inSetOrder(membersOf(set)) : randomEntries(keys, set, count).map(({ key }) => key);
+  return count >= set.count ? inSetOrder(membersOf2(set)) : randomEntries(keys, set, count).map(({ key }) => key);
 }
 function scan(keys, args) {
   const [cursor, members] = scanReply(scannedTree(keys, args, VersionKind.set), args, ({ key }) => [key]);
@@ -18389,11 +18968,11 @@ function intersection(sets, limit = 0) {
   const [smallest, ...others] = [...new Set(sets)].sort((a, b) => a.count - b.count);
   const isCommon = (member) => others.every((set) => has(set, member));
   if (limit === 0)
-    return membersOf(smallest).filter(isCommon);
+    return membersOf2(smallest).filter(isCommon);
   const members = [];
   let cursor = 0;
   do {
-    const part = smallest.scan(cursor, PART_MEMBERS);
+    const part = smallest.scan(cursor, PART_MEMBERS2);
     for (const { key } of part.entries)
       if (isCommon(key))
         members.push(key);
@@ -18407,13 +18986,13 @@ function union(keys, sets, isStored = false) {
     for (const set of distinct)
       keys.willWrite(set?.byteCount ?? 0);
   keys.willRead(distinct.reduce((sum, set) => sum + (set?.byteCount ?? 0), 0));
-  return [...new Set(distinct.flatMap(membersOf))];
+  return [...new Set(distinct.flatMap(membersOf2))];
 }
 function difference([first, ...others]) {
-  const members = new Set(membersOf(first));
+  const members = new Set(membersOf2(first));
   for (const set of new Set(others)) {
     const isSmaller = (set?.count ?? 0) < members.size;
-    const common = isSmaller ? membersOf(set) : [...members].filter((member) => has(set, member));
+    const common = isSmaller ? membersOf2(set) : [...members].filter((member) => has(set, member));
     for (const member of common)
       members.delete(member);
   }
@@ -18434,8 +19013,11 @@ function countIntersection(keys, args) {
 function store(keys, key, event, members) {
   keys.willWrite(members.reduce((sum, member) => sum + member.length, 0));
   const set = keys.replace(key, VersionKind.set).first;
-  for (const member of members)
-    set.set(member, "");
+  if (keys.allowsBulk)
+    set.replaceAll(orderedEntries(set.order, members.map((member) => ({ key: member, value: "" }))));
+  else
+    for (const member of members)
+      set.set(member, "");
   if (members.length > 0)
     keys.notify(key, event);
   return members.length;
@@ -18468,7 +19050,7 @@ function encodingOf(keys, key) {
     return "quicklist";
   if (kind === VersionKind.stream)
     return "stream";
-  const tree = keys.find(key, kind).first;
+  const tree = membersOf(keys.find(key, kind));
   const countMax = kind === VersionKind.zset ? LISTPACK_MEMBERS_MAX : LISTPACK_FIELDS_MAX;
   const mayBeSmall = tree.count <= countMax && tree.byteCount <= INTSET_MEMBERS_MAX * 3 * LISTPACK_ITEM_BYTES_MAX;
   const entries = mayBeSmall ? tree.entries() : null;
@@ -19025,9 +19607,38 @@ function measurePatch({ bytes, start, end }) {
   return { kind, valueBytes, pageCount: from.u32() };
 }
 
+// src/keys/collections/own-pages.ts
+var ROOT = OWNER_PAGE;
+
+class OwnPages {
+  #byNumber = new Map;
+  withGap(number, page, start, end, gapBytes) {
+    const length = page.length - (end - start) + gapBytes;
+    const bytesMax = number === ROOT ? HEAD_BYTES : PAGE_BYTES2;
+    if (length > bytesMax || end > page.length)
+      return withGap(page, start, end, gapBytes);
+    let own = this.#byNumber.get(number);
+    if (own?.page === page && length <= own.room.length) {
+      if (length === page.length)
+        return page;
+      own.room.copyWithin(start + gapBytes, end, page.length);
+    } else {
+      if (own === undefined || length > own.room.length) {
+        own = { room: scratchBytes(Math.min(2 * length, bytesMax)), page };
+        this.#byNumber.set(number, own);
+      }
+      copyBytes(page, 0, start, own.room, 0);
+      copyBytes(page, end, page.length, own.room, start + gapBytes);
+    }
+    own.page = own.room.subarray(0, length);
+    return own.page;
+  }
+}
+
 // src/keys/collections/tree.ts
 var HASH_BYTES = 4;
 var ENTRY_OVERHEAD_BYTES = 16;
+var COPYING_CHANGES = 2;
 
 class BTree {
   height;
@@ -19036,6 +19647,8 @@ class BTree {
   root;
   order;
   pages;
+  #changeCount = 0;
+  #own = null;
   constructor(order, { height, count, byteCount, root }, pages) {
     this.order = order;
     this.height = height;
@@ -19065,6 +19678,32 @@ class BTree {
   }
   entries() {
     return this.slice(0, this.count);
+  }
+  forEachLeaf(visit, page = this.root, height = this.height) {
+    if (page === this.root && this.count > 0)
+      this.#willCollect(this.count);
+    if (height === 0)
+      visit(page);
+    else
+      for (const child of childrenIn(page))
+        this.forEachLeaf(visit, this.pages.read(child), height - 1);
+  }
+  replaceAll(entries) {
+    if (this.height > 0) {
+      const number = this.pages.allocate();
+      this.pages.write(number, withGap(this.root, 0, 0, 0));
+      this.pages.discard(number, this.height);
+    }
+    Object.assign(this, buildTree(this.order, entries, this.pages));
+    this.pages.changed();
+  }
+  *parts() {
+    let cursor = 0;
+    do {
+      const part = this.scan(cursor, 1);
+      yield part.entries;
+      cursor = part.cursor;
+    } while (cursor !== 0);
   }
   scan(cursor, count) {
     if (this.height === 0)
@@ -19105,7 +19744,7 @@ class BTree {
     const entries = [];
     if (count <= 0)
       return entries;
-    this.pages.willRead(count * (this.byteCount / this.count + ENTRY_OVERHEAD_BYTES));
+    this.#willCollect(count);
     this.#collect(this.root, this.height, from, to, entries);
     return isReverse ? entries.reverse() : entries;
   }
@@ -19162,15 +19801,7 @@ class BTree {
     let step = null;
     for (let height = this.height, rank = 0;height > 0; height--) {
       const at = new EntryCursor(step === null ? this.root : this.pages.read(step.at.child));
-      let start = PAGE_START;
-      at.next();
-      for (let count = hasRanks ? at.childCount : 0;at.next() && at.compare(sought) <= 0; ) {
-        start = at.start;
-        rank += count;
-        if (hasRanks)
-          count = at.childCount;
-      }
-      at.moveTo(start);
+      rank += enterChild(at, sought, hasRanks);
       step = { at, rank, parent: step };
     }
     return step;
@@ -19180,14 +19811,16 @@ class BTree {
     let left = rank;
     let at = new EntryCursor(this.root);
     for (let height = this.height;height > 0; height--) {
-      while (at.next() && at.end < at.page.length && left >= at.childCount)
-        left -= at.childCount;
+      left = enterRank(at, left);
       parent = { at, rank: rank - left, parent };
       at = new EntryCursor(this.pages.read(at.child));
     }
     while (at.next() && left > 0)
       left -= 1;
     return { at, rank, parent };
+  }
+  #willCollect(count) {
+    this.pages.willRead(count * (this.byteCount / this.count + ENTRY_OVERHEAD_BYTES));
   }
   #collect(page, height, from, to, into) {
     if (height === 0)
@@ -19204,7 +19837,9 @@ class BTree {
     const countChange = (key === null ? 0 : 1) - (replaces ? 1 : 0);
     const isLast = rank >= this.count - (replaces ? 1 : 0);
     const edge = this.order === "hashed" ? null : isLast ? "last" : rank === 0 ? "first" : null;
-    let page = withGap(at.page, at.start, end, key === null ? 0 : entryBytes(key.length, value.length));
+    if (++this.#changeCount > COPYING_CHANGES)
+      this.#own ??= new OwnPages;
+    let page = this.#withGap(parent, at, end, key === null ? 0 : entryBytes(key.length, value.length));
     if (key !== null)
       writeEntry(page, at.start, key, value);
     const change = { countChange, byteChange: page.length - at.page.length, edge };
@@ -19213,11 +19848,18 @@ class BTree {
     this.pages.changed();
     for (let step = parent, height = 0;step !== null; step = step.parent, height++) {
       const settled = settleChild(this, step.at, height, page, change);
-      if (settled === null)
+      if (settled === null && (this.order === "hashed" || countChange === 0 && change.byteChange === 0))
         return;
-      page = settled;
+      page = settled ?? this.#withGap(step.parent, step.at, step.at.start, 0);
+      if (settled === null)
+        step.at.growChild(page, countChange, change.byteChange);
     }
     this.#setRoot(page, edge);
+  }
+  #withGap(parent, { page, start }, end, gapBytes) {
+    if (this.#own === null)
+      return withGap(page, start, end, gapBytes);
+    return this.#own.withGap(parent === null ? ROOT : parent.at.child, page, start, end, gapBytes);
   }
   #cut(page, height, from, to) {
     let kept = "";
@@ -19257,6 +19899,25 @@ class BTree {
       this.height -= 1;
     }
   }
+}
+function enterChild(at, sought, hasRanks) {
+  let start = at.end;
+  let rank = 0;
+  at.next();
+  for (let count = hasRanks ? at.childCount : 0;at.next() && at.compare(sought) <= 0; ) {
+    start = at.start;
+    rank += count;
+    if (hasRanks)
+      count = at.childCount;
+  }
+  at.moveTo(start);
+  return rank;
+}
+function enterRank(at, rank) {
+  let left = rank;
+  while (at.next() && at.end < at.limit && left >= at.childCount)
+    left -= at.childCount;
+  return left;
 }
 function isAt(at, key) {
   return at.start < at.page.length && at.hasKey(key);
@@ -19317,8 +19978,11 @@ class Collection {
   get isChanged() {
     return this.#isChanged || this.meta !== this.#head.meta;
   }
+  get hasStale() {
+    return this.kind === VersionKind.zset && this.meta !== "";
+  }
   get isGone() {
-    return this.first.count === 0 && this.kind !== VersionKind.stream;
+    return (this.hasStale ? this.second : this.first).count === 0 && this.kind !== VersionKind.stream;
   }
   read(number) {
     const known = this.#written?.get(number) ?? this.#read?.get(number);
@@ -19394,8 +20058,8 @@ class Collection {
         pageBytes += countedBytes(page) - countedBytes(pages.get(number));
         pages.set(number, page);
       }
-    const { kind, meta, first, second } = this;
-    const head = encodeHead({ revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
+    const { kind, hasStale, meta, first, second } = this;
+    const head = encodeHead({ hasStale, revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
     return { kind, head, pages, pageBytes };
   }
 }
@@ -19404,18 +20068,29 @@ function countedBytes(page) {
 }
 
 // src/keys/collections/keyspace.ts
-var READS_TOO_MUCH = errorResult("TOO_LARGE", "the command reads more than four times valueBytesMax: ask for a part; nothing was done");
-var WRITES_TOO_MUCH = errorResult("TOO_LARGE", "the command writes more than valueBytesMax: write the members in parts; nothing was done");
+function excess2(forReading, forWriting) {
+  const tooLarge = (what) => errorResult("TOO_LARGE", `the command ${what}; nothing was done`);
+  return {
+    reading: tooLarge(`reads more than four times valueBytesMax: ${forReading}`),
+    writing: tooLarge(`writes more than valueBytesMax: ${forWriting}`)
+  };
+}
+var COPY_IN_PARTS = "read the collection in parts and add them to the new key, or RENAME it within its shard";
+var IN_PARTS = excess2("ask for a part", "add or remove the members in parts");
+var COPYING = excess2(COPY_IN_PARTS, COPY_IN_PARTS);
+var STORING = excess2("use fewer or smaller keys, or read them in parts", "store a smaller result, or read the members in parts and add them to the target");
 var HEADS_SHARE = 1 / 64;
 
 class Keyspace {
   #versions;
+  #excess;
   #slots = new Map;
   #readBytesLeft;
   #writeBytesLeft;
   #random = null;
-  constructor(versions) {
+  constructor(versions, excess) {
     this.#versions = versions;
+    this.#excess = excess;
     this.#readBytesLeft = RESULT_VALUES_MAX * versions.valueBytesMax;
     this.#writeBytesLeft = (1 - HEADS_SHARE) * versions.valueBytesMax;
   }
@@ -19424,6 +20099,13 @@ class Keyspace {
   }
   get valueBytesMax() {
     return this.#versions.valueBytesMax;
+  }
+  get allowsBulk() {
+    return this.#versions.allowsBulk;
+  }
+  get hasSpareRoom() {
+    const half = this.valueBytesMax / 2;
+    return this.#writeBytesLeft > half && this.#readBytesLeft > RESULT_VALUES_MAX * half;
   }
   get random() {
     this.#random ??= new Random(memberHash(this.newId("")));
@@ -19470,7 +20152,7 @@ class Keyspace {
   }
   setString(key, value) {
     if (value.length > this.valueBytesMax)
-      throw new Refusal(WRITES_TOO_MUCH);
+      throw new Refusal(this.#excess.writing);
     this.#set(key, value, this.expiryOf(key));
   }
   expiryOf(key) {
@@ -19488,15 +20170,15 @@ class Keyspace {
   }
   willRead(byteCount) {
     if (byteCount > this.#readBytesLeft)
-      throw new Refusal(READS_TOO_MUCH);
+      throw new Refusal(this.#excess.reading);
   }
   willReply(byteCount) {
     if (byteCount > RESULT_VALUES_MAX * this.valueBytesMax)
-      throw new Refusal(READS_TOO_MUCH);
+      throw new Refusal(this.#excess.reading);
   }
   willWrite(byteCount) {
     if (byteCount > this.#writeBytesLeft)
-      throw new Refusal(WRITES_TOO_MUCH);
+      throw new Refusal(this.#excess.writing);
   }
   spendOnWrite(byteCount) {
     this.willWrite(byteCount);
@@ -19987,14 +20669,15 @@ function sort(keys, args) {
 function sortElements(keys, plan) {
   const { key, isSorted, isDescending, offset } = plan;
   const kind = keys.kindOf(key);
-  const { first: tree } = keys.find(key, kind === VersionKind.set || kind === VersionKind.zset ? kind : VersionKind.list) ?? {};
-  if (tree === undefined)
+  const collection = keys.find(key, kind === VersionKind.set || kind === VersionKind.zset ? kind : VersionKind.list);
+  if (collection === null)
     return [];
+  const tree = membersOf(collection);
   if (!isSorted && kind !== VersionKind.set) {
     const [near, far] = [offset, Math.min(tree.count, endOf(plan))];
     const [from, to] = isDescending ? [tree.count - far, tree.count - near] : [near, far];
     if (kind === VersionKind.list)
-      return tree.slice(from, to, isDescending).map((entry) => entry.key);
+      return collection.first.slice(from, to, isDescending).map((entry) => entry.key);
     return findSortedSet(keys, key).slice(from, to, isDescending).map(({ member }) => member);
   }
   keys.spend(tree.count * ELEMENT_BYTES);
@@ -20034,8 +20717,11 @@ function sortReply(keys, args, { gets, storeAt }, elements, found) {
     return values;
   keys.willWrite(values.reduce((sum, value) => sum + (value?.length ?? 0), 0));
   const list = keys.replace(args[storeAt], VersionKind.list).first;
-  for (const value of values)
-    list.insertAt(list.count, value ?? "");
+  if (keys.allowsBulk)
+    list.replaceAll(orderedEntries(list.order, values.map((value) => ({ key: value ?? "", value: "" }))));
+  else
+    for (const value of values)
+      list.insertAt(list.count, value ?? "");
   if (values.length > 0)
     keys.notify(args[storeAt], "sortstore");
   return values.length;
@@ -20141,7 +20827,8 @@ function combine(keys, args, operation, to) {
     throw SYNTAX;
   const sources = args.slice(first, first + count).map((key) => {
     const kind = keys.kindOf(key) === VersionKind.set ? VersionKind.set : VersionKind.zset;
-    return { tree: keys.find(key, kind)?.first ?? null, weight: 1 };
+    const collection = keys.find(key, kind);
+    return { collection, tree: collection && membersOf(collection), weight: 1 };
   });
   const isWeighted = operation !== "diff" && to !== "count";
   let [aggregate, withScores, limit] = [AGGREGATES.get("sum"), false, 0];
@@ -20170,28 +20857,26 @@ function combine(keys, args, operation, to) {
     keys.willRead(sizes[0]);
   if (operation === "union" && to === "store")
     keys.willWrite(2 * (sources.at(-1).tree?.byteCount ?? 0));
-  const members = operation === "union" ? union2(sources, aggregate) : filtered(keys, sources, operation === "inter" ? aggregate : null, limit);
+  const found = operation === "union" ? null : filtered(keys, sources, operation === "inter" ? aggregate : null, limit);
   if (to === "count")
-    return members.length;
-  members.sort((a, b) => a.score < b.score || a.score === b.score && a.member < b.member ? -1 : 1);
-  return to === "store" ? storeScored(keys, args[1], members, `z${operation}store`) : scoredReply(members, withScores);
+    return found.length;
+  const members = found === null ? union2(sources, aggregate) : new ScoredList().addScored(found);
+  if (to === "store")
+    return storeScored(keys, args[1], members, `z${operation}store`);
+  return scoredReply(members.inScoreOrder(), withScores);
 }
 function union2(sources, aggregate) {
-  const totals = new Map;
-  for (const { tree, weight } of sources) {
-    for (const { key, value } of tree?.entries() ?? []) {
-      const [total, score] = [totals.get(key), zeroForNaN(weight * scoreIn(value))];
-      totals.set(key, total === undefined ? score : aggregate(total, score));
-    }
-  }
-  return Array.from(totals, ([member, score]) => ({ member, score }));
+  const all = new ScoredList;
+  for (const { collection, weight } of sources)
+    if (collection !== null)
+      all.addCollection(collection, weight);
+  return all.merge(aggregate);
 }
 function filtered(keys, sources, aggregate, limit) {
   const [{ tree, weight }, ...others] = sources;
   const members = [];
-  for (let cursor = 0, isDone = tree === null;!isDone; isDone = cursor === 0) {
-    const page = tree.scan(cursor, 1);
-    for (const { key, value } of page.entries) {
+  for (const part of tree?.parts() ?? []) {
+    for (const { key, value } of part) {
       let score = zeroForNaN(weight * scoreIn(value));
       const isKept = others.every((other) => {
         keys.spend(LOOKUP_BYTES + key.length);
@@ -20203,7 +20888,6 @@ function filtered(keys, sources, aggregate, limit) {
       if (isKept && members.push({ member: key, score }) === limit)
         return members;
     }
-    cursor = page.cursor;
   }
   return members;
 }
@@ -20584,6 +21268,7 @@ function addScored(keys, args, implied = []) {
       changed += 1;
     last = score;
   }
+  set.noteChanged(keys, changed);
   if (changed > 0)
     keys.notify(args[1], incr ? "zincr" : "zadd");
   return incr ? scoreReply(last) : ch ? changed : added;
@@ -20591,6 +21276,7 @@ function addScored(keys, args, implied = []) {
 function remove2(keys, args) {
   const set = findSortedSet(keys, args[1]);
   const removed = args.slice(2).filter((member) => set?.delete(member)).length;
+  set?.noteChanged(keys, removed);
   if (removed > 0)
     keys.notify(args[1], "zrem");
   return removed;
@@ -21075,7 +21761,7 @@ function remove3(keys, args, by) {
   if (to - from === set.count)
     keys.remove(args[1]);
   else
-    set.take(keys, from, to);
+    set.removeRange(keys, from, to);
   return to - from;
 }
 function range2(keys, args, by, isReverse) {
@@ -22026,7 +22712,7 @@ function runCall(versions, call) {
   if (bucket !== null && isWrite(call.row))
     return notIn(bucket, nameOf2(call.row) === "restore" ? "RESTORE, which can write any type," : shownName(call.row));
   try {
-    const keys = new Keyspace(versions);
+    const keys = new Keyspace(versions, call.row.target === undefined ? IN_PARTS : STORING);
     const reply = call.row.run(keys, call.args);
     keys.willReply(replyBytes(reply));
     keys.commit();
@@ -22050,6 +22736,7 @@ var RESTORED_PART = variants("part", {}, { head: [1, { kind: u32, expiryMs: u64,
 
 // src/keys/collections/restoring.ts
 var NO_PART = invalid("the bytes are no head or page of a collection");
+var NOT_UPGRADED = invalid("nodes of an older version cannot read this sorted set: upgrade all nodes first");
 var RESTORE_WRITE = {
   number: CommandType.restoreCollection,
   place: "collection",
@@ -22071,9 +22758,11 @@ function applyPart(context) {
   const part = decodeWhole(RESTORED_PART, context.command.value());
   if (part?.part === "head") {
     const { head } = part;
-    const isValid = keyTypeOf(part.kind) !== undefined && [0, ID_BYTES2].includes(decodeHead(head)?.id.length ?? -1);
-    if (!isValid)
+    const decoded = decodeHead(head);
+    if (keyTypeOf(part.kind) === undefined || decoded === null || ![0, ID_BYTES2].includes(decoded.id.length))
       return NO_PART;
+    if (decoded.hasStale && !context.allowsBulk)
+      return NOT_UPGRADED;
     context.change(name, { kind: part.kind, head, pages: null, pageBytes: 0 }, part.expiryMs, "");
     return OK;
   }
@@ -22181,7 +22870,7 @@ var CLOSING = 2;
 var ESCAPE = /^(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/;
 var WORDS = ["true", "false", "null"];
 var CLOSERS = new Uint8Array(JSON_DEPTH_MAX2);
-function jsonProblem(bytes, children = null) {
+function jsonProblem(bytes, children = null, countMax = 0) {
   let depth = 0;
   let at = skipSpace(bytes, 0);
   for (;; ) {
@@ -22192,8 +22881,8 @@ function jsonProblem(bytes, children = null) {
         return problemAt(at);
       at = skipSpace(bytes, skipSpace(bytes, end) + 1);
     }
-    if (depth === 1)
-      children?.push(nameAt, at);
+    if (depth === 1 && children !== null && children.length < 2 * countMax)
+      children.push(nameAt, at);
     const first = bytes[at];
     if (first === OPEN_BRACE2 || first === OPEN_BRACKET2) {
       if (depth === JSON_DEPTH_MAX2)
@@ -22304,17 +22993,21 @@ function valueEnd(bytes, start) {
   } while (depth > 0);
   return at;
 }
-function childrenOf(bytes, opening) {
+function childrenOf(bytes, opening, countMax = Number.POSITIVE_INFINITY) {
   const children = [];
+  visitChildren(bytes, opening, (first, start) => children.push(first, start) < 2 * countMax);
+  return children;
+}
+function visitChildren(bytes, opening, visit) {
+  const isNamed = bytes[opening] === OPEN_BRACE2;
   for (let first = skipSpace(bytes, opening + 1);bytes[first] !== bytes[opening] + CLOSING; ) {
-    const isNamed = bytes[opening] === OPEN_BRACE2;
     const start = isNamed ? skipSpace(bytes, skipSpace(bytes, valueEnd(bytes, first)) + 1) : first;
-    children.push(first, start);
+    if (!visit(first, start))
+      return;
     first = skipSpace(bytes, valueEnd(bytes, start));
     if (bytes[first] === COMMA)
       first = skipSpace(bytes, first + 1);
   }
-  return children;
 }
 function writeJson(bytes, layout, into, bytesMax) {
   let depth = 0;
@@ -23839,6 +24532,7 @@ var Kind = { value: 1, timedValue: 2, tombstone: 3, dueTombstone: 4 };
 var KIND_OFFSET2 = 10;
 var TIMES_OFFSET = 11;
 var EXPIRY_OFFSET = 19;
+var LENGTH_BYTES5 = 4;
 var HEADER_BYTES6 = [undefined, 11, 27, 11, 19];
 function isVersion(bytes, start = 0, end = bytes.length) {
   return end - start >= TIMES_OFFSET && end - start >= (HEADER_BYTES6[bytes[start + KIND_OFFSET2]] ?? Infinity);
@@ -23849,6 +24543,13 @@ function headerBytesOf(bytes, start = 0) {
 function headerOf(version) {
   return version.subarray(0, headerBytesOf(version));
 }
+function summaryOf({ bytes, start, end }) {
+  const headerBytes = headerBytesOf(bytes, start);
+  const summary = slabBytes(headerBytes + LENGTH_BYTES5);
+  copyBytes(bytes, start, start + headerBytes, summary, 0);
+  writeWord(summary, headerBytes, end - start - headerBytes);
+  return summary;
+}
 function expiryIn(bytes, start = 0) {
   return bytes[start + KIND_OFFSET2] === Kind.timedValue ? readTime(bytes, start + EXPIRY_OFFSET) : 0;
 }
@@ -23858,6 +24559,10 @@ function isLiveAt(nowMs, bytes, start = 0) {
 }
 function readTime(bytes, offset) {
   return Math.min(Number.MAX_SAFE_INTEGER, readWord(bytes, offset) * 2 ** 32 + readWord(bytes, offset + 4));
+}
+function writeWord(bytes, offset, word) {
+  for (let i = 0;i < 4; i++)
+    bytes[offset + i] = word >>> 24 - 8 * i;
 }
 function readWord(bytes, offset) {
   return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
@@ -24331,8 +25036,8 @@ function* plainCommands(command, onRead, depth = 0) {
     if (operation.kind === "write") {
       reader.readWhole(operation.command);
       yield* plainCommands(reader.command(), onRead, depth + 1);
-    } else if (!operation.metadataOnly && operation.query === undefined)
-      onRead?.(operation.key);
+    } else if (!operation.metadataOnly)
+      onRead?.(operation.key, operation.query);
   }
 }
 function encodedKeys(bytes) {
@@ -24466,6 +25171,7 @@ var STRAY = "\xF2";
 var ENTRY_BOUNDS = [Uint8Array.of(0), new Uint8Array(HEAD_BYTES3).fill(255)];
 var ENTRIES_MAX = 256;
 var REPEATED_KEY_BYTES_MAX = 64 * 1024;
+var ENTRY_GARBAGE_BYTES = 384;
 var PARTS = new WeakMap;
 var NO_ENTRIES = [];
 var SHAPES = [];
@@ -24495,6 +25201,7 @@ function entriesOf({ index, head, fields, read }, { key, document }) {
     return NO_ENTRIES;
   if (fields[0].type === "vector") {
     const floats = document.vectorOf(fields[0]);
+    noteAllocated(ENTRY_GARBAGE_BYTES + 8 * (floats?.byteLength ?? 0));
     return floats === null ? NO_ENTRIES : [{ key: head + VECTOR + key, value: new Uint8Array(floats.buffer) }];
   }
   let rows = [""];
@@ -24521,6 +25228,7 @@ function entriesOf({ index, head, fields, read }, { key, document }) {
       return [wideEntry(head, key)];
     rows = rows.flatMap((row) => values.map((value) => row + cutValue(value)));
   }
+  noteAllocated(rows.length * (ENTRY_GARBAGE_BYTES + 2 * (rows[0].length + key.length)));
   const isOnly = rows.length + strays.length === 1;
   const entries = rows.map((row) => ({ key: head + row + key, value: shapeOf(row.length, isOnly) }));
   return strays.length === 0 ? entries : [...entries, ...strays];
@@ -26002,9 +26710,148 @@ class ShardIterator {
   }
 }
 
-// src/keys/collections/versions.ts
-function storedCollection(found) {
-  return { kind: found.kind, head: copiedValue(found), pages: null, pageBytes: 0 };
+// src/keys/collections/point-reads.ts
+var ARGS_MAX = 10;
+var NO_POINT_READ = new Refusal(INCOMPLETE);
+var count5 = (found) => found.head.first.count;
+var field = (found, name) => found.member(name)?.value ?? null;
+var isMember = (found, member) => Number(found.member(member) !== null);
+var ANSWERS = {
+  [VersionKind.hash]: {
+    hlen: count5,
+    hget: (found, args) => field(found, args[2]),
+    hmget: (found, args) => args.slice(2).map((name) => field(found, name)),
+    hexists: (found, args) => isMember(found, args[2]),
+    hstrlen: (found, args) => field(found, args[2])?.length ?? 0
+  },
+  [VersionKind.list]: { llen: count5, lindex: element },
+  [VersionKind.set]: {
+    scard: count5,
+    sismember: (found, args) => isMember(found, args[2]),
+    smismember: (found, args) => args.slice(2).map((member) => isMember(found, member))
+  },
+  [VersionKind.zset]: {
+    zcard: count5,
+    zscore: (found, args) => score(found, args[2]),
+    zmscore: (found, args) => args.slice(2).map((member) => score(found, member)),
+    zrank: (found, args) => rank2(found, args[2], false),
+    zrevrank: (found, args) => rank2(found, args[2], true)
+  },
+  [VersionKind.stream]: { xlen: count5, xrange: entry, xrevrange: entry }
+};
+var BY_ROW = new Map(Object.entries(ANSWERS).flatMap(([kind, answers]) => Object.entries(answers).map(([name, answer]) => [COLLECTION_ROWS.get(name), { kind: Number(kind), answer }])));
+function readPoint(kind, bytes, { row, args }, pages) {
+  const known = BY_ROW.get(row);
+  if (known?.kind !== kind || args.length > ARGS_MAX)
+    return null;
+  const head = headInPlace(bytes.valueBytes, bytes.valueStart, bytes.valueEnd);
+  if (head === null)
+    return null;
+  const found = new Descents(head, pages);
+  try {
+    const reply = known.answer(found, args);
+    return reply === undefined || replyBytes(reply) > found.bytesMax ? null : { kind: "reply", reply };
+  } catch (cause) {
+    if (!(cause instanceof Refusal || cause instanceof TypeError || cause instanceof RangeError))
+      throw cause;
+    return found.isIncomplete ? INCOMPLETE : null;
+  }
+}
+function element(found, args) {
+  const position = rankIn(found.head.first, args[2]);
+  return position === null ? null : found.byRank(found.head.first, position).key;
+}
+function score(found, member) {
+  const at = found.member(member);
+  if (at !== null && at.end - at.keyEnd !== SCORE_BYTES)
+    throw NO_POINT_READ;
+  return scoreReply(at && scoreAt(at.page, at.keyEnd));
+}
+function rank2(found, member, isReverse) {
+  const { second } = found.head;
+  const encoded = field(found, member);
+  if (encoded === null)
+    return null;
+  found.byKey(second, encoded + member);
+  return isReverse ? second.count - 1 - found.rank : found.rank;
+}
+function entry(found, args) {
+  if (args.length > 4 || args[2] !== args[3])
+    return;
+  const id = boundOf(args[2], "start");
+  if (id !== boundOf(args[3], "end"))
+    return;
+  const at = found.byKey(found.head.first, id);
+  return at === null ? [] : [entryReply(at)];
+}
+
+class Descents {
+  head;
+  bytesMax;
+  rank = 0;
+  isIncomplete = false;
+  #pages;
+  #readBytes = 0;
+  constructor(head, pages) {
+    this.head = head;
+    this.bytesMax = RESULT_VALUES_MAX * pages.valueBytesMax;
+    this.#pages = pages;
+  }
+  member(key) {
+    const { first } = this.head;
+    const sought = first.height === 0 ? key : sortKey("hashed", key);
+    let at = this.#rootOf(first);
+    for (let { height } = first;height > 0; height--) {
+      enterChild(at, sought, false);
+      at = this.#childOf(at);
+    }
+    while (at.next())
+      if (at.hasKey(key))
+        return whole2(at);
+    return null;
+  }
+  byKey(tree, key) {
+    let at = this.#rootOf(tree);
+    this.rank = 0;
+    for (let { height } = tree;height > 0; height--) {
+      this.rank += enterChild(at, key, true);
+      at = this.#childOf(at);
+    }
+    for (;at.next(); this.rank++)
+      if (at.compare(key) >= 0)
+        return at.hasKey(key) ? whole2(at) : null;
+    return null;
+  }
+  byRank(tree, rank) {
+    let at = this.#rootOf(tree);
+    let left = rank;
+    for (let { height } = tree;height > 0; height--) {
+      left = enterRank(at, left);
+      at = this.#childOf(at);
+    }
+    for (;at.next(); left--)
+      if (left === 0)
+        return whole2(at);
+    throw NO_POINT_READ;
+  }
+  #rootOf({ rootStart, rootEnd }) {
+    return new EntryCursor(this.head.bytes, rootStart, rootEnd);
+  }
+  #childOf(at) {
+    const page = this.#pages.find(this.head.id, whole2(at).child);
+    this.isIncomplete = page === null || u40At(page.valueBytes, page.valueStart) > this.head.revision;
+    if (page === null || this.isIncomplete)
+      throw NO_POINT_READ;
+    this.#readBytes += page.valueEnd - page.valueStart;
+    if (this.#readBytes > this.bytesMax)
+      throw NO_POINT_READ;
+    return new EntryCursor(page.valueBytes, page.valueStart + PAGE_START, page.valueEnd);
+  }
+}
+function whole2(at) {
+  if (at.end > at.limit)
+    throw NO_POINT_READ;
+  return at;
 }
 
 // src/keys/collections/reading.ts
@@ -26012,9 +26859,16 @@ var readCount = 0;
 function readCollection(found, { metadataOnly, isStamped, query }, pages) {
   if (!isCall(query))
     return metadataOnly || isStamped ? describe2(found, metadataOnly, isStamped === true) : WRONG_TYPE;
+  const call = decodeCall(rangeOf(query));
   return withScratch(() => {
-    const version = { expiryMs: found.expiryMs, collection: storedCollection(found) };
-    return readOneKey(version, EMPTY_BYTES, decodeCall(rangeOf(query)), pages);
+    const { kind, expiryMs } = found;
+    const copy = pages.keepsHead ? null : copiedValue(found);
+    const head = copy === null ? { kind, valueBytes: found.valueBytes, valueStart: found.valueStart, valueEnd: found.valueEnd } : { kind, valueBytes: copy, valueStart: 0, valueEnd: copy.length };
+    const point = call && readPoint(kind, head, call, pages);
+    if (point !== null)
+      return point;
+    const collection = { kind, head: copy ?? copiedValue(head), pages: null, pageBytes: 0 };
+    return readOneKey({ expiryMs, collection }, EMPTY_BYTES, call, pages);
   });
 }
 function describe2(found, metadataOnly, isStamped = true) {
@@ -26027,7 +26881,11 @@ function readOneKey(version, string, call, pages) {
   const versions = {
     clockMs: pages.clockMs,
     valueBytesMax: pages.valueBytesMax,
-    page: (key, id, number) => pages.page(key, id, number),
+    allowsBulk: false,
+    page(_key, id, number) {
+      const page = pages.find(id, number);
+      return page && copiedValue(page);
+    },
     nextSeed: () => [0, pages.clockMs, readCount++],
     versionOf: () => version,
     stringOf: () => string,
@@ -26382,6 +27240,11 @@ class ChangingValue {
   }
 }
 
+// src/keys/collections/versions.ts
+function storedCollection(found) {
+  return { kind: found.kind, head: copiedValue(found), pages: null, pageBytes: 0 };
+}
+
 // src/keys/transaction-context.ts
 var KEY_OVERHEAD_BYTES = 256;
 var EVENTS_MAX = 4096;
@@ -26478,7 +27341,7 @@ class TransactionContext {
     const stored = this.#foundCollection();
     if (stored === null)
       return { value: this.#found?.value?.share() ?? this.#foundValue(), expiryMs };
-    const collection = new Collection(name, stored.kind, stored, new Keyspace(this));
+    const collection = new Collection(name, stored.kind, stored, new Keyspace(this, COPYING));
     return { value: keepsPages ? collection.renamed(newName) : collection.copied(newName), expiryMs };
   }
   set(key, value, expiryMs, cause) {
@@ -26501,6 +27364,9 @@ class TransactionContext {
   }
   get clockMs() {
     return this.#outer.clockMs ?? this.nowMs;
+  }
+  get allowsBulk() {
+    return this.#outer.allowsBulk;
   }
   onlyStrings() {
     return this.#outer.onlyStrings();
@@ -26720,6 +27586,9 @@ function read2(changes, key, metadataOnly) {
 var AHEAD2 = new KeysAhead;
 var PUT2 = new CommandReader;
 function applyTransaction(context) {
+  const waiting = takeWaiting(context);
+  if (waiting !== null)
+    return writeChanges(context, waiting.changes, waiting.result);
   const transaction = transactionIn(context.command.value());
   if (transaction instanceof EnvelopeError)
     return errorResult(transaction.code, transaction.message);
@@ -26732,16 +27601,33 @@ function applyTransaction(context) {
 }
 function applyOperations(context, transaction) {
   const run = new Evaluation(context);
-  return writeChanges(context, run, run.outer(transaction));
+  return writeChanges(context, run.changes, run.outer(transaction));
 }
 function applyOnCollection(context) {
+  const waiting = takeWaiting(context);
+  if (waiting !== null)
+    return writeChanges(context, waiting.changes, waiting.result);
   return withScratch(() => {
     const run = new Evaluation(context, context.command);
     const result = run.executeCommand(false);
-    return writeChanges(context, run, run.changes.isTooLarge ? TOO_LARGE : result);
+    return writeChanges(context, run.changes, run.changes.isTooLarge ? TOO_LARGE : result);
   });
 }
-function writeChanges(context, { changes }, result) {
+function takeWaiting(context) {
+  const { waiting, command } = context;
+  if (waiting === null)
+    return null;
+  context.waiting = null;
+  return waiting.stampHigh === command.stampHigh && waiting.stampLow === command.stampLow ? waiting : null;
+}
+function keepWaiting(context, changes, result) {
+  if (changes.versions.values().some(({ value }) => value !== null))
+    return;
+  const { stampHigh, stampLow } = context.command;
+  keepScratch();
+  context.waiting = { stampHigh, stampLow, changes, result };
+}
+function writeChanges(context, changes, result) {
   if (result.kind === "error")
     return result;
   const { versions } = changes;
@@ -26761,6 +27647,8 @@ function writeChanges(context, { changes }, result) {
         context.setPatch(key, patch, expiryMs);
     }
   });
+  if (!isWritten && pageCount > 0)
+    keepWaiting(context, changes, result);
   return isWritten ? result : null;
 }
 function plainPuts({ command, store, valueBytesMax }, { operations }) {
@@ -27489,6 +28377,178 @@ function pinIn(key, value) {
   return value !== null && text(key).startsWith(PREFIX3) ? decodeWhole(PIN, value) : null;
 }
 
+// src/core/read-meter.ts
+var SLACK_BYTES_MAX = 64 * 1024;
+var SLACK_FACTOR = 64;
+
+class BeyondGrant {
+  neededBytes;
+  constructor(neededBytes) {
+    this.neededBytes = neededBytes;
+  }
+}
+var bytesMax = Number.POSITIVE_INFINITY;
+var copiedBytes = 0;
+function metered(grantBytes, read) {
+  bytesMax = grantBytes + Math.min(SLACK_BYTES_MAX, SLACK_FACTOR * grantBytes);
+  copiedBytes = 0;
+  try {
+    return read();
+  } catch (cause) {
+    if (cause instanceof BeyondGrant)
+      return cause;
+    throw cause;
+  } finally {
+    bytesMax = Number.POSITIVE_INFINITY;
+  }
+}
+function willCopy(byteCount, restBytes = 0) {
+  copiedBytes += byteCount;
+  if (copiedBytes > bytesMax)
+    throw new BeyondGrant(copiedBytes + restBytes);
+}
+
+// src/bridge/memtable/new-version.ts
+class NewVersion {
+  bucket = 0;
+  keyBytes = EMPTY_BYTES;
+  keyStart = 0;
+  keyEnd = 0;
+  keyHash = 0;
+  stampHigh = 0;
+  stampLow = 0;
+  origin = 0;
+  cause = 0;
+  events = "";
+  kind = VersionKind.value;
+  expiryMs = 0;
+  valueBytes = EMPTY_BYTES;
+  valueStart = 0;
+  valueEnd = 0;
+  pages = null;
+  get byteCount() {
+    return this.keyEnd - this.keyStart + this.valueEnd - this.valueStart;
+  }
+  key() {
+    return this.keyBytes.subarray(this.keyStart, this.keyEnd);
+  }
+  detached() {
+    const key = slabCopy(this.key());
+    const value = slabBytes(this.valueEnd - this.valueStart);
+    this.copyValueTo(value, 0);
+    const copy = new NewVersion().setKey(this.bucket, key, 0, key.length, this.keyHash);
+    copy.setStamp(this.stampHigh, this.stampLow, this.origin).setValue(value, 0, value.length, this.expiryMs);
+    copy.kind = this.kind;
+    copy.cause = this.cause;
+    copy.events = this.events;
+    return copy;
+  }
+  copyValue() {
+    if (this.kind === VersionKind.tombstone)
+      return null;
+    const value = new Uint8Array(this.valueEnd - this.valueStart);
+    this.copyValueTo(value, 0);
+    return value;
+  }
+  copyValueTo(target, offset) {
+    if (this.pages === null)
+      copyBytes(this.valueBytes, this.valueStart, this.valueEnd, target, offset);
+    else
+      this.pages.copyTo(target, offset);
+  }
+  setKey(bucket, bytes, start, end, hash) {
+    this.bucket = bucket;
+    this.keyBytes = bytes;
+    this.keyStart = start;
+    this.keyEnd = end;
+    this.keyHash = hash;
+    return this;
+  }
+  setStamp(high, low, origin) {
+    this.stampHigh = high;
+    this.stampLow = low;
+    this.origin = origin;
+    return this;
+  }
+  setValue(bytes, start, end, expiryMs) {
+    this.kind = VersionKind.value;
+    this.events = "";
+    this.expiryMs = expiryMs;
+    this.valueBytes = bytes;
+    this.valueStart = start;
+    this.valueEnd = end;
+    this.pages = null;
+    return this;
+  }
+  setPages(pages, expiryMs) {
+    this.setValue(EMPTY_BYTES, 0, pages.byteCount, expiryMs).pages = pages;
+    return this;
+  }
+  setTombstone() {
+    this.setValue(EMPTY_BYTES, 0, 0, 0).kind = VersionKind.tombstone;
+    return this;
+  }
+}
+
+// src/shard/collection-versions.ts
+var PART_BYTES2 = 16 * 1024 * 1024;
+var KEY5 = new Uint8Array(PAGE_KEY_BYTES);
+var PAGE3 = new NewVersion;
+function storedPage(store, bucket, id, number) {
+  const page = findPage(store, bucket, id, number);
+  return page && copiedValue(page);
+}
+function findPage(store, bucket, id, number, asOf) {
+  const space = pageSpaceOf(bucket);
+  writePageKey(id, number, KEY5);
+  const isFound = asOf === undefined ? store.findKey(space, KEY5) : store.findAsOf(space, KEY5, asOf);
+  return isFound && store.kind !== VersionKind.tombstone ? store : null;
+}
+function pageReader(store, bucket, clockMs, valueBytesMax, asOf) {
+  return { clockMs, valueBytesMax, keepsHead: false, find: (id, number) => findPage(store, bucket, id, number, asOf) };
+}
+function meteredPages(head, pages) {
+  const wholeBytes = collectionBytes(head.valueBytes, head.valueStart);
+  let readBytes = 0;
+  const find = (id, number) => {
+    const page = pages.find(id, number);
+    const byteCount = page === null ? 0 : page.valueEnd - page.valueStart;
+    readBytes += byteCount;
+    willCopy(byteCount, Math.max(readBytes, Math.min(wholeBytes, PART_BYTES2)));
+    return page;
+  };
+  return { clockMs: pages.clockMs, valueBytesMax: pages.valueBytesMax, keepsHead: pages.keepsHead, find };
+}
+function writePatch(store, head, patch, expiryMs) {
+  const { value, pages } = patch;
+  if (pages === null)
+    return writeHead(store, head, patch, expiryMs);
+  store.pages.note(true);
+  store.insertTogether(() => {
+    const [space, id] = [pageSpaceOf(head.bucket), idOf(value)];
+    PAGE3.setStamp(head.stampHigh, head.stampLow, head.origin);
+    for (const [number, page] of pages) {
+      writePageKey(id, number, KEY5);
+      setBytes(PAGE3.setKey(space, KEY5, 0, KEY5.length, murmur3(KEY5, 0, KEY5.length, space)), page, 0);
+      assert(store.write(PAGE3), "the caller has checked that there is room");
+    }
+    writeHead(store, head, patch, expiryMs);
+  });
+}
+function writeHead(store, head, { kind, cause, events, value }, expiryMs) {
+  setBytes(head, kind === VersionKind.tombstone ? null : value, expiryMs);
+  head.kind = kind;
+  head.cause = cause;
+  head.events = events;
+  assert(store.write(head), "the caller has checked that there is room");
+}
+function setBytes(version, bytes, expiryMs) {
+  if (bytes === null)
+    version.setTombstone();
+  else
+    version.setValue(bytes, 0, bytes.length, expiryMs);
+}
+
 // src/shard/past/version-walk.ts
 class VersionWalk {
   cursor;
@@ -27582,7 +28642,7 @@ function answerPast(state, bucket, query) {
     case "scan":
       return pageResult(scan3(store, bucket, query));
     case "count":
-      return pageResult(count5(store, bucket, query));
+      return pageResult(count6(store, bucket, query));
     case "versions":
       return pageResult(versions(store, bucket, query, store.settings.historyStart(bucket, nowMs)));
     default:
@@ -27613,21 +28673,20 @@ function get(store, bucket, key, point, metadataOnly) {
     return NIL;
   if (isCollection(found.kind))
     return describe2(found, metadataOnly);
+  if (!metadataOnly)
+    willCopy(found.valueEnd - found.valueStart);
   return stampedResult(found, metadataOnly ? EMPTY_BYTES : found.valueBytes.slice(found.valueStart, found.valueEnd));
 }
 function call({ store, valueBytesMax }, bucket, query) {
   const found = versionAt(store, bucket, query.key, query);
   if (found === null || !isCollection(found.kind))
     return get(store, bucket, query.key, query, false);
-  const pages = pagesAt(store, bucket, query, valueBytesMax);
+  const pages = meteredPages(found, pagesAt(store, bucket, query, valueBytesMax));
   return readCollection(found, { metadataOnly: false, query: query.call }, pages);
 }
 function pagesAt(store, bucket, point, valueBytesMax) {
-  const page = (_key, id, number) => {
-    const stored = versionAt(store, pageSpaceOf(bucket), pageKey(id, number), point);
-    return stored && copiedValue(stored);
-  };
-  return { clockMs: stampMs(point.stamp), valueBytesMax, page };
+  const find = (id, number) => versionAt(store, pageSpaceOf(bucket), pageKey(id, number), point);
+  return { clockMs: stampMs(point.stamp), valueBytesMax, keepsHead: false, find };
 }
 function versionAt(store, bucket, key, { stamp, isPinned }) {
   if (isPinned) {
@@ -27677,7 +28736,7 @@ function difference2(walk, from, to, keysOnly) {
     return null;
   return { ...after, value: keysOnly ? EMPTY_BYTES : after.value, change: wasThere ? "changed" : "added" };
 }
-function count5(store, bucket, { prefix, lower, upper, stamp, isPinned }) {
+function count6(store, bucket, { prefix, lower, upper, stamp, isPinned }) {
   using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false);
   let found = 0;
   while (walk.nextKey()) {
@@ -27822,11 +28881,68 @@ function loadPast(store, system) {
   }
 }
 
+// src/indexing/entry-owners.ts
+var SLOTS_AT_FIRST = 64;
+var OWNED_ENTRIES_MAX = 1500000;
+
+class EntryOwners {
+  count = 0;
+  #slots = new Int32Array(2 * SLOTS_AT_FIRST);
+  #has;
+  constructor(has) {
+    this.#has = has;
+  }
+  find(start) {
+    const slots = this.#slots;
+    const hash = hashOf3(start);
+    for (let at = firstSlot(slots, hash);slots[at + 1] !== 0; at = at + 2 & slots.length - 1)
+      if (slots[at] === hash && this.#has(slots[at + 1] - 1, start))
+        return slots[at + 1] - 1;
+    return -1;
+  }
+  add(start, place) {
+    if (8 * ++this.count > 3 * this.#slots.length)
+      this.#grow();
+    insert2(this.#slots, hashOf3(start), place + 1);
+  }
+  #grow() {
+    const old = this.#slots;
+    noteAllocated(2 * old.byteLength);
+    this.#slots = new Int32Array(2 * old.length);
+    for (let at = 0;at < old.length; at += 2)
+      if (old[at + 1] !== 0)
+        insert2(this.#slots, old[at], old[at + 1]);
+  }
+}
+function insert2(slots, hash, owner) {
+  let at = firstSlot(slots, hash);
+  while (slots[at + 1] !== 0)
+    at = at + 2 & slots.length - 1;
+  slots[at] = hash;
+  slots[at + 1] = owner;
+}
+function firstSlot(slots, hash) {
+  return hash << 1 & slots.length - 1;
+}
+function hashOf3(start) {
+  let hash = 0;
+  for (let i = 0;i < start.length; i++) {
+    hash = Math.imul(hash ^ start.charCodeAt(i), 2654435761);
+    hash ^= hash >>> 15;
+  }
+  return hash;
+}
+
 // src/indexing/json-document.ts
 var TESTED_VALUES_MAX = 1e7;
 var LISTED_VALUES_MAX = 1e5;
 var LONG_BYTES = 4096;
 var FIRST_PATH_ELEMENTS_MAX = 500000;
+var CHILDREN_MAX = FIRST_PATH_ELEMENTS_MAX + 1;
+var KEPT_MAX = 500000;
+var DOCUMENT_BYTES = 256;
+var OFFSET_BYTES = 24;
+var VALUE_BYTES = 128;
 var VECTOR_PATH_ELEMENTS_MAX = 256;
 var NUMBER_BYTES_MAX = 128;
 var [LETTER_T, LETTER_F, LETTER_N] = [116, 102, 110];
@@ -27842,6 +28958,7 @@ class TestedValues {
     const whole = folds ? foldCase(text) : text;
     for (let start = 0;start < whole.length; ) {
       this.add(1);
+      noteAllocated(VALUE_BYTES);
       const found = whole.indexOf(separator, start);
       const end = found < 0 ? whole.length : found;
       const piece = whole.slice(start, end).trim();
@@ -27853,7 +28970,9 @@ class TestedValues {
 }
 function documentOf(bytes) {
   const children = [];
-  return jsonProblem(bytes, children) === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
+  const problem = jsonProblem(bytes, children, CHILDREN_MAX);
+  noteAllocated(DOCUMENT_BYTES + children.length * OFFSET_BYTES);
+  return problem === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
 }
 
 class JsonDocument {
@@ -27861,6 +28980,7 @@ class JsonDocument {
   #start;
   #children;
   #kept;
+  #keptCount = 0;
   #elementsLeft = 0;
   #tested = new TestedValues;
   constructor(bytes, start, children) {
@@ -27878,9 +28998,13 @@ class JsonDocument {
     if (this.#kept === null)
       return this.#read(field, countMax);
     const name = JSON.stringify([field.path, field.type, field.folds, field.separator, countMax]);
-    if (!this.#kept.values.has(name))
-      this.#kept.values.set(name, this.#read(field, countMax));
-    return this.#kept.values.get(name) ?? null;
+    const known = this.#kept.values.get(name);
+    if (known !== undefined)
+      return known;
+    const values = this.#read(field, countMax);
+    if (this.#mayKeep(values?.length ?? 0))
+      this.#kept.values.set(name, values);
+    return values;
   }
   vectorOf({ path, vector }) {
     this.#elementsLeft = VECTOR_PATH_ELEMENTS_MAX;
@@ -27933,6 +29057,8 @@ class JsonDocument {
     return found;
   }
   #member(at, children, step) {
+    if (children.length === 2 * CHILDREN_MAX)
+      return searchedMember(this.#bytes, at, step);
     if (this.#bytes[at] === OPEN_BRACKET2)
       return children[2 * Number(step) + 1];
     let member = children.length - 2;
@@ -27959,7 +29085,7 @@ class JsonDocument {
       }
     } else if (step !== undefined) {
       const isNested = bytes[at] === OPEN_BRACKET2 || bytes[at] === OPEN_BRACE2;
-      const member = isNested ? this.#member(at, childrenOf(bytes, at), step) : undefined;
+      const member = isNested ? searchedMember(bytes, at, step) : undefined;
       if (member !== undefined)
         yield* this.#stream(field, member, depth + 1);
     } else if (bytes[at] === QUOTE2 && field.separator !== undefined) {
@@ -27973,9 +29099,20 @@ class JsonDocument {
   #childrenOf(at) {
     if (at === this.#start)
       return this.#children;
-    const children = this.#kept?.children.get(at) ?? childrenOf(this.#bytes, at);
-    this.#kept?.children.set(at, children);
+    const known = this.#kept?.children.get(at);
+    if (known !== undefined)
+      return known;
+    const children = childrenOf(this.#bytes, at, CHILDREN_MAX);
+    noteAllocated(children.length * OFFSET_BYTES);
+    if (this.#mayKeep(1 + children.length / 2))
+      this.#kept?.children.set(at, children);
     return children;
+  }
+  #mayKeep(count) {
+    if (this.#keptCount >= KEPT_MAX)
+      return false;
+    this.#keptCount += count;
+    return true;
   }
   #elements(at) {
     const children = this.#childrenOf(at);
@@ -27986,6 +29123,7 @@ class JsonDocument {
     const bytes = this.#bytes;
     const first = bytes[at];
     const { type } = field;
+    noteAllocated(VALUE_BYTES);
     if (first === QUOTE2) {
       if (type === "text")
         values.push(wordsOf3(stringAt(bytes, at)));
@@ -28008,6 +29146,7 @@ class JsonDocument {
     let end = at + 1;
     while (bytes[end] !== QUOTE2 && bytes[end] !== BACKSLASH4)
       end++;
+    noteAllocated(end - at);
     if (bytes[end] === QUOTE2 && !folds && separator === undefined)
       return void values.push(plainStringValue(bytes, at + 1, end));
     const whole = folds ? foldCase(stringAt(bytes, at)) : stringAt(bytes, at);
@@ -28021,7 +29160,19 @@ class JsonDocument {
   }
 }
 function stringAt(bytes, at) {
-  return JSON.parse(text(bytes.subarray(at, valueEnd(bytes, at))));
+  const quoted = bytes.subarray(at, valueEnd(bytes, at));
+  noteAllocated(4 * quoted.length);
+  return JSON.parse(text(quoted));
+}
+function searchedMember(bytes, at, step) {
+  let member;
+  let place = 0;
+  visitChildren(bytes, at, (first, start) => {
+    if (bytes[at] === OPEN_BRACKET2 ? place++ === Number(step) : isNamed(bytes, first, String(step)))
+      member = start;
+    return bytes[at] === OPEN_BRACE2 || member === undefined;
+  });
+  return member;
 }
 function isNamed(bytes, at, name) {
   for (let i = 0;; i++) {
@@ -28084,6 +29235,7 @@ function hashFieldOf({ path }) {
 function valuesIn(stored, { type, folds, separator }, countMax) {
   if (stored === null)
     return [];
+  noteAllocated(4 * stored.length);
   if (type === "number") {
     const [, sign, whole, fraction, exponent = ""] = NUMBER.exec(stored) ?? [];
     const value = sign === undefined ? null : numberValue(`${sign.replace("+", "")}0${whole}.${fraction || 0}${exponent}`);
@@ -28120,6 +29272,7 @@ function hitValue(rows, version, fields) {
 }
 
 // src/indexing/audit.ts
+var WALK_GARBAGE_BYTES = 2048;
 function noCounts() {
   return { keys: 0, documents: 0, notIndexed: 0, entries: 0, missing: 0, stale: 0, duplicates: 0 };
 }
@@ -28164,29 +29317,51 @@ function auditStep(rows, index, { pass, from, visitsMax }) {
   const reached = walkStep(rows, walk, budget, pass === "entries" ? visitEntry : visitValue);
   return { counts, faultyKey, reached };
 }
-function violationIn(rows, index, writes) {
+function violationIn(rows, index, writes, blockEntries = OWNED_ENTRIES_MAX) {
   const part = partsOf2(index)[0];
   const written = new Set(writes.map(({ key }) => key));
-  const owners = new Map;
-  for (const write of writes) {
-    const { key, document } = write;
-    if (document === null || !hasAllFields(index, document))
-      continue;
-    for (const entry of entriesOf(part, write)) {
-      if (isWide(entry))
-        return { error: tooWide(index), keys: [key] };
-      if (entry.key[HEAD_BYTES3] === STRAY)
-        continue;
-      const start = entry.key.slice(0, keyStartOf(entry.value));
-      const other = owners.get(start) ?? storedOwner(rows, part, start, written);
+  const startsAt = (place) => uniqueStarts(part, writes[place]);
+  const judge = (place, owners) => {
+    const { key } = writes[place];
+    const starts = startsAt(place);
+    if (starts === null)
+      return { error: tooWide(index), keys: [key] };
+    for (const start of starts) {
+      const other = writes[owners?.find(start) ?? -1]?.key ?? storedOwner(rows, part, start, written);
       if (other !== null)
         return { error: duplicate(index), keys: [other, key] };
-      owners.set(start, key);
+      owners?.add(start, place);
     }
+    return null;
+  };
+  if (writes.length === 1)
+    return judge(0, null);
+  for (let next = 0;next < writes.length; ) {
+    const owners = new EntryOwners((place, start) => startsAt(place).includes(start));
+    const blockStart = next;
+    let violation = null;
+    while (violation === null && next < writes.length && owners.count < blockEntries)
+      violation = judge(next++, owners);
+    for (let earlier = 0;earlier < blockStart; earlier++) {
+      for (const start of startsAt(earlier)) {
+        const later = owners.find(start);
+        if (later >= 0)
+          return { error: duplicate(index), keys: [writes[earlier].key, writes[later].key] };
+      }
+    }
+    if (violation !== null)
+      return violation;
   }
   return null;
 }
+function uniqueStarts(part, write) {
+  if (write.document === null || !hasAllFields(part.index, write.document))
+    return [];
+  const entries = entriesOf(part, write).filter(({ key }) => key[HEAD_BYTES3] !== STRAY);
+  return entries.some(isWide) ? null : entries.map(({ key, value }) => key.slice(0, keyStartOf(value)));
+}
 function storedOwner(rows, part, start, ignored) {
+  noteAllocated(WALK_GARBAGE_BYTES);
   let owner = null;
   rows.walk("entries", rangeOfPrefix(start), false, (entryKey, version) => {
     const key = byteString(entryKey, start.length);
@@ -28304,6 +29479,7 @@ class StepHits {
       return;
     const isReady = ownsValue && plan.hashFields === undefined;
     const value = keysOnly ? EMPTY_BYTES : isReady ? version.value : hitValue(this.#rows, version, plan.hashFields);
+    willCopy(key.length + value.length, HIT_BYTES_MAX2);
     this.hits.push({ position, key, value, expiryMs: version.expiryMs });
     this.#byteCount += key.length + value.length;
     if (this.#byteCount > HIT_BYTES_MAX2 || plan.sorted === null && this.hits.length === limit)
@@ -28362,131 +29538,6 @@ function positionOf(plan, key, document, met) {
   if (walked.length > 0 && position(walked) !== met)
     return null;
   return sorted === null ? met ?? key : position(sorted);
-}
-
-// src/bridge/memtable/new-version.ts
-class NewVersion {
-  bucket = 0;
-  keyBytes = EMPTY_BYTES;
-  keyStart = 0;
-  keyEnd = 0;
-  keyHash = 0;
-  stampHigh = 0;
-  stampLow = 0;
-  origin = 0;
-  cause = 0;
-  events = "";
-  kind = VersionKind.value;
-  expiryMs = 0;
-  valueBytes = EMPTY_BYTES;
-  valueStart = 0;
-  valueEnd = 0;
-  pages = null;
-  get byteCount() {
-    return this.keyEnd - this.keyStart + this.valueEnd - this.valueStart;
-  }
-  key() {
-    return this.keyBytes.subarray(this.keyStart, this.keyEnd);
-  }
-  detached() {
-    const key = slabCopy(this.key());
-    const value = slabBytes(this.valueEnd - this.valueStart);
-    this.copyValueTo(value, 0);
-    const copy = new NewVersion().setKey(this.bucket, key, 0, key.length, this.keyHash);
-    copy.setStamp(this.stampHigh, this.stampLow, this.origin).setValue(value, 0, value.length, this.expiryMs);
-    copy.kind = this.kind;
-    copy.cause = this.cause;
-    copy.events = this.events;
-    return copy;
-  }
-  copyValue() {
-    if (this.kind === VersionKind.tombstone)
-      return null;
-    const value = new Uint8Array(this.valueEnd - this.valueStart);
-    this.copyValueTo(value, 0);
-    return value;
-  }
-  copyValueTo(target, offset) {
-    if (this.pages === null)
-      copyBytes(this.valueBytes, this.valueStart, this.valueEnd, target, offset);
-    else
-      this.pages.copyTo(target, offset);
-  }
-  setKey(bucket, bytes, start, end, hash) {
-    this.bucket = bucket;
-    this.keyBytes = bytes;
-    this.keyStart = start;
-    this.keyEnd = end;
-    this.keyHash = hash;
-    return this;
-  }
-  setStamp(high, low, origin) {
-    this.stampHigh = high;
-    this.stampLow = low;
-    this.origin = origin;
-    return this;
-  }
-  setValue(bytes, start, end, expiryMs) {
-    this.kind = VersionKind.value;
-    this.events = "";
-    this.expiryMs = expiryMs;
-    this.valueBytes = bytes;
-    this.valueStart = start;
-    this.valueEnd = end;
-    this.pages = null;
-    return this;
-  }
-  setPages(pages, expiryMs) {
-    this.setValue(EMPTY_BYTES, 0, pages.byteCount, expiryMs).pages = pages;
-    return this;
-  }
-  setTombstone() {
-    this.setValue(EMPTY_BYTES, 0, 0, 0).kind = VersionKind.tombstone;
-    return this;
-  }
-}
-
-// src/shard/collection-versions.ts
-var KEY5 = new Uint8Array(PAGE_KEY_BYTES);
-var PAGE3 = new NewVersion;
-function storedPage(store, bucket, id, number) {
-  const space = pageSpaceOf(bucket);
-  writePageKey(id, number, KEY5);
-  if (!store.findKey(space, KEY5) || store.kind === VersionKind.tombstone)
-    return null;
-  return copiedValue(store);
-}
-function pageReader(store, bucket, clockMs, valueBytesMax) {
-  return { clockMs, valueBytesMax, page: (_, id, number) => storedPage(store, bucket, id, number) };
-}
-function writePatch(store, head, patch, expiryMs) {
-  const { value, pages } = patch;
-  if (pages === null)
-    return writeHead(store, head, patch, expiryMs);
-  store.pages.note(true);
-  store.insertTogether(() => {
-    const [space, id] = [pageSpaceOf(head.bucket), idOf(value)];
-    PAGE3.setStamp(head.stampHigh, head.stampLow, head.origin);
-    for (const [number, page] of pages) {
-      writePageKey(id, number, KEY5);
-      setBytes(PAGE3.setKey(space, KEY5, 0, KEY5.length, murmur3(KEY5, 0, KEY5.length, space)), page, 0);
-      assert(store.write(PAGE3), "the caller has checked that there is room");
-    }
-    writeHead(store, head, patch, expiryMs);
-  });
-}
-function writeHead(store, head, { kind, cause, events, value }, expiryMs) {
-  setBytes(head, kind === VersionKind.tombstone ? null : value, expiryMs);
-  head.kind = kind;
-  head.cause = cause;
-  head.events = events;
-  assert(store.write(head), "the caller has checked that there is room");
-}
-function setBytes(version, bytes, expiryMs) {
-  if (bytes === null)
-    version.setTombstone();
-  else
-    version.setValue(bytes, 0, bytes.length, expiryMs);
 }
 
 // src/record/collections/stored-hash.ts
@@ -28584,12 +29635,10 @@ class EntryWriter {
         const isBlind = isBeforeUnknown() && part.fields[0].type === "vector";
         const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : known;
         const kept = hasSameExpiry && state !== "building" ? old : [];
-        for (const { key } of old)
-          if (!added.some((entry) => entry.key === key))
-            changes.push({ key, value: null, of: version });
-        for (const entry of added)
-          if (!kept.some((one) => isSame(one, entry)))
-            addEntry2(part, entry, version, changes);
+        for (const { key } of without(old, added))
+          changes.push({ key, value: null, of: version });
+        for (const entry of without(added, kept, equalBytes))
+          addEntry2(part, entry, version, changes);
       }
     }
     return changes;
@@ -28646,8 +29695,14 @@ function addEntry2({ head }, entry, of, changes) {
     of: { stampHigh: of.stampHigh, stampLow: of.stampLow, expiryMs: 0 }
   });
 }
-function isSame(one, other) {
-  return one.key === other.key && equalBytes(one.value, other.value);
+function without(entries, others, isSame = () => true) {
+  if (entries.length === 0 || others.length === 0)
+    return entries;
+  const byKey = others.length === 1 ? null : new Map(others.map((other) => [other.key, other]));
+  return entries.filter(({ key, value }) => {
+    const other = byKey === null ? others[0] : byKey.get(key);
+    return other?.key !== key || !isSame(value, other.value);
+  });
 }
 
 // src/storage/look-up-batch.ts
@@ -28892,6 +29947,7 @@ function showKey(key) {
 
 // src/shard/indexes/upkeep.ts
 var SHOWN_KEY_BYTES = 48;
+var PORTION_ENTRIES = 4096;
 function nextStep(rows, revision, { index, walk }, visitsMax) {
   const budget = new Budget(visitsMax);
   let keyCount = 0;
@@ -28911,10 +29967,10 @@ function nextStep(rows, revision, { index, walk }, visitsMax) {
   });
   return { revision, through: reached === null ? null : bytesOfString(reached), keyCount, why };
 }
-function changesOfStep(rows, { index, walk }, step, now) {
-  const changes = [];
+function* changesOfStep(rows, { index, walk }, step, now) {
   if (index?.state === "checking")
-    return changes;
+    return;
+  let changes = [];
   const end = step.through === null ? null : `${byteString(step.through)}\x00`;
   const ranges = walk.ranges.flatMap((range) => end === null ? range : restOf(range, end, true) ?? []);
   const visit = (key, version) => {
@@ -28927,8 +29983,17 @@ function changesOfStep(rows, { index, walk }, step, now) {
       for (const entry of entriesOf(part, keyed))
         addEntry2(part, entry, of, changes);
   };
-  walkStep(rows, { ...walk, ranges }, new Budget(Number.POSITIVE_INFINITY), visit);
-  return changes;
+  let { from } = walk;
+  do {
+    const budget = new Budget(Number.POSITIVE_INFINITY);
+    from = walkStep(rows, { ...walk, ranges, from }, budget, (key, version) => {
+      visit(key, version);
+      if (changes.length >= PORTION_ENTRIES)
+        budget.left = 0;
+    });
+    yield changes;
+    changes = [];
+  } while (from !== null);
 }
 
 // src/shard/indexes/shard-indexes.ts
@@ -29052,13 +30117,17 @@ class ShardIndexes {
     if (step === null || task === null)
       return;
     const now = { stampHigh: command.stampHigh, stampLow: command.stampLow, expiryMs: 0 };
-    const changes = caught(() => changesOfStep(new StoreRows(store, bucket, context.nowMs), task, step, now));
-    if (changes instanceof EnvelopeError)
-      this.#writes.damaged(bucket, changes);
-    else
+    const portions = changesOfStep(new StoreRows(store, bucket, context.nowMs), task, step, now);
+    for (;; ) {
+      const changes = caught(() => portions.next().value);
+      if (changes instanceof EnvelopeError)
+        this.#writes.damaged(bucket, changes);
+      if (changes instanceof EnvelopeError || changes === undefined)
+        break;
       for (const change of changes)
         while (!this.#entries.write(bucket, change))
           yield;
+    }
     const value = encodeIndexes(afterStep(record, task, step));
     while (!context.hasRoom(command.keyEnd - command.keyStart + value.length, 1))
       yield;
@@ -30820,6 +31889,7 @@ class CommandContext {
   valueBytesMax;
   wantsResults = false;
   longResultBytes = 0;
+  waiting = null;
   onReadDamage = () => {
     return;
   };
@@ -30836,6 +31906,9 @@ class CommandContext {
   }
   get nowMs() {
     return stampMilliseconds(this.command.stampHigh, this.command.stampLow);
+  }
+  get allowsBulk() {
+    return (this.command.modifiers & MODIFIER_BULK) !== 0;
   }
   isPresent() {
     const isPresent = this.exists();
@@ -31558,6 +32631,7 @@ class ArenaPool {
   #newest;
   #unreturned;
   #free;
+  #filledBytes;
   #isRecalled = false;
   constructor(state, arenas, firstArena = 1) {
     this.#state = state;
@@ -31565,6 +32639,7 @@ class ArenaPool {
     this.#newest = firstArena;
     this.#unreturned = firstArena;
     this.#writers = arenas.map((arena) => new MemtableWriter(arena));
+    this.#filledBytes = this.#writers.map((writer) => writer.bytesUsed);
     if (firstArena > 1)
       for (const writer of this.#writers)
         writer.reset();
@@ -31587,6 +32662,12 @@ class ArenaPool {
   get inUseCount() {
     return this.#newest - this.#unreturned + 1;
   }
+  get memoryBytes() {
+    let byteCount = 0;
+    for (let buffer = 0;buffer < this.#writers.length; buffer++)
+      byteCount += Math.max(this.#filledBytes[buffer], this.#writers[buffer].bytesUsed);
+    return byteCount;
+  }
   get canRotate() {
     return this.inUseCount < this.#writers.length;
   }
@@ -31595,6 +32676,7 @@ class ArenaPool {
       return false;
     const buffer = this.#free.pop();
     const writer = this.#writers[buffer];
+    this.#filledBytes[buffer] = Math.max(this.#filledBytes[buffer], writer.bytesUsed);
     if (writer.bytesUsed > 0)
       writer.reset();
     this.#newest += 1;
@@ -31624,13 +32706,15 @@ class WantedKey {
   bucket = 0;
   metadataOnly = false;
   isStamped = false;
+  grantBytes = 0;
   start = 0;
   end = 0;
-  static encode(hash, { bucket, metadataOnly, isStamped, key }, into) {
+  static encode(hash, { bucket, metadataOnly, isStamped, key }, grantBytes, into) {
     into.u32(hash);
     into.u32(bucket);
     into.u8(metadataOnly ? 1 : 0);
     into.u8(isStamped ? 1 : 0);
+    into.u32(grantBytes);
     encodeRange2(key.bytes, key.start, key.end, into);
   }
   decode(from) {
@@ -31638,6 +32722,7 @@ class WantedKey {
     this.bucket = from.u32();
     this.metadataOnly = from.flag();
     this.isStamped = from.flag();
+    this.grantBytes = from.u32();
     this.start = from.skip(from.u32());
     this.end = from.offset;
     return this;
@@ -31659,6 +32744,9 @@ function encodeOtherAnswer(result, into) {
 }
 function encodeSameAnswer(into) {
   into.u8(2);
+}
+function encodeDeferred(into) {
+  into.u8(4);
 }
 function encodeRange2(bytes, start, end, into) {
   into.u32(end - start);
@@ -32276,6 +33364,9 @@ class ReadPoints {
   #limits;
   #changed;
   #live = [];
+  #states = new Set;
+  #newestState = null;
+  #readCounts = new Map;
   #isEnded = false;
   constructor(clock, limits, changed) {
     this.#clock = clock;
@@ -32292,7 +33383,28 @@ class ReadPoints {
     return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.takenMs;
   }
   get newestStamp() {
-    return this.#live.at(-1)?.stamp ?? null;
+    const stamp = this.#live.at(-1)?.stamp ?? null;
+    const state = this.#newestState;
+    return state === null ? stamp : laterStamp(stamp ?? state.stamp, state.stamp);
+  }
+  keepState(bucket, stamp, nowMs) {
+    const newest = this.#newestState;
+    const isSame = newest !== null && this.#states.has(newest) && !isAbove(stamp, newest.stamp) && newest.late.isEmpty;
+    const state = isSame ? newest : { stamp, late: new LateWrites(stamp), nowMs, readCount: 0 };
+    state.nowMs = Math.min(state.nowMs, nowMs);
+    state.readCount += 1;
+    this.#states.add(state);
+    this.#newestState = state;
+    this.#readCounts.set(bucket, (this.#readCounts.get(bucket) ?? 0) + 1);
+    if (!isSame)
+      this.#changed();
+    return {
+      stampFor: (of, key) => this.#states.has(state) ? state.late.stampFor(of, key) : null,
+      release: () => this.#releaseState(state, bucket)
+    };
+  }
+  holdsBucket(bucket) {
+    return this.#readCounts.has(bucket);
   }
   take(stamp, late = null) {
     this.#endOld();
@@ -32308,13 +33420,17 @@ class ReadPoints {
   noteCommitted(stamp, bucket, key) {
     for (const { late } of this.#live)
       late?.note(stamp, bucket, bytesIn(key));
+    for (const { late } of this.#states)
+      late.note(stamp, bucket, bytesIn(key));
   }
   end() {
     this.#isEnded = true;
     this.#live.length = 0;
+    this.#states.clear();
   }
   forgetPast() {
     this.#live.length = 0;
+    this.#states.clear();
     this.#changed();
   }
   check(stamp, lastStamp) {
@@ -32328,10 +33444,25 @@ class ReadPoints {
   }
   keptStamps() {
     this.#endOld();
-    return this.#live.flatMap(({ stamp, late }) => [stamp, ...late?.stamps ?? []]);
+    return [...this.#live, ...this.#states].flatMap(({ stamp, late }) => [stamp, ...late?.stamps ?? []]);
   }
   get oldestMoment() {
-    return this.#live.reduce((oldest, { nowMs }) => Math.min(oldest, nowMs), Number.POSITIVE_INFINITY);
+    const points = [...this.#live, ...this.#states];
+    return points.reduce((oldest, { nowMs }) => Math.min(oldest, nowMs), Number.POSITIVE_INFINITY);
+  }
+  #releaseState(state, bucket) {
+    const count = this.#readCounts.get(bucket) - 1;
+    if (count > 0)
+      this.#readCounts.set(bucket, count);
+    else
+      this.#readCounts.delete(bucket);
+    if (--state.readCount === 0)
+      this.#states.delete(state);
+    if (this.#states.size > 0)
+      return;
+    this.#newestState = null;
+    if (!this.#isEnded)
+      this.#changed();
   }
   #release(taken) {
     const position = this.#live.indexOf(taken);
@@ -32359,6 +33490,9 @@ class LateWrites {
   #byKey = new Map;
   constructor(snapshot) {
     this.#snapshot = snapshot;
+  }
+  get isEmpty() {
+    return this.#byKey.size === 0;
   }
   get stamps() {
     return [...this.#byCommit.values()];
@@ -32730,6 +33864,9 @@ class VersionStore {
   }
   holdReadPoint() {
     return this.readPoints.take(this.lastStamp);
+  }
+  holdsFenced(bucket) {
+    return this.pins.holdsFenced(bucket) || this.readPoints.holdsBucket(bucket);
   }
   observe(bucket, observer) {
     this.writeOpen();
@@ -33624,7 +34761,6 @@ class StateMachine {
 }
 
 // src/shard/generation.ts
-var LONG_VALUE_DISCOUNT = 7 / 8;
 var PAUSE_MS = 1000;
 var BUSY_STEP_BYTES = 32 * 1024;
 
@@ -33681,7 +34817,7 @@ class Generation {
   append({ entries, commitIndex, applyThrough, wantResults }) {
     if (entries.length > 0) {
       for (const entry of entries)
-        this.#host.env.garbage?.noteStored(entry.length - longValueBytes(entry) * LONG_VALUE_DISCOUNT);
+        noteWork(entry.length - longValueBytes(entry));
       this.commit.stage(entries);
       this.parts.pending.append(entryIndex(at(entries, 0)), entries, wantResults);
     }
@@ -35013,9 +36149,38 @@ class MemberExchange {
   }
 }
 
+// src/record/result-bytes.ts
+var ENTRY_BYTES5 = 16;
+function resultBytes(result) {
+  switch (result.kind) {
+    case "version":
+    case "stamped":
+      return result instanceof ValueInPlace ? result.valueBytes : result.value.length;
+    case "bytes":
+      return result.bytes.length;
+    case "reply":
+      return replyBytes(result.reply);
+    case "page":
+      return result.keys.reduce((sum, key) => sum + key.length, 0);
+    case "entries":
+      return result.entries.reduce((sum, { key, value }) => sum + ENTRY_BYTES5 + key.length + value.length, 0);
+    case "results":
+      return result.results.reduce((sum, one) => sum + resultBytes(one), 0);
+    case "written":
+      return resultBytes(result.result);
+    case "ok":
+    case "nil":
+    case "integer":
+    case "error":
+      return 0;
+    default:
+      return unreachable(result);
+  }
+}
+
 // src/shard/reads/gets.ts
-var PART_BYTES2 = 32 * 1024;
-var KEPT_BYTES_MAX3 = 8 * PART_BYTES2;
+var PART_BYTES3 = 32 * 1024;
+var KEPT_BYTES_MAX3 = 8 * PART_BYTES3;
 var WARM_REQUEST_MS = 0.05;
 var WARM_KEY_MS = 0.01;
 
@@ -35028,11 +36193,12 @@ class Gets {
   #wanted = Array.from({ length: GETS_MAX }, () => new WantedKey);
   #hashes = new Uint32Array(GETS_MAX);
   #batched = new Array(GETS_MAX).fill(null);
+  #answerBytes = 0;
   constructor(clock, failure) {
     this.#clock = clock;
     this.#failure = failure;
   }
-  answer(store, keys, nowMs, send) {
+  answer(store, keys, nowMs, answers) {
     let count = 0;
     for (const from = this.#reader.over(keys);from.remaining > 0; count++) {
       this.#hashes[count] = this.#wanted[count].decode(from).hash;
@@ -35041,17 +36207,25 @@ class Gets {
     for (let i = 0;i < count; i++) {
       if (this.#writer.length === 0)
         this.#writer.u32(i);
-      let tail = null;
+      let outcome = null;
       try {
-        tail = this.#encode(store, keys, i, nowMs);
+        outcome = this.#encode(store, keys, i, nowMs);
       } catch (cause) {
         encodeOtherAnswer(this.#failure(cause), this.#writer);
       }
-      if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES2)
+      if (typeof outcome === "number") {
+        encodeDeferred(this.#writer);
+        answers.defer(i, this.#wanted[i], outcome);
+      }
+      const tail = typeof outcome === "number" ? null : outcome;
+      if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES3)
         continue;
-      for (;i < count - 1 && isSame2(keys, this.#wanted[i], this.#wanted[i + 1]); i++)
+      for (;typeof outcome !== "number" && i < count - 1 && isSame(keys, this.#wanted[i], this.#wanted[i + 1]); i++) {
+        if (this.#wanted[i + 1].grantBytes < this.#answerBytes)
+          break;
         encodeSameAnswer(this.#writer);
-      send(this.#writer.written(), tail ?? EMPTY_BYTES, i === count - 1);
+      }
+      answers.send(this.#writer.written(), tail ?? EMPTY_BYTES, i === count - 1);
       this.#writer.reset(KEPT_BYTES_MAX3);
     }
   }
@@ -35078,7 +36252,7 @@ class Gets {
     }
   }
   #encode(store, keys, i, nowMs) {
-    const { bucket, start, end, hash, metadataOnly, isStamped } = this.#wanted[i];
+    const { bucket, start, end, hash, metadataOnly, isStamped, grantBytes } = this.#wanted[i];
     const batched = this.#batched[i];
     const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
     const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
@@ -35087,19 +36261,26 @@ class Gets {
       answer = NIL;
     else if (isCollection(found.kind))
       answer = metadataOnly || isStamped ? describe2(found, metadataOnly, isStamped) : WRONG_TYPE;
+    else if (!metadataOnly && found.valueEnd - found.valueStart > grantBytes)
+      return found.valueEnd - found.valueStart;
     else if (isStamped) {
       const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
       answer = stampedResult(found, value);
     } else if (metadataOnly) {
       const valueBytes = found.valueEnd - found.valueStart;
       answer = { kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES };
-    } else
+    } else {
+      this.#answerBytes = found.valueEnd - found.valueStart;
       return encodeValue2(found, this.#writer);
+    }
+    this.#answerBytes = resultBytes(answer);
+    if (this.#answerBytes > grantBytes)
+      return this.#answerBytes;
     encodeOtherAnswer(answer, this.#writer);
     return null;
   }
 }
-function isSame2(keys, a, b) {
+function isSame(keys, a, b) {
   if (a.bucket !== b.bucket || a.metadataOnly !== b.metadataOnly || a.isStamped !== b.isStamped)
     return false;
   return Buffer.compare(keys.subarray(a.start, a.end), keys.subarray(b.start, b.end)) === 0;
@@ -35110,6 +36291,7 @@ var QUERIED_BYTES_MIN = 64 * 1024;
 var ANY_VALUE_BYTES = 2 ** 29;
 var BLOB_BYTES_MIN = 4;
 var KEPT_BYTES4 = 16 * 1024;
+var SUMMARY_QUERY = Uint8Array.of(254);
 var WRITER5 = new ByteWriter;
 var READER5 = new ByteReader("PROTOCOL", "a query");
 
@@ -35137,6 +36319,10 @@ class WordList {
 function answerQuery(encoded, found) {
   if (isCall(encoded))
     return null;
+  if (encoded[0] === SUMMARY_QUERY[0]) {
+    const { valueBytes: bytes, valueStart: start, valueEnd: end } = found;
+    return isVersion(bytes, start, end) ? { kind: "bytes", bytes: summaryOf({ bytes, start, end }) } : null;
+  }
   const run = found.valueEnd - found.valueStart < QUERIED_BYTES_MIN ? null : decodeQuery(encoded);
   if (run === null)
     return null;
@@ -35540,23 +36726,26 @@ function blocksOf(table, bucket) {
 
 // src/shard/reads/page-reads.ts
 var ANSWER_BYTES = 4 * 1024 * 1024;
-function readPages(store, read, clockMs) {
+function readPages(store, read, clockMs, valueBytesMax) {
   const bucket = owningBucket(read.bucket);
   const [name, id] = [byteString(read.key), byteString(read.id)];
+  const version = collectionAt(store, bucket, read.key);
+  const wholeBytes = version?.collection ? collectionBytes(version.collection.head) : 0;
   const pages = new Map;
   let byteCount = 0;
   const take = (number) => {
     const page = byteCount < ANSWER_BYTES ? storedPage(store, bucket, id, number) : null;
     byteCount += page?.length ?? 0;
     pages.set(number, page);
+    willCopy(page?.length ?? 0, Math.min(wholeBytes, ANSWER_BYTES));
     return page;
   };
   let isNeeded = false;
   take(read.number);
-  const version = collectionAt(store, bucket, read.key);
   const versions = {
     clockMs,
-    valueBytesMax: ANSWER_BYTES,
+    valueBytesMax,
+    allowsBulk: true,
     nextSeed: () => callKeys(rangeOf(read.call)).length > 1 ? abandon() : [0, 0, 0],
     versionOf: (key) => key === name ? version : null,
     stringOf: () => read.key,
@@ -35564,8 +36753,17 @@ function readPages(store, read, clockMs) {
       return;
     },
     page: (_, wanted, number) => {
-      isNeeded ||= number === read.number;
-      return wanted === id ? pages.get(number) ?? take(number) : null;
+      if (wanted !== id)
+        return null;
+      if (!isNeeded && number === read.number) {
+        isNeeded = true;
+        for (const earlier of pages.keys())
+          if (earlier !== number)
+            pages.delete(earlier);
+        byteCount = pages.get(number)?.length ?? 0;
+      }
+      const page = pages.get(number) ?? take(number);
+      return page ?? (isNeeded ? null : storedPage(store, bucket, id, number));
     }
   };
   if (version !== null)
@@ -35663,6 +36861,7 @@ class ScanWalk {
       const isFull = this.#entries.length >= entriesMax || this.#byteCount > bytesMax;
       if (this.#entries.length > 0 && isFull)
         return false;
+      willCopy(iterator.key.length + value.length, bytesMax);
       const entry = { key: iterator.key.slice(), expiryMs: iterator.expiryMs, value: value.slice() };
       this.#entries.push(withKeyType(entry, iterator.keyType));
       if (isReverse)
@@ -35679,6 +36878,7 @@ var SAMPLE_KEYS_MAX = 2048;
 var SAMPLE_BYTES_MAX = 1024 * 1024;
 var SAMPLE_DEPTH_MAX = 48;
 var PAST_GONE = errorResult("UNAVAILABLE", "the leader was lost before it answered the read; it is safe to retry");
+var STATE_GONE = errorResult("UNAVAILABLE", "the replica was repaired during the read; it is safe to retry");
 var VOID_MARK = integerResult(0);
 function answerRead(parts, read, nowMs) {
   const { store, context, applier } = parts;
@@ -35693,7 +36893,7 @@ function answerRead(parts, read, nowMs) {
       return page(cursor, read, nowMs);
     }
     case "pages":
-      return readPages(store, read, nowMs);
+      return readPages(store, read, nowMs, valueBytesMax);
     case "feed":
       return readFeed(store, read, nowMs);
     case "sample": {
@@ -35729,9 +36929,21 @@ function get2(store, read, nowMs, valueBytesMax) {
     return NIL;
   if (!isVisible(store.kind, store.expiryMs, nowMs))
     return NIL;
-  if (isCollection(store.kind))
-    return readCollection(store, read, pageReader(store, bucket, nowMs, valueBytesMax));
-  return foundString(store, read);
+  if (!isCollection(store.kind))
+    return foundString(store, read);
+  return readCollection(store, read, meteredPages(store, pageReader(store, bucket, nowMs, valueBytesMax)));
+}
+function answerDeferred({ store, context: { valueBytesMax } }, read, state, nowMs) {
+  const { bucket, key } = read;
+  const stamp = state.stampFor(bucket, key);
+  if (stamp === null)
+    return STATE_GONE;
+  if (!store.findAsOf(bucket, key, stamp) || !isVisible(store.kind, store.expiryMs, nowMs))
+    return NIL;
+  const request = { ...read, isStamped: read.type === "stamped" };
+  if (!isCollection(store.kind))
+    return foundString(store, request);
+  return readCollection(store, request, meteredPages(store, pageReader(store, bucket, nowMs, valueBytesMax, stamp)));
 }
 function getBefore({ store, fences, valueBytesMax }, read) {
   const { bucket, key } = read;
@@ -35743,12 +36955,15 @@ function getBefore({ store, fences, valueBytesMax }, read) {
   const request = { ...read, query: read.query ?? undefined };
   if (!isCollection(store.kind))
     return foundString(store, request);
-  return readCollection(store, request, pagesAt(store, bucket, { stamp, isPinned: true }, valueBytesMax));
+  const pages = pagesAt(store, bucket, { stamp, isPinned: true }, valueBytesMax);
+  return readCollection(store, request, meteredPages(store, pages));
 }
 function foundString(store, { metadataOnly, query, isStamped }) {
   const answer = query === undefined ? null : answerQuery(query, store);
   if (answer !== null)
     return answer;
+  if (!metadataOnly)
+    willCopy(store.valueEnd - store.valueStart);
   const value = metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(store.valueStart, store.valueEnd);
   if (isStamped)
     return stampedResult(store, value);
@@ -35830,6 +37045,9 @@ function samplePlace(store, bucket, random) {
 }
 
 // src/shard/reads/read-requests.ts
+var AT_ONCE_BYTES_MAX = 256 * 1024;
+var DROPPED = errorResult("FENCED", "the bucket was emptied or dropped during the read");
+
 class ReadRequests {
   #vectors;
   #parts;
@@ -35837,6 +37055,8 @@ class ReadRequests {
   #reply;
   #waiting = [];
   #walks = [];
+  #deferred = new Map;
+  #lastTicket = 0;
   #gets = null;
   constructor(parts, clock, reply, vectors) {
     this.#vectors = vectors;
@@ -35864,27 +37084,61 @@ class ReadRequests {
     for (const read of waiting.splice(0, count))
       this.#answer(read);
   }
+  resume({ ticket, requestId, grantBytes }) {
+    const task = this.#deferred.get(ticket);
+    this.#deferred.delete(ticket);
+    task.requestId = requestId;
+    task.grantBytes = grantBytes;
+    if (grantBytes === 0)
+      task.state?.release();
+    else if (grantBytes <= AT_ONCE_BYTES_MAX)
+      this.#repeat(task);
+    else
+      this.#walks.push({ task, walk: null });
+  }
   step() {
     const next = this.#walks.shift();
-    if (next !== undefined)
-      this.#run(next.requestId, () => next.walk.step() ?? next.walk);
+    if (next === undefined)
+      return false;
+    const { task, walk } = next;
+    if (walk === null)
+      this.#repeat(task);
+    else
+      this.#run(task, () => walk.step() ?? walk);
     return this.#walks.length > 0;
   }
   #answer(request) {
     const { requestId } = request;
-    const { store } = this.#parts;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
-    if (request.type === "read") {
-      const { read } = request;
-      return read.type === "index" ? this.#readIndex(requestId, read, nowMs) : this.#run(requestId, () => answerRead(this.#parts, read, nowMs));
-    }
+    if (request.type === "read")
+      return this.#begin({ requestId, grantBytes: request.grantBytes, read: request.read, nowMs, state: null }, nowMs);
+    const { keys } = request;
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
-    this.#gets.answer(store, request.keys, nowMs, (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }));
+    this.#gets.answer(this.#parts.store, keys, nowMs, {
+      send: (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }),
+      defer: (place, wanted, neededBytes) => this.#defer({ requestId, grantBytes: 0, read: readOf(wanted, keys), nowMs, state: null }, neededBytes, place)
+    });
   }
-  #readIndex(requestId, { bucket, query }, nowMs) {
+  #begin(task, nowMs) {
+    const { read } = task;
+    if (read.type === "index")
+      this.#readIndex(task, read, nowMs);
+    else
+      this.#run(task, () => answerRead(this.#parts, read, nowMs));
+  }
+  #repeat(task) {
+    const { read, state, nowMs } = task;
+    if (isOfOneKey(read))
+      this.#run(task, () => answerDeferred(this.#parts, read, state, nowMs));
+    else if (!outlivesFence(read) && this.#parts.context.fences.has(owningBucket(read.bucket)))
+      this.#finish(task, DROPPED);
+    else
+      this.#begin(task, this.#readingMs(nowMs));
+  }
+  #readIndex(task, { bucket, query }, nowMs) {
     if (query.kind === "graph" || query.kind === "walk")
-      return this.#vectors.search(bucket, query, nowMs, (result) => this.#reply({ type: "readResult", requestId, result }));
-    this.#run(requestId, () => {
+      return this.#vectors.search(bucket, query, nowMs, (result) => this.#finish(task, result));
+    this.#run(task, () => {
       const answer = this.#parts.applier.indexes.answer(bucket, query, nowMs);
       const withRoom = (index) => ({
         ...index,
@@ -35893,17 +37147,35 @@ class ReadRequests {
       return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
     });
   }
-  #run(requestId, read) {
-    let result;
+  #run(task, read) {
+    let outcome;
     try {
-      result = read();
+      outcome = metered(task.grantBytes, read);
     } catch (cause) {
-      result = this.#failure(cause);
+      outcome = this.#failure(cause);
     }
-    if ("step" in result)
-      this.#walks.push({ requestId, walk: result });
+    if (outcome instanceof BeyondGrant)
+      this.#defer(task, outcome.neededBytes);
+    else if ("step" in outcome)
+      this.#walks.push({ task, walk: outcome });
     else
-      this.#reply({ type: "readResult", requestId, result });
+      this.#finish(task, outcome);
+  }
+  #finish(task, result) {
+    const byteCount = resultBytes(result);
+    if (byteCount > task.grantBytes)
+      return this.#defer(task, isOfOneKey(task.read) ? byteCount : 2 * byteCount);
+    task.state?.release();
+    this.#reply({ type: "readResult", requestId: task.requestId, result });
+  }
+  #defer(task, neededBytes, place = 0) {
+    const { store } = this.#parts;
+    const { read, requestId, nowMs } = task;
+    if (isOfOneKey(read))
+      task.state ??= store.readPoints.keepState(read.bucket, store.lastStamp, nowMs);
+    const ticket = ++this.#lastTicket;
+    this.#deferred.set(ticket, task);
+    this.#reply({ type: "readDeferred", requestId, place, ticket, neededBytes });
   }
   #failure(cause) {
     if (!(cause instanceof EnvelopeError))
@@ -35915,6 +37187,13 @@ class ReadRequests {
     const { stampHigh, stampLow } = this.#parts.applier;
     return Math.max(nowMs === 0 ? this.#clock.wallMs() : nowMs, stampMilliseconds(stampHigh, stampLow));
   }
+}
+function isOfOneKey(read) {
+  return read.type === "get" || read.type === "stamped";
+}
+function readOf({ bucket, metadataOnly, isStamped, start, end }, keys) {
+  const key = keys.slice(start, end);
+  return isStamped ? { type: "stamped", bucket, key, metadataOnly, isWatched: false } : { type: "get", bucket, key, metadataOnly };
 }
 
 // src/shard/reads/shard-reader.ts
@@ -37700,10 +38979,9 @@ class Shard {
     this.#guarded(this.#stepEverything);
     if (this.#isTurnAsked)
       this.turn();
-    const { env } = this.#host;
     if (this.#owesSteps)
-      env.garbage?.noteStored(this.#data.stepBytes);
-    env.garbage?.collectIfDue();
+      noteStored(this.#data.stepBytes);
+    collectIfDue();
     return this.#owesSteps && !this.#isStopped;
   }
   #stepEverything() {
@@ -37760,6 +39038,8 @@ class Shard {
       case "read":
       case "gets":
         return this.#host.reads.take(request, this.#data.machine.appliedIndex);
+      case "resumeRead":
+        return this.#host.reads.resume(request);
       case "readEntries":
         this.#entryReads.push(request);
         return;
@@ -37926,7 +39206,7 @@ function runWorker(given, data) {
       const start = port.writer.length;
       encodeReply2(shard, reply, port.writer, port.attach);
       const byteCount = port.writer.length - start;
-      env.garbage?.note(reply.type === "values" ? VALUES_WORK_BYTES : byteCount);
+      noteWork(reply.type === "values" ? VALUES_WORK_BYTES : byteCount);
       port.close();
       if (reply.type === "values" || reply.type === "readResult")
         port.flush();
@@ -37939,13 +39219,11 @@ function runWorker(given, data) {
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
-      env.garbage?.note(end - start);
       const shard = shards.get(decodeShard(reader));
       assert(shard !== undefined, "main speaks to the shards of this worker only");
       const request = decodeRequest(reader);
-      if (request.type === "append")
-        for (const entry of request.entries)
-          env.garbage?.discount(longValueBytes(entry));
+      if (request.type !== "append")
+        noteWork(end - start);
       shard.handle(request);
     });
     graphs?.drain();
@@ -38013,12 +39291,13 @@ var UNOPENED = {
 // workers/shard.worker.ts
 parentPort?.once("message", host);
 function host(data) {
+  startCollecting(data.garbageShare);
   const output = pinoLog(data.logLevel, { ...data.logFields });
   const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("storage");
   const compactors = new Compactors(data.compactors);
   const blockCache = new BlockCache(data.blockCacheBytes);
   const disk = data.isScratch === true ? new MemoryDisk : diskUnder(data.hold, data.dataKey);
-  runWorker({ disk, clock: new RealClock, log, compactors, blockCache, garbage: THREAD_GARBAGE }, data);
+  runWorker({ disk, clock: new RealClock, log, compactors, blockCache }, data);
   if (data.isScratch !== true)
     return;
   Bun.gc(true);
