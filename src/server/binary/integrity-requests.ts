@@ -1,6 +1,7 @@
 /** Passes one client's requests for heads, proofs and ledgers to server/integrity/. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
-import { runCatching } from "../../core/waiting.ts";
+import type { Grant } from "../../core/memory-pool.ts";
+import { awaited, catching, runCatching, type Waiting } from "../../core/waiting.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { IntegrityRequest } from "../../wire/binary-request-format.ts";
 import { answerIntegrity } from "../integrity/integrity-answers.ts";
@@ -9,6 +10,9 @@ import { bucketNameProblem } from "./bucket-requests.ts";
 import { problemWith } from "./key-commands.ts";
 import type { SessionParts } from "./pending-requests.ts";
 import { DONE, readFailure } from "./replies.ts";
+
+/** The least reservation for an answer with values, whose size is known only afterwards. */
+const ANSWER_BYTES_MIN = 128 * 1024;
 
 export class IntegrityRequests {
   readonly #session: SessionParts;
@@ -34,8 +38,10 @@ export class IntegrityRequests {
     const own = { ...request, ...("nonce" in request && { nonce: request.nonce && new Uint8Array(request.nonce) }) };
     const question = own.type === "prove" ? { ...own, key: new Uint8Array(own.key) } : own;
     pending.openReadCount += 1;
+    const answering = answerIntegrity(coordinator, question);
+    const hasValues = question.type === "ledgerRecords" || question.type === "prove";
     pending.afterWrites(() =>
-      runCatching(answerIntegrity(coordinator, question), (outcome) => {
+      runCatching(hasValues ? withinGrant(sink.readGrant, answering) : answering, (outcome) => {
         pending.readAnswered(bytesIn(outcome));
         done(outcome);
       }),
@@ -47,4 +53,15 @@ export class IntegrityRequests {
     const read = request.type === "prove" ? ({ type: "get", key: request.key, versioned: false } as const) : null;
     return bucketNameProblem(request.bucket) ?? (read && problemWith(read, this.#session.limits, false));
   }
+}
+
+/** Begins the work when the connection has room for its answer. */
+function* withinGrant(grant: Grant, answering: Waiting<BinaryReply>): Waiting<BinaryReply | EnvelopeError> {
+  const byteCount = Math.max(ANSWER_BYTES_MIN, grant.expectedBytes);
+  const isReserved =
+    grant.take(byteCount) || (yield* awaited<boolean>((done) => grant.wait(byteCount, Number.POSITIVE_INFINITY, done)));
+  if (!isReserved) return new EnvelopeError("UNAVAILABLE", "the connection has ended");
+  const outcome = yield* catching(answering);
+  grant.end(byteCount, bytesIn(outcome));
+  return outcome;
 }

@@ -39,9 +39,11 @@ async function opened(options = {}, model = new Map()) {
   await bucket.delete("absent");
   const random = new Random(seed + model.size);
   const record = (_, next) => next({ begin() {}, end() {} });
-  const actor = { coordinator: keysOf.mock.contexts[0], principal: ANYBODY, pace: null, record, outcomeOf: String };
+  const [coordinator] = keysOf.mock.contexts;
+  const grant = coordinator.memory.open("passing");
+  const actor = { coordinator, principal: ANYBODY, pace: null, record, outcomeOf: String };
   const call = (work, ...given) =>
-    new Promise((done) => runCatching(work({ actor, bucket: "0", isAbandoned: () => false }, ...given), done));
+    new Promise((done) => runCatching(work({ actor, grant, bucket: "0", isAbandoned: () => false }, ...given), done));
   const vector = () => [...randomVector(random, DIMENSIONS)];
   const search = (query) => call(nearest, { field: "v", vector: vector(), ...query });
   const put = (key, document, terms = {}) => {
