@@ -7,6 +7,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { cli, contents, serve } from "../cli/import/served-database.ts";
+import { longTest } from "../scale.ts";
 
 const WRITTEN = ["{log}", "{table}"].flatMap((tag) =>
   ["count=7", "expiring=e@7258118400000", `long=${"v".repeat(5000)}`, "renamed=ab"].map((line) => tag + line),
@@ -72,4 +73,22 @@ test("an index from before stray entries keeps working, and gets them when it is
   await bucket.indexes.drop("n");
   await bucket.indexes.create("n", { fields: { n: "number" } });
   expect(await sorted(false)).toBe("bac");
+});
+
+// Commit ada229a1 wrote it, and was killed. Each set got 3,000 members, lost 100 and was copied by ZUNIONSTORE.
+longTest("sorted sets from before bulk trees open from tables and log, and can be trimmed in bulk", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-ada229a1.tar.gz")).bytes()).extract(path);
+  const members = Array.from({ length: 3000 }, (_, i) => `m${i}`);
+  {
+    await using server = await serve({ path });
+    for (const key of ["table", "table-copy", "log", "log-copy"]) {
+      expect(await server.ask("ZRANGE", key, "0", "-1")).toEqual(members.slice(100));
+      expect(await server.ask("ZREMRANGEBYSCORE", key, "0", "2899")).toBe("2800");
+      expect(await server.ask("ZRANGE", key, "0", "-1")).toEqual(members.slice(2900));
+      expect(await server.ask("ZRANK", key, "m2950")).toBe("50");
+    }
+  }
+  expect(await cli("verify", path)).toMatchObject({ code: 0 });
 });
