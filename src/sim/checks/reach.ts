@@ -5,6 +5,7 @@
  * A node is *served* while it runs, and every shard has a sound leader with clear streams to this node and to a sound
  * majority of its voters. A new term ends a period of service.
  */
+import { mayCoordinate } from "../../record/system/commit-format.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Wire } from "../world/sim-network.ts";
 
@@ -90,7 +91,7 @@ export class Reach {
   #soundLeader(shard: number): SimNode | null {
     for (const leader of this.#nodes) {
       const group = leader.lanes[shard]?.group;
-      if (group?.role !== "leader" || !this.#isSound(leader)) continue;
+      if (group?.role !== "leader" || !this.#isSound(leader) || this.#awaitsLease(leader, shard)) continue;
       const log = leader.logOf(shard);
       const follows = (node: SimNode): boolean =>
         log.voters.includes(node.name) &&
@@ -101,6 +102,17 @@ export class Reach {
       if (hasMajority && log.termAt(group.commitIndex) === group.term) return leader;
     }
     return null;
+  }
+
+  /** Whether operations are parked while the shard has a lock whose coordinator cannot end it. */
+  #awaitsLease(leader: SimNode, shard: number): boolean {
+    const { locks } = leader.lanes[shard]!.group;
+    if (locks.waitingCount === 0) return false;
+    const isLost = (name: string): boolean =>
+      !this.#nodes.some((node) => node.name === name && this.#isSound(node) && this.#areLinked(node, leader));
+    const lost = leader.members.filter(({ name }) => isLost(name));
+    const holders = [...locks.current().held.owners];
+    return holders.some(({ lock }) => lost.some(({ id }) => mayCoordinate(id, lock.stream)));
   }
 
   #isSound(node: SimNode): boolean {
