@@ -9,14 +9,16 @@
  *
  * Main thread only.
  */
+import { compareBytes } from "../../core/bytes/bytes.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { bytesIn, CommandType, rangeOf } from "../../record/command-format.ts";
 import type { FoundReceipts } from "../../record/receipt-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { RESULT } from "../../record/result-format.ts";
+import { decodeLock, type Lock } from "../../record/system/commit-format.ts";
 import { encodeTransaction } from "../../record/transaction-format.ts";
-import { bucketOf, CallType, type Operation } from "../api/operation.ts";
+import { bucketOf, CallType, keyOf, type Operation } from "../api/operation.ts";
 import { waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import { CLOSING_REQUESTS_MAX } from "./forward-format.ts";
@@ -93,20 +95,28 @@ interface Successors {
   readonly blockWrite: boolean;
   /** The state in which a read is repeated: the present one, that before a stamp, or none. */
   readonly readAt: "now" | Stamp | "gone";
+  /** If `readAt` is due to a lock: that lock, and what has taken effect behind it. */
+  readonly passing?: { readonly lock: Lock; readonly later: Successors };
 }
 
 function settleInOrder(requests: readonly Request[], { failed, repeated }: Settlement): void {
   const successors = successorsOf(requests);
   const wholeJoints = wholeJointsOf(requests);
+  const joints = Map.groupBy(
+    requests.filter(({ state }) => state !== "answered"),
+    ({ jointId }) => jointId,
+  );
   let repeatsWrite = false;
   for (const [place, request] of requests.entries()) {
     if (request.state === "answered") continue;
     const operation = request.operation!;
-    const { blockWrite, readAt } = successors[place]!;
+    const { blockWrite } = successors[place]!;
     let next: Operation | Result;
     if (!request.isWrite) {
       // A read behind a write that never ran has not run either, so only a lock on other keys can have passed it.
-      next = wholeJoints.has(request.jointId) ? repeatedRead(request, repeatsWrite ? "now" : readAt) : READ_LOST;
+      const reads = request.jointId === 0 ? [request] : joints.get(request.jointId)!;
+      const readAt: Successors["readAt"] = repeatsWrite ? "now" : stateFor(reads, successors[place]!);
+      next = wholeJoints.has(request.jointId) ? repeatedRead(request, readAt) : READ_LOST;
     } else if (request.state !== "returned") next = LOST;
     else next = blockWrite && !isLock(request.operation) ? NOT_EXECUTED : operation;
     repeatsWrite ||= request.isWrite && next === operation && !isLock(request.operation);
@@ -133,10 +143,32 @@ function successorsOf(requests: readonly Request[]): Successors[] {
     const request = requests[place]!;
     all[place] = later;
     const isUnknown = request.isWrite && (request.state === "open" || request.state === "lost");
-    if (isUnknown || request.mayHaveRun || request.past !== null)
-      later = { blockWrite: later.blockWrite || blocksWrites(request), readAt: request.past ?? "gone" };
+    if (!isUnknown && !request.mayHaveRun && request.past === null) continue;
+    const lock = lockOf(request.operation);
+    const blockWrite = later.blockWrite || blocksWrites(request);
+    later = { blockWrite, readAt: request.past ?? "gone", ...(lock !== null && { passing: { lock, later } }) };
   }
   return all;
+}
+
+/**
+ * A lock on other keys may have passed a write that waited at the leader, and the read behind it (lock-gate.ts). The
+ * state before such a lock lacks that write, so the lock must not decide the state of the read. `reads` are those that
+ * must see one state.
+ */
+function stateFor(reads: readonly Request[], successors: Successors): Successors["readAt"] {
+  if (successors.passing === undefined || !reads[0]!.operation!.afterOwnWrite) return successors.readAt;
+  const readKeys = reads.map(({ operation }) => keyOf(operation!.work));
+  const isRead = (key: Uint8Array): boolean =>
+    readKeys.some((read) => read === null || compareBytes(bytesIn(read), key) === 0);
+  const mayCover = ({ keys, ranges }: Lock): boolean => ranges.length > 0 || keys.some(({ key }) => isRead(key));
+  let first = successors;
+  while (first.passing !== undefined && !mayCover(first.passing.lock)) first = first.passing.later;
+  return first.readAt;
+}
+
+function lockOf(operation: Operation | null): Lock | null {
+  return isLock(operation) && operation?.work.kind === "write" ? decodeLock(bytesIn(operation.work.value)) : null;
 }
 
 /** A hold reads only after the earlier writes on its keys are committed. Otherwise its answer reports a failure. */

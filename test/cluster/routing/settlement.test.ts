@@ -16,12 +16,13 @@ import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { bytesIn, CommandReader, CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { FOUND_RECEIPTS, roundId } from "../../../src/record/receipt-format.ts";
 import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
-import { encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
+import { commitKey, decodeLock, encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
 import { LeadingGroup, linkOver, put } from "../leading-group.ts";
 
 const SESSION = 77;
@@ -46,8 +47,21 @@ function readerOf(bytes: Uint8Array): ByteReader {
 function workOf(name: string) {
   const key = utf8(name);
   if (name === "hold") return { kind: "call", type: CallType.hold, body: encodeLock(HOLD) };
+  if (name.startsWith("lock of ")) {
+    const keys = [{ bucket: 1, key: key.subarray(8), isExclusive: true, wanted: 0, addedBytes: 0, mark: null }];
+    return Object.assign(put(rangeOf(commitKey(1, 0)), rangeOf(encodeLock({ ...HOLD, keys }))), {
+      type: CommandType.lockPart,
+      bucket: SYSTEM_BUCKET,
+    });
+  }
   if (name.startsWith("write")) return put(rangeOf(key), rangeOf(key));
   return { kind: "read", read: { type: "get", bucket: 1, key, metadataOnly: false } };
+}
+
+function nameOfWork(work): string {
+  if (work.kind === "call") return "hold";
+  if (work.type === CommandType.lockPart) return `lock of ${text(decodeLock(bytesIn(work.value)).keys[0].key)}`;
+  return text(work.read?.key ?? bytesIn(work.key));
 }
 
 /** A node with one connection, whose operations are named "write …" or "read …". They have been sent to node 2. */
@@ -81,7 +95,14 @@ class Asker {
     for (const tag of names) {
       const operation = { sequence: ++this.#sequence, work: workOf(tag), bucket: null, ordering: this.#ordering };
       this.operations[tag] = operation;
-      this.forwarder.hold({ ...operation, readMode: "linearizable", grant: UNCHARGED, tag, deadlineMs: 5000 });
+      this.forwarder.hold({
+        ...operation,
+        afterOwnWrite: true,
+        readMode: "linearizable",
+        grant: UNCHARGED,
+        tag,
+        deadlineMs: 5000,
+      });
     }
   }
 
@@ -120,7 +141,7 @@ class Asker {
     decodeFrameHead(reader, true);
     while (reader.remaining > 0) {
       const { requestId, work, asked } = decodeForwarded(reader, new CommandReader());
-      const name = asked ? "closing" : work.kind === "call" ? "hold" : text(work.read?.key ?? bytesIn(work.key));
+      const name = asked ? "closing" : nameOfWork(work);
       const nameOf = (number) => Object.keys(this.#numbers).find((one) => this.#numbers[one] === number);
       this.#sent.push(
         asked?.map(nameOf) ?? (work.read?.type === "before" ? `${name} at ${work.read.stamp.low}` : name),
@@ -157,6 +178,15 @@ test("a read is repeated before the write that has passed it, also if that write
   asker.answer("write 2", OK);
   expect(asker.failOver({ "write 2": { result: OK, past: STAMP } })).toEqual(["read 1 at 6", "read 3"]);
   expect(asker.failOver({})).toEqual(["read 1 at 6", "read 3"]);
+});
+
+test.each([
+  ["lock of another key", "read 2"],
+  ["lock of read 2", "read 2 at 6"],
+])("a read behind a write is repeated before a later lock only if that has its key: %s", (lock, repeated) => {
+  const asker = new Asker("write 1", "read 2", lock);
+  asker.answer(lock, OK);
+  expect(asker.failOver({ "write 1": { result: OK }, [lock]: { result: OK, past: STAMP } })).toEqual([repeated]);
 });
 
 test("a lock that was refused has not passed the read before it", () => {

@@ -52,7 +52,11 @@ export const PLANTED_FAILOVER_BUGS = {
     "[...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence)",
     "[...this.#held, ...operations.toSorted((a, b) => a.sequence - b.sequence)]",
   ]),
-  "a read of a settled round sees a later write": bug(100, [SETTLEMENT, 'repeatsWrite ? "now" : readAt', '"now"']),
+  "a read of a settled round sees a later write": bug(100, [
+    SETTLEMENT,
+    'repeatsWrite ? "now" : stateFor(reads, successors[place]!)',
+    '"now"',
+  ]),
   "a follower's receipt stands for the result of a lock": bug(100, [
     "shard/apply/apply",
     "isComputed ? this.#result : NOT_COMPUTED",
