@@ -56,6 +56,8 @@ test("a restore brings collections larger than a value into other shards, from a
   await resultOf(from.cli, "backup", "archive", `${place.path}/log`);
   await change(from);
   const [second, secondMs] = [await contents(from), Date.now()];
+  // On a slow machine the collector may have run by now, and then the restore of this moment leaves it nothing.
+  const hasGarbage = (await collected(from)) === 0;
   await until(async () => (await collected(from)) > 0 && Date.now() > secondMs);
   await say(from, "LPOP moved 50");
   await resultOf(from.cli, "backup", "archive", `${place.path}/log`, "--stop");
@@ -65,7 +67,7 @@ test("a restore brings collections larger than a value into other shards, from a
   };
   expect(await restore(`${place.path}/own`)).toEqual(first);
   expect(await restore(`${place.path}/log`, "--to-time", new Date(secondMs).toISOString())).toEqual(second);
-  await until(async () => (await collected(to)) > 0);
+  if (hasGarbage) await until(async () => (await collected(to)) > 0);
   expect(await contents(to)).toEqual(second);
   expect(await restore(`${place.path}/log`, "--to-time", "latest")).toEqual(await contents(from));
   const [manifest] = readdirSync(`${place.path}/own/backups`);
