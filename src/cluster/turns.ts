@@ -42,8 +42,6 @@ export class Turns {
   isScheduled = true;
   isStopped = false;
   count = 0;
-  /** The cluster's time at the first event of the coming turn. */
-  wallMs = 0;
   readonly #time: ClusterTime;
   readonly #tickMs: number;
   readonly #events: TurnEvents;
@@ -51,6 +49,12 @@ export class Turns {
   #phase: "idle" | "driving" | "ending" = "idle";
   /** Counts the requests for a turn. */
   #arrivals = 0;
+  /**
+   * The writes of one poll of the sockets share the time of the first. A time from before the poll would stamp a write
+   * earlier than its client sent it, and a restore to a time in between would include it.
+   */
+  #writesWallMs = 0;
+  #isTimeCurrent = false;
   #isStepScheduled = false;
   #dueTimer: Timer | null = null;
 
@@ -96,15 +100,12 @@ export class Turns {
     this.#arrivals += 1;
     if (this.isScheduled || this.isStopped) return;
     this.isScheduled = true;
-    this.wallMs = this.#time.wallMs();
     this.#linger(0);
   };
 
   /** Like `wake`, for a caller that will call `run` itself before the event loop continues. */
   expectRun(): void {
-    if (this.isScheduled || this.isStopped) return;
-    this.isScheduled = true;
-    this.wallMs = this.#time.wallMs();
+    if (!this.isStopped) this.isScheduled = true;
   }
 
   /** Asks for a turn, unless the present one has yet to flush the peers. */
@@ -118,6 +119,8 @@ export class Turns {
     return {
       touched: () => touched.touch(shard),
       gathered: () => {
+        if (!this.#isTimeCurrent) this.#writesWallMs = this.#time.wallMs();
+        this.#isTimeCurrent = true;
         touched.touch(shard);
         this.wake();
       },
@@ -130,7 +133,7 @@ export class Turns {
         touched.touch(shard);
         if (this.#phase === "idle") this.wake();
       },
-      turnWallMs: () => this.wallMs,
+      turnWallMs: () => this.#writesWallMs,
     };
   }
 
@@ -158,6 +161,7 @@ export class Turns {
       this.#scheduleStep();
     }
     this.#phase = "idle";
+    this.#isTimeCurrent = false;
     if (passes === PASSES_MAX) this.wake();
     this.#events.ended();
   }
@@ -166,6 +170,7 @@ export class Turns {
   #linger(polls: number): void {
     const seen = this.#arrivals;
     this.#time.own.soon(() => {
+      this.#isTimeCurrent = false;
       // A turn that ran meanwhile has done this one's work.
       if (!this.isScheduled) return;
       if (this.#arrivals > seen && polls < LINGER_POLLS_MAX) this.#linger(polls + 1);

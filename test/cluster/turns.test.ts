@@ -18,3 +18,23 @@ test.each([
   for (let i = 0; i < 2; i++) turns.eventsOf(0)[event]();
   expect(soon).toHaveBeenCalledTimes(count);
 });
+
+test("a write that joins a waiting turn gets a time from after the last poll of the sockets", () => {
+  const leading = new LeadingGroup();
+  const time = new ClusterTime(leading.clock, QUIET);
+  const turns = new Turns(time, 1, 50, { begun() {}, flushPeers() {}, ended() {} });
+  turns.start(routerOver([leading]).backlog.lanes);
+  turns.run();
+  const [soon, wallMs] = [spyOn(leading.clock, "soon"), spyOn(time, "wallMs")];
+  const events = turns.eventsOf(0);
+  const timeOfWriteAt = (nowMs) => {
+    wallMs.mockReturnValue(nowMs);
+    events.gathered();
+    return events.turnWallMs();
+  };
+  wallMs.mockReturnValue(1000);
+  events.wake();
+  expect([timeOfWriteAt(1010), timeOfWriteAt(1011)]).toEqual([1010, 1010]);
+  soon.mock.calls[0][0]();
+  expect([turns.count, timeOfWriteAt(1020)]).toEqual([1, 1020]);
+});

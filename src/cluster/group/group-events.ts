@@ -44,7 +44,7 @@ export interface GroupEvents {
   readonly gathered: () => void;
   /** The shard has sent a reply. During a turn it is handled before the turn ends. */
   replied(): void;
-  /** The wall-clock time of this turn's first event, in milliseconds. */
+  /** The wall-clock time for the write that has just been `gathered`, in milliseconds. */
   readonly turnWallMs: () => number;
   /** This node has started or stopped leading the shard. */
   leadershipChanged(): void;

@@ -62,7 +62,7 @@ export class Proposer {
   /** Whether the open entry should be proposed before the end of the turn. */
   entryIsFull = false;
 
-  /** `turnWallMs` gives the time of this turn's first event. All writes of the turn are stamped with it. */
+  /** `turnWallMs` gives the time of a write's stamp. The writes that arrive together share it. */
   constructor(
     raft: Raft,
     origin: NodeId,
@@ -112,7 +112,7 @@ export class Proposer {
 
   /**
    * The time for a read that is made now. No earlier command has a later stamp, and no later command gets an earlier
-   * one, although its turn may have begun before. Otherwise a key that was found expired would reappear.
+   * one, although its time may have been read before. Otherwise a key that was found expired would reappear.
    */
   readingMs(wallMs: number): number {
     this.#readTurnMs = this.#turnWallMs();

@@ -53,17 +53,19 @@ test("a point in time gives the ledger of that time, while transactions over sha
   await using server = await serve({ shards: 3 });
   const { database } = server;
   await database.buckets.create("audit", { integrity: "ledger", batch: 4 });
-  let isWriting = true;
-  const writers = [0, 1, 2, 3].map(async (writer) => {
-    for (let i = 0; isWriting; i++) {
-      const key = `${writer}/${i}`;
-      if (writer < 2) await database.bucket("audit").put(key, i);
-      else await database.transaction((tx) => Promise.all(["0", "audit"].map((name) => tx.bucket(name).put(key, i))));
-    }
-  });
-  for (let round = 0; round < 8; round++) await resultOf(server.cli, "backup", "archive", place.path);
-  isWriting = false;
-  await Promise.all(writers);
+  for (let round = 0; round < 8; round++) {
+    let isArchiving = true;
+    const writers = [0, 1, 2, 3].map(async (writer) => {
+      for (let i = 0; isArchiving && i < 100; i++) {
+        const key = `${round}/${writer}/${i}`;
+        if (writer < 2) await database.bucket("audit").put(key, i);
+        else await database.transaction((tx) => Promise.all(["0", "audit"].map((name) => tx.bucket(name).put(key, i))));
+      }
+    });
+    await resultOf(server.cli, "backup", "archive", place.path);
+    isArchiving = false;
+    await Promise.all(writers);
+  }
   const { hashes } = await infoOf(server);
   await Bun.sleep(3);
   const time = new Date().toISOString();
