@@ -155,8 +155,10 @@ test("a quota counts whole collections, and lets pops and trims through", async 
   for (const key of ["a", "b", "c", "d"]) await grow(server, key, 5);
   await say(server, "BUCKET QUOTA 0 50000");
   const script = (...words: string[]) => server.ask("EVAL", "return redis.call(unpack(ARGV))", "0", ...words);
-  for (const refused of [say(server, "RPUSH a x"), say(server, "SUNIONSTORE e f"), script("RPUSH", "a", "x")])
-    expect(await refused).toContain("quota");
+  // Writes wait only briefly for the first count of each shard, which a busy machine does not finish in that time.
+  for (const write of [() => say(server, "RPUSH a x"), () => say(server, "SUNIONSTORE e f")])
+    await until(async () => String(await write()).includes("quota"));
+  expect(await script("RPUSH", "a", "x")).toContain("quota");
   for (const line of ["LPOP a", "LTRIM a 1 -1", "LMPOP 4 a b c d LEFT", "LMPOP 2 a a LEFT"])
     expect(String(await say(server, line))).not.toStartWith("-");
   expect(await script("LPOP", "a")).toStartWith("a0-4.");
