@@ -28,7 +28,7 @@ import { markIn } from "../../record/system/mark-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
 import { RECOUNT } from "../../record/system/prove-format.ts";
 import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
-import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
+import { ApplyLoad, indexingBytes, mayBeHeavy } from "../writes/apply-load.ts";
 import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
 import { StateRoom } from "../writes/state-room.ts";
 import { StepAdmission } from "./step-admission.ts";
@@ -112,15 +112,17 @@ export class Admission implements UsageGroup, CollectingLeader {
   }
 
   /**
-   * Whether a write has to wait because applying it copies long values, which would delay everything behind it, or
-   * because its quota cannot be judged yet. Call this directly before `write`, which then counts the bytes to copy.
+   * Whether a write has to wait because applying it copies long values or indexes many, which would delay everything
+   * behind it, or because its quota cannot be judged yet. Call this directly before `write`, which then counts it.
    */
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
     if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
     if (this.#stateRoom.mustWait(work)) return true;
-    this.#isWeighed = !work.isLight && mayBeHeavy(work);
-    const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work) : 0;
+    const { indexed } = this.#group.indexes;
+    const entryBytes = indexed.size > 0 && indexed.has(work.bucket) ? indexingBytes(work) : 0;
+    this.#isWeighed = entryBytes > 0 || (!work.isLight && mayBeHeavy(work));
+    const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work, entryBytes) : 0;
     // The reply of a write cannot wait for memory, because applying the log must not. So the write waits here.
     if (this.answersLong && this.#memory?.isOverdrawn === true) return true;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));

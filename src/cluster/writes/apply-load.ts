@@ -8,12 +8,14 @@ import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import type { Waiter } from "../api/request.ts";
-import { CopyWeight } from "./copy-weight.ts";
+import { CopyWeight, LONG_BYTES_MIN } from "./copy-weight.ts";
 
 /** Copying so much takes some tens of milliseconds. */
 const LOAD_BYTES_MAX = 16 * 1024 * 1024;
 /** Shorter puts are not weighed, because the log and the link to the shard already limit their bytes. */
 const LONG_PUT_BYTES_MIN = 1024 * 1024;
+/** A byte of short documents counts as this many in a bucket with indexes, because each may get hundreds of entries. */
+const INDEXING_WEIGHT = 16;
 
 interface EntryLoad {
   readonly index: number;
@@ -25,6 +27,12 @@ interface EntryLoad {
 /** False for a command that need not be weighed. */
 export function mayBeHeavy({ type, value }: Command): boolean {
   return type !== CommandType.put || value.end - value.start >= LONG_PUT_BYTES_MIN;
+}
+
+/** The weight of the index entries that a command causes in a bucket with indexes; 0 unless it has many documents. */
+export function indexingBytes({ type, value }: Command): number {
+  const byteCount = value.end - value.start;
+  return type === CommandType.transaction && byteCount >= LONG_BYTES_MIN ? INDEXING_WEIGHT * byteCount : 0;
 }
 
 export class ApplyLoad {
@@ -40,10 +48,10 @@ export class ApplyLoad {
   }
 
   /** Bytes that a command adds to the entry at this index. Call it directly before `added`. */
-  weigh(index: number, command: Command): number {
+  weigh(index: number, command: Command, otherBytes = 0): number {
     const { written, readBytes } = this.#weight.of(command);
     const entry = this.#entries.at(-1);
-    this.#addedBytes = readBytes;
+    this.#addedBytes = readBytes + otherBytes;
     for (const [hash, byteCount] of written) {
       const earlier = entry?.index === index ? (entry.written.get(hash) ?? 0) : 0;
       this.#addedBytes += Math.max(0, byteCount - earlier);

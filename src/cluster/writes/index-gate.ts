@@ -11,6 +11,8 @@ import { SET_BUCKET } from "../../record/system/bucket-settings-format.ts";
 import type { Write } from "../api/write.ts";
 
 export class IndexGate {
+  /** The buckets with any index, as far as the log is applied. */
+  readonly indexed = new Set<number>();
   /** The buckets that may have a unique index. One stays until its fence, as another index may have been proposed. */
   readonly unique = new Set<number>();
   /** The buckets with an unfinished build, or with garbage. */
@@ -21,6 +23,8 @@ export class IndexGate {
     const bucket = bucketOfKey(key);
     if (bucket === null) return;
     const record = decodeIndexes(value);
+    if (liveIndexes(record).length > 0) this.indexed.add(bucket);
+    else this.indexed.delete(bucket);
     if (value === null) this.unique.delete(bucket);
     else if (liveIndexes(record).some(({ definition }) => definition.isUnique)) this.unique.add(bucket);
     if (taskOf(record) === null) return void this.unfinished.delete(bucket);

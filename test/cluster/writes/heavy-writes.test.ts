@@ -36,6 +36,12 @@ function begin() {
     heavy: (ordering: Ordering, key: string, mib: number, tag = 0) =>
       send(ordering, CommandType.setBit, key, encodeBit(8 * mib * MIB - 1, 1), tag),
     small: (ordering: Ordering, key: string, tag = 0) => send(ordering, CommandType.put, key, EMPTY_BYTES, tag),
+    /** One transaction that puts so many KiB. */
+    puts: (ordering: Ordering, key: string, kib: number) => {
+      const put = { kind: "write", type: CommandType.put, modifiers: 0, value: new Uint8Array(1024), expiryMs: 0 };
+      const operations = Array.from({ length: kib }, (_, i) => ({ ...put, key: utf8(i === 0 ? key : `${key}:${i}`) }));
+      router.transact(ordering, router.bucket("0"), { conditions: [], operations }, waiter, 0);
+    },
     read: (ordering: Ordering, key: string, tag: number) =>
       router.read(ordering, router.bucket("0"), whole(utf8(key)), false, waiter, tag),
     /** A turn of the node, at whose beginning everything that was committed is applied. */
@@ -126,4 +132,18 @@ test("all clients are paused only when what waits takes too much memory", () => 
   expect(router.backlog.isCongested()).toBe(false);
   for (let i = 0; i < 40_000; i++) small(busy, "k".repeat(800));
   expect(router.backlog.isCongested()).toBe(true);
+});
+
+test.each([
+  [true, "many0 short"],
+  [false, "many0 many1 short"],
+])("a write of many documents waits for the one before it if its bucket has an index: %p", (hasIndex, first) => {
+  const { leading, router, puts, small, turn, proposed } = begin();
+  if (hasIndex) leading.group.indexes.indexed.add(router.bucket("0").id);
+  for (const name of ["many0", "many1"]) puts(router.newOrdering(), name, 800);
+  small(router.newOrdering(), "short");
+  leading.turn();
+  expect(proposed()).toBe(first);
+  turn();
+  expect(proposed().split(" ").sort()).toEqual(["many0", "many1", "short"]);
 });
