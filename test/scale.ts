@@ -11,6 +11,11 @@ export function scaled(fullCount: number): number {
   return IS_FULL_SCALE ? fullCount : Math.ceil(fullCount / 10);
 }
 
+/** The length of a load that is many times what its test needs: a fifth, unless `EDB_ENDURANCE` is 1, as at night. */
+export function endurance(fullCount: number): number {
+  return process.env["EDB_ENDURANCE"] === "1" ? fullCount : Math.ceil(fullCount / 5);
+}
+
 /** Declares an expensive test in a file of quick ones. It exists only at full scale. */
 export function longTest(name: string, body: () => unknown, timeoutMs?: number): void {
   if (IS_FULL_SCALE) test(name, body, timeoutMs);

@@ -18,5 +18,6 @@ jobs:
     uses: ./.github/workflows/step.yml
     with:
       step: ${{ matrix.step }}
+      endurance: "1"
       # Campaigns count up from their seed, so the runs are 1,000 apart. Planted mistakes keep the seeds that find them.
       seed: ${{ matrix.step == 'planted' && '1' || format('{0}000', github.run_number) }}

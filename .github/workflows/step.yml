@@ -13,6 +13,9 @@ on:
       seed:
         type: string
         default: "1"
+      endurance:
+        type: string
+        default: ""
 
 permissions:
   contents: read
@@ -43,3 +46,4 @@ jobs:
           STEP: ${{ inputs.step }}
           EDB_BUN: ${{ inputs.bun }}
           EDB_SEED: ${{ inputs.seed }}
+          EDB_ENDURANCE: ${{ inputs.endurance }}

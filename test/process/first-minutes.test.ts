@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { serve } from "../cli/import/served-database.ts";
-import { until } from "./backup/backup-kit.ts";
+import { until } from "../until.ts";
+import { PROGRAM } from "../program.ts";
 
-const MAIN = join(import.meta.dir, "../../src/main.ts");
 const ANY_PORTS = ["--client", "--peer", "--http"].flatMap((flag) => [flag, "127.0.0.1:0"]);
 const running: Bun.Subprocess[] = [];
 let folder: ReturnType<typeof temporaryDirectory>;
@@ -29,7 +29,7 @@ async function stopAll(): Promise<void> {
 
 function start(args: readonly string[], env: object = {}) {
   const environment = { ...process.env, HOME: join(folder.path, "home"), ...env };
-  const child = Bun.spawn([process.execPath, MAIN, ...args], { cwd: folder.path, env: environment, stderr: "pipe" });
+  const child = Bun.spawn([...PROGRAM, ...args], { cwd: folder.path, env: environment, stderr: "pipe" });
   running.push(child);
   return { child, out: follow(child.stdout), err: follow(child.stderr) };
 }

@@ -6,9 +6,10 @@ import { RateLimiterRedis } from "rate-limiter-flexible";
 import { Mutex } from "redis-semaphore";
 import Redlock from "redlock";
 import { TestCluster } from "./test-cluster.ts";
+import { endurance } from "../scale.ts";
 
 const SHARDS = 4;
-const CALLS = 100_000;
+const CALLS = endurance(100_000);
 
 let cluster: TestCluster;
 let clients: Redis[];

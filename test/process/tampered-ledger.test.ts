@@ -16,9 +16,11 @@ import { newSeed } from "../seed.ts";
 import { StoppedTables } from "../shard/stopped-tables.ts";
 import type { PlainVersion } from "../storage/support/versions.ts";
 import { tamper } from "./compare/tampering.ts";
+import { endurance } from "../scale.ts";
 
 const SIZE = 75;
 const BATCH = 10;
+const CHANGE_COUNT = endurance(1000);
 const place = temporaryDirectory();
 const path = `${place.path}/data`;
 const checkpoint = `${place.path}/checkpoint.json`;
@@ -90,7 +92,7 @@ test("verify says that a sound ledger contains the checkpoint", async () => {
   expect([code, out]).toEqual([0, expect.stringContaining(`; it contains the checkpoint of ${SIZE} records`)]);
 });
 
-test("verify names each of 1,000 random changes", async () => {
+test(`verify names each of ${CHANGE_COUNT} random changes`, async () => {
   const random = new Random(newSeed());
   const ledgers = { checkpoint: await checkpointOf({ against: checkpoint }), onRecord() {} };
   const damages = (): string[] => {
@@ -100,7 +102,7 @@ test("verify names each of 1,000 random changes", async () => {
   };
   tables.write(tables.versions);
   expect(damages()).toEqual([]);
-  for (let round = 0; round < 1000; round++) {
+  for (let round = 0; round < CHANGE_COUNT; round++) {
     const [versions, name] = random.pick(changes(random))();
     tables.write(versions);
     expect(damages()).toEqual([expect.stringContaining(name)]);

@@ -5,6 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import type { RaftOptions } from "../../src/raft/ready.ts";
 import { CALM, Chaos, type Hazards } from "./support/chaos.ts";
+import { endurance } from "../scale.ts";
 
 const STEPS = 12000;
 /** Milliseconds: a shared machine may be slow, and nothing here is about time. */
@@ -21,7 +22,8 @@ function run(seed: number, size: number, options: Partial<RaftOptions>, hazards:
   return chaos;
 }
 
-function runSeeds(first: number, count: number, size: number, options: Partial<RaftOptions>): number {
+function runSeeds(first: number, fullCount: number, size: number, options: Partial<RaftOptions>): number {
+  const count = endurance(fullCount);
   let committed = 0;
   for (let seed = first; seed < first + count; seed++) committed += run(seed, size, options).committed.length;
   return committed / count;

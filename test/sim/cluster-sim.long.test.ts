@@ -2,11 +2,12 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { runClusterSim } from "../../src/sim/cluster-sim.ts";
 import { Tally } from "../../src/sim/run.ts";
+import { endurance } from "../scale.ts";
 
 setDefaultTimeout(300_000);
 
-const SEED_COUNT = 25;
-const RENEWALS_SEED_COUNT = 8;
+const SEED_COUNT = endurance(25);
+const RENEWALS_SEED_COUNT = endurance(15);
 
 async function runSeeds(weather, seedCount) {
   const tally = new Tally();

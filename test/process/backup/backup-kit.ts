@@ -21,11 +21,3 @@ export async function fill(server: Served, count: number, valueBytes = 20): Prom
   const value = () => new Uint8Array(Uint32Array.from({ length: valueBytes / 4 }, () => random.u32()).buffer);
   await Promise.all(Array.from({ length: count }, (_, i) => server.ask("SET", `k${i}`, value())));
 }
-
-export async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`never true: ${holds}`);
-    await Bun.sleep(10);
-  }
-}

@@ -7,7 +7,8 @@ import { parseKeepFor } from "../../../src/cli/backup/schedule.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
-import { resultOf, until } from "./backup-kit.ts";
+import { resultOf } from "./backup-kit.ts";
+import { until } from "../../until.ts";
 
 const YEAR_MS = 366 * 86_400_000;
 const keysIn = async (path: string) => (await resultOf(cli, "backup", "list", path)).backups.map(({ keys }) => keys);

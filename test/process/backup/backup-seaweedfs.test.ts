@@ -7,7 +7,8 @@ import { sendToS3 } from "../../../src/backup/locations/s3-request.ts";
 import { s3Settings } from "../../../src/backup/locations/s3-settings.ts";
 import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { contents, serve, type Served } from "../../cli/import/served-database.ts";
-import { fill, refusal, resultOf, until } from "./backup-kit.ts";
+import { fill, refusal, resultOf } from "./backup-kit.ts";
+import { until } from "../../until.ts";
 import { freePorts } from "../free-ports.ts";
 
 const PORTS = ["s3", "master", "volume", "filer"].flatMap((part) => [`-${part}.port`, `-${part}.port.grpc`]);

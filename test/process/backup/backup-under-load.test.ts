@@ -4,7 +4,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { connect, type Database, text } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
-import { resultOf, until } from "./backup-kit.ts";
+import { resultOf } from "./backup-kit.ts";
+import { until } from "../../until.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
 import { TestCluster } from "../test-cluster.ts";

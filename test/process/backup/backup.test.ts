@@ -5,7 +5,8 @@ import { Random } from "../../../src/core/random.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
-import { fill, refusal, resultOf, until } from "./backup-kit.ts";
+import { fill, refusal, resultOf } from "./backup-kit.ts";
+import { until } from "../../until.ts";
 
 test("keys, expiry, settings, users and roles arrive in another number of shards", async () => {
   using place = temporaryDirectory();

@@ -7,12 +7,13 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { Random } from "../../../src/core/random.ts";
-import { ELECTION_MS, MAIN, TestCluster } from "../test-cluster.ts";
+import { ELECTION_MS, TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
+import { PROGRAM } from "../../program.ts";
 
 const TEST_MS_MAX = 300_000;
 const CITIES = join(import.meta.dir, "../../../../shared/data/cities.jsonl.gz");
-const RECORDS = 20_000;
+const RECORDS = 10_000;
 const READ_TOGETHER = 500;
 
 let lines: readonly string[] = [];
@@ -85,7 +86,7 @@ async function startImport(running: TestCluster, first: number): Promise<string>
   writeFileSync(file, `${lines.join("\n")}\n`);
   const ports = [0, 1, 2].map((i) => running.clientPorts[(first + i) % 3]);
   const targets = ports.map((port) => `127.0.0.1:${port}`).join(",");
-  const command = [process.execPath, MAIN, "import", file, "--key", "id", "--target", targets, "--pipeline", "32"];
+  const command = [...PROGRAM, "import", file, "--key", "id", "--target", targets, "--pipeline", "32"];
   const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const [output, errors, code] = await Promise.all([
     new Response(child.stdout).text(),

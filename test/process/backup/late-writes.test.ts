@@ -4,7 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, text } from "../../../src/client.ts";
 import { cli, contents, plain, serve } from "../../cli/import/served-database.ts";
-import { resultOf, until } from "./backup-kit.ts";
+import { resultOf } from "./backup-kit.ts";
+import { until } from "../../until.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const SHAPE = { nodes: 3, shards: 2, workers: 0, linked: true, flags: ["--request-timeout-ms", "2000"] };

@@ -10,7 +10,7 @@ import type { Database } from "../../../src/client/database.ts";
 import { open } from "../../../src/embedded.ts";
 import { verifyProof } from "../../../src/verify.ts";
 import { cli, contents } from "../../cli/import/served-database.ts";
-import { until } from "../backup/backup-kit.ts";
+import { until } from "../../until.ts";
 import type { grpcClient } from "../ports/grpc-client.ts";
 import type { TestCluster } from "../test-cluster.ts";
 

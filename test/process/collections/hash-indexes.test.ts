@@ -4,7 +4,8 @@ import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { verifyDirectory } from "../../../src/tools/verify.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
-import { resultOf, until } from "../backup/backup-kit.ts";
+import { resultOf } from "../backup/backup-kit.ts";
+import { until } from "../../until.ts";
 
 test("a restore into other shards builds an index on hashes again", async () => {
   using place = temporaryDirectory();

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { cli, plain } from "../../cli/import/served-database.ts";
-import { until } from "../backup/backup-kit.ts";
+import { until } from "../../until.ts";
 import { tamper } from "../compare/tampering.ts";
 import { TestCluster } from "../test-cluster.ts";
 

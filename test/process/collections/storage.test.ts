@@ -9,7 +9,8 @@ import { verifyDirectory } from "../../../src/tools/verify.ts";
 import { type Served, serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { StoppedTables } from "../../shard/stopped-tables.ts";
-import { resultOf, until } from "../backup/backup-kit.ts";
+import { resultOf } from "../backup/backup-kit.ts";
+import { until } from "../../until.ts";
 
 const VALUE_BYTES = 64 * 1024;
 const say = (server: Served, line: string) => server.ask(...line.split(" "));

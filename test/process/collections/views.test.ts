@@ -4,7 +4,7 @@ import { ExploreScreen } from "../../../src/cli/terminal/explore-screen.ts";
 import { connect } from "../../../src/client.ts";
 import { CHROMIUM, launchBrowser, newPage } from "../../console/browser.ts";
 import { serve } from "../../server/http/served.ts";
-import { until } from "../backup/backup-kit.ts";
+import { until } from "../../until.ts";
 
 const MARKUP = `<img src=x onerror="alert(1)">\u202e`;
 const served = await serve();

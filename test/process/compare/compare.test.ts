@@ -4,6 +4,7 @@ import { replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { verifyProof } from "../../../src/verify.ts";
 import { cli } from "../../cli/import/served-database.ts";
+import { until } from "../../until.ts";
 import { type ClusterShape, MAIN, TestCluster } from "../test-cluster.ts";
 import { tamper } from "./tampering.ts";
 
@@ -39,12 +40,6 @@ async function clientOf(cluster: TestCluster, node: number, bucket?: string): Pr
   clients.push(client);
   if (bucket !== undefined) await run(client, "USE", bucket);
   return client;
-}
-
-async function until(isReached: () => Promise<boolean>, limitMs = 30_000): Promise<void> {
-  for (const endMs = performance.now() + limitMs; !(await isReached()); await Bun.sleep(25)) {
-    if (performance.now() > endMs) throw new Error(`not reached within ${limitMs} ms: ${isReached}`);
-  }
 }
 
 /** Creates the bucket `data` with several pages of keys. The key `key:1500` has VALUE. */

@@ -12,6 +12,8 @@ const CLIENTS_PER_NODE = 4;
 const PIPELINED = 8;
 /** Of all clients together, between two restarts. */
 const CALLS = 2_000;
+/** Clients that never pause would take the processor from the node that starts. */
+const PAUSE_MS = 20;
 const TEST_MS_MAX = 120_000;
 
 let cluster: TestCluster | null = null;
@@ -98,6 +100,7 @@ class Load {
         const said = await database.bucket("0").increment(key).then(String, String);
         if (said !== String(expected)) this.#failures.push(`${key}: ${said} instead of ${expected}`);
         this.#counts.set(key, expected);
+        await Bun.sleep(PAUSE_MS);
       }
     };
     await Promise.all(Array.from({ length: PIPELINED }, (_, i) => count(`stays-${i}`)));
@@ -119,6 +122,7 @@ class Load {
         if (said.some((text) => text !== String(count))) this.#failures.push(`${key}: ${said} instead of ${count}`);
       }
       this.#callCount += calls.length;
+      await Bun.sleep(PAUSE_MS);
     }
     client.close();
   }

@@ -1,7 +1,7 @@
 /** Schemas and paths wait for the last member of a rolling upgrade. */
 import { expect, test } from "bun:test";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
-import { until } from "../backup/backup-kit.ts";
+import { until } from "../../until.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 

@@ -9,8 +9,9 @@ import { Random } from "../../../src/core/random.ts";
 import { textClient, until } from "../../cluster/interactive/text-client.ts";
 import { newSeed } from "../../seed.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { endurance } from "../../scale.ts";
 
-const TRANSFERS = Number(process.env["EDB_TRANSFERS"] ?? 2_000);
+const TRANSFERS = endurance(5_000);
 const CLIENTS = 64;
 const ACCOUNTS = Array.from({ length: 1_000 }, (_, i) => `account:${i}`);
 const BALANCE = 100;
@@ -18,10 +19,7 @@ const BALANCE = 100;
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  // The last tier of the JIT costs nodes that live for seconds more than it saves.
-  process.env["BUN_JSC_useFTLJIT"] = "0";
   cluster = await TestCluster.start({ nodes: 3, shards: 4, workers: 0 });
-  delete process.env["BUN_JSC_useFTLJIT"];
 });
 afterAll(() => cluster.stop());
 

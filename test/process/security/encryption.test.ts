@@ -6,7 +6,7 @@ import { zstdDecompressSync } from "node:zlib";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
 import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
-import { until } from "../backup/backup-kit.ts";
+import { until } from "../../until.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 
