@@ -20,12 +20,17 @@ import { newPart } from "./plan.ts";
 
 /** The average size of a portion. It is a little below the keys of a part, so that most portions need one part. */
 const PORTION_KEYS = 900;
+/** A shard writes so many versions in about 50 ms, for which its other clients wait. */
+const PORTION_VERSIONS = 16_384;
+/** Portions shrink for their versions only while there are fewer, because each one lengthens the lease. */
+const SMALL_PORTIONS_MAX = 128;
 const SORTED_PER_TURN = 16_384;
 
-export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Waiting<Ending> {
+/** `weight`: the versions that each key makes. */
+export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk, weight: number): Waiting<Ending> {
   const { id } = bucket;
   if (id === 0) return done(NO_BUCKET);
-  const portions = yield* portionsOf(attempt, bucket, bulk);
+  const portions = yield* portionsOf(attempt, bucket, bulk, portionKeys(bulk.count, weight));
   const results = new Array<Result>(bulk.count);
   /** The expiry times by place in the command. These keys may expire before the last portion is locked. */
   const expiries = new Map<number, number>();
@@ -67,16 +72,21 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Waiti
   return attempt.isUnlogged ? ((yield* attempt.release()) ?? done(result)) : yield* attempt.decide(result);
 }
 
+export function portionKeys(keyCount: number, weight: number): number {
+  return Math.min(PORTION_KEYS, Math.max(PORTION_VERSIONS / weight, keyCount / SMALL_PORTIONS_MAX));
+}
+
 /** The places of the operations, in the order of the shards. Equal keys share a portion. */
 function* portionsOf(
   attempt: Attempt,
   { seed, shard: only }: BucketRef,
   bulk: Bulk,
+  keysEach: number,
 ): Waiting<readonly (readonly number[])[]> {
   const { node, partBytesMax } = attempt;
   // Copy these fields, because the ref may change during a wait.
   const bucket = { seed, shard: only };
-  const perShard = Math.ceil(bulk.count / (only === null ? node.lanes.length : 1) / PORTION_KEYS);
+  const perShard = Math.ceil(bulk.count / (only === null ? node.lanes.length : 1) / keysEach);
   const portions = Array.from({ length: perShard * node.lanes.length }, (): number[] => []);
   const salt = node.random.u32();
   let byteCount = 0;

@@ -24,6 +24,7 @@ import { ABANDONED, ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "../
 import { Attempt, type Ending } from "./attempt.ts";
 import { runBucketWork, runJob } from "./job-steps.ts";
 import { runBulk } from "./bulk-steps.ts";
+import { versionsPerKey } from "./bulk-weight.ts";
 import type { BucketWork, Bulk, CommitJob } from "./job.ts";
 import { MergeQueue } from "./merge-queue.ts";
 import { type Member, runMerged } from "./merged-steps.ts";
@@ -35,7 +36,7 @@ import { askShards, deliver, type ShardWork } from "./steps.ts";
 const PAUSE_MS = 10;
 const IDLE_STREAMS_MAX = 4096;
 const SEQUENCE_MAX = 0xffff_ffff;
-/** With more keys in open transactions, further large ones wait. The port limits the others. */
+/** With more keys and index entries in open transactions, further large ones wait. The port limits the others. */
 const OPEN_KEYS_MAX = 2 * TRANSACTION_KEYS_MAX;
 
 export type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
@@ -120,8 +121,10 @@ export class Commits {
 
   runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: Done): void {
     const isUnlogged = bulk.operationAt(0).kind === "read";
-    const steps = (attempt: Attempt): Waiting<Ending> => runBulk(attempt, bucket, bulk);
-    const task = { buckets: new Set([bucket.name]), keyCount: bulk.count, isUnlogged, options: undefined, steps };
+    const weight = versionsPerKey(bucket, bulk);
+    const steps = (attempt: Attempt): Waiting<Ending> => runBulk(attempt, bucket, bulk, weight);
+    const keyCount = bulk.count * weight;
+    const task = { buckets: new Set([bucket.name]), keyCount, isUnlogged, options: undefined, steps };
     run(this.#run(ordering, task, answer));
   }
 

@@ -33,7 +33,7 @@ export type Shards = Pick<Dispatcher, "submit">;
 
 /** An unanswered finish is tried this many times. Then recovery.ts takes over. */
 const FINISH_TRIES = 3;
-/** The most parts that are ended at once. Each may keep its shard busy for some milliseconds. */
+/** The most parts that are ended at once. */
 export const ROUND_PARTS_MAX = 8;
 
 /** Sends the requests at once, and waits for their results. */
@@ -98,8 +98,7 @@ export function commitModifiers(features: Features): number {
 /** Sends requests that may be repeated. True if all have succeeded. */
 export function* deliver(dispatcher: Shards, requests: readonly ShardWork[]): Waiting<boolean> {
   let isDelivered = true;
-  for (let first = 0; first < requests.length; first += ROUND_PARTS_MAX) {
-    let left = requests.slice(first, first + ROUND_PARTS_MAX);
+  for (let left of roundsOf(requests)) {
     for (let tries = 0; tries < (isDelivered ? FINISH_TRIES : 1) && left.length > 0; tries++) {
       const results = yield* askShards(dispatcher, left);
       left = left.filter((_, i) => results[i]!.kind === "error");
@@ -107,4 +106,18 @@ export function* deliver(dispatcher: Shards, requests: readonly ShardWork[]): Wa
     isDelivered &&= left.length === 0;
   }
   return isDelivered;
+}
+
+/** A part may keep its shard busy for long, so each shard gets one at a time, and serves other clients in between. */
+export function roundsOf(requests: readonly ShardWork[]): ShardWork[][] {
+  const rounds: ShardWork[][] = [];
+  const nextRounds: number[] = [];
+  for (const request of requests) {
+    let round = nextRounds[request.shard] ?? 0;
+    while (rounds[round]?.length === ROUND_PARTS_MAX) round += 1;
+    if (round === rounds.length) rounds.push([]);
+    rounds[round]!.push(request);
+    nextRounds[request.shard] = round + 1;
+  }
+  return rounds;
 }
