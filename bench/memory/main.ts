@@ -53,7 +53,14 @@ if (values.nodes !== undefined && !/^[1-9]$/.test(values.nodes)) refuse("--nodes
 if (values.follower === true && values.nodes === "1") refuse("--follower needs several nodes");
 
 async function start(nodeCount: number, planMib: number): Promise<Nodes> {
-  const flags = ["--memory-bytes", `${planMib}MiB`, ...(values["node-flags"]?.split(" ") ?? [])];
+  // The nodes share the cores with the load, which must not cause an election.
+  const flags = [
+    "--memory-bytes",
+    `${planMib}MiB`,
+    "--election-ms",
+    "1500",
+    ...(values["node-flags"]?.split(" ") ?? []),
+  ];
   const build = values.from === undefined ? {} : { program: resolve(join(values.from, "src/main.ts")) };
   const nodes = await startNodes({ nodes: nodeCount, flags, ...build });
   await nodes.cluster.handOver(values.follower === true ? 1 : 0);

@@ -20,17 +20,17 @@ import { newPart } from "./plan.ts";
 
 /** The average size of a portion. It is a little below the keys of a part, so that most portions need one part. */
 const PORTION_KEYS = 900;
-/** A shard writes so many versions in about 50 ms, for which its other clients wait. */
-const PORTION_VERSIONS = 16_384;
+/** A shard writes so many versions in about 100 ms, for which its other clients wait. */
+const PORTION_VERSIONS = 32_768;
 /** Portions shrink for their versions only while there are fewer, because each one lengthens the lease. */
-const SMALL_PORTIONS_MAX = 128;
+const SMALL_PORTIONS_MAX = 64;
 const SORTED_PER_TURN = 16_384;
 
 /** `weight`: the versions that each key makes. */
 export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk, weight: number): Waiting<Ending> {
   const { id } = bucket;
   if (id === 0) return done(NO_BUCKET);
-  const portions = yield* portionsOf(attempt, bucket, bulk, portionKeys(bulk.count, weight));
+  const portions = yield* portionsOf(attempt, bucket, bulk, weight);
   const results = new Array<Result>(bulk.count);
   /** The expiry times by place in the command. These keys may expire before the last portion is locked. */
   const expiries = new Map<number, number>();
@@ -81,12 +81,12 @@ function* portionsOf(
   attempt: Attempt,
   { seed, shard: only }: BucketRef,
   bulk: Bulk,
-  keysEach: number,
+  weight: number,
 ): Waiting<readonly (readonly number[])[]> {
   const { node, partBytesMax } = attempt;
   // Copy these fields, because the ref may change during a wait.
   const bucket = { seed, shard: only };
-  const perShard = Math.ceil(bulk.count / (only === null ? node.lanes.length : 1) / keysEach);
+  const perShard = Math.ceil(bulk.count / (only === null ? node.lanes.length : 1) / portionKeys(bulk.count, weight));
   const portions = Array.from({ length: perShard * node.lanes.length }, (): number[] => []);
   const salt = node.random.u32();
   let byteCount = 0;
@@ -98,6 +98,6 @@ function* portionsOf(
     portions[shard * perShard + ((murmur3(key, 0, key.length, salt) >>> 0) % perShard)]!.push(place);
     if ((place + 1) % SORTED_PER_TURN === 0) yield (resume) => node.later(resume);
   }
-  attempt.allowFor(portions.length + (byteCount + bulk.count * KEY_OVERHEAD_BYTES) / partBytesMax, byteCount);
+  attempt.allowFor(portions.length + (byteCount + bulk.count * weight * KEY_OVERHEAD_BYTES) / partBytesMax, byteCount);
   return portions.filter((places) => places.length > 0);
 }

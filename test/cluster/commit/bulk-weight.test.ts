@@ -24,7 +24,7 @@ test.each([
 });
 
 test("portions shrink with the weight of their keys, but not to any number", () => {
-  expect([portionKeys(5000, 2), portionKeys(5000, 256), portionKeys(64_000, 256)]).toEqual([900, 64, 500]);
+  expect([portionKeys(5000, 2), portionKeys(5000, 256), portionKeys(32_000, 256)]).toEqual([900, 128, 500]);
 });
 
 test("a round has one part of each shard, and at most eight", () => {
@@ -44,6 +44,6 @@ longTest("two such commands take their locks one after the other", async () => {
   };
   expect(await Promise.all([mset("a"), mset("b")])).toEqual(["OK", "OK"]);
   const attempts = lock.mock.contexts;
-  expect(attempts.length).toBeGreaterThan(30);
+  expect(attempts.length).toBeGreaterThan(15);
   expect(attempts.filter((attempt, i) => attempt !== attempts[i - 1]).length).toBe(new Set(attempts).size);
 });
