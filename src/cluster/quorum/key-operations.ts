@@ -257,6 +257,8 @@ abstract class KeyOperation extends Operation {
   /** The version must not change afterwards. */
   protected merge(bucket: RingBucket, version: Uint8Array, done: (poll: MergePoll) => void): void {
     if (this.#ordering.ownReadCount > 0) {
+      // The reads may be waiting for the room that this operation has.
+      this.#grants?.release();
       this.#ordering.heldWrites ??= [];
       return void this.#ordering.heldWrites.push(() => this.start());
     }

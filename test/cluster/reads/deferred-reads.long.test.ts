@@ -71,7 +71,12 @@ class Connection {
     const row = COLLECTION_ROWS.get(name);
     if (name === "get") keys.read(this.#ordering, bucket, range, false, ...common);
     else if (name === "set") write(CommandType.put, utf8(value));
-    else if (name === "del") write(CommandType.delete, EMPTY_BYTES);
+    else if (name === "expire") {
+      const expire = Object.assign(new Write().set(CommandType.expire, range, rangeOf(EMPTY_BYTES)), {
+        expiryMs: 2 ** 42,
+      });
+      keys.write(this.#ordering, bucket, expire, ...common);
+    } else if (name === "del") write(CommandType.delete, EMPTY_BYTES);
     else if (name === "mget") {
       const operations = args.slice(1).map((one) => ({ kind: "read", key: utf8(one), metadataOnly: false }));
       keys.transact(this.#ordering, bucket, { conditions: [], operations }, ...common);
@@ -169,5 +174,19 @@ test.each([
   expect(writer.send(...writes).resume()).toEqual(["ok", "ok", "ok", "ok"]);
   expect(reader.results).toEqual([]);
   expect(reader.resume()).toEqual([expected]);
+  expectEmptyPools();
+});
+
+test("a quorum write that waits for a read of its connection keeps no room from that read", () => {
+  const { cluster, follower, expectEmptyPools } = started(3, { consistency: "quorum", readLevel: "one" });
+  const client = new Connection(cluster, follower);
+  client.send(`set a ${OLD}`, `set b ${OLD}`).resume();
+  client.send("expire a");
+  client.stopReading();
+  client.send("get b");
+  cluster.settle(500);
+  expect(client.results).toEqual([]);
+  expect(cluster.nodes[follower].coordinator.memory.grantedBytes).toBe(client.grant.heldBytes);
+  expect(client.resume()).toEqual(["integer", OLD]);
   expectEmptyPools();
 });
