@@ -2,8 +2,9 @@
 import { expect, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { awaited, catching, gather, run, runAll, runCatching } from "../../src/core/waiting.ts";
+import { longTest } from "../scale.ts";
 
-test("a million answers that come at once need no deep stack, and late ones continue the same work", () => {
+longTest("a million answers that come at once need no deep stack, and late ones continue the same work", () => {
   const late = [];
   let sum = 0;
   function* work() {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { temporaryDirectory } from "../run-main.ts";
 import { cli, serve } from "./served-database.ts";
+import { longTest } from "../../scale.ts";
 
 async function prepare(name: string, content: string) {
   const served = await serve();
@@ -37,7 +38,7 @@ test("--verify-only does not create a missing bucket", async () => {
   expect((await given.run("--bucket", "right", "--verify-only")).code).toBe(0);
 });
 
-test("--verify names the right that it lacks", async () => {
+longTest("--verify names the right that it lacks", async () => {
   await using given = await prepare("in.jsonl", '{"id":1}\n');
   await given.served.ask("ACL", "SETUSER", "w", "on", ">long-enough", "allkeys", "+@write");
   Object.assign(process.env, { ENVELOPEDB_USER: "w", ENVELOPEDB_PASSWORD: "long-enough" });

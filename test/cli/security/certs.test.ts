@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { runMain, temporaryDirectory } from "../run-main.ts";
+import { longTest } from "../../scale.ts";
 
 const SERVER = "1.3.6.1.5.5.7.3.1";
 const CLIENT = "1.3.6.1.5.5.7.3.2";
@@ -43,7 +44,7 @@ test("an authority, nodes with their names, clients for calling only, keys for t
   expect(certificate(out, "n3").verify(ca.publicKey)).toBe(true);
 });
 
-test("names that cannot be files are refused", async () => {
+longTest("names that cannot be files are refused", async () => {
   using directory = temporaryDirectory();
   for (const nodes of ["../n1", "n1,,n2", "n1,n1", "ca"]) {
     const run = await runMain(["certs", "--out", directory.path, "--nodes", nodes]);

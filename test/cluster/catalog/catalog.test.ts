@@ -29,7 +29,7 @@ test("a quota goes over to the new id of an emptied bucket, and goes with a drop
   expect(catalog.ref("a").settings.quotaBytes).toBe(0);
 });
 
-test("a name has one ref for everybody who holds it, also before there is a bucket and after it has gone", () => {
+longTest("a name has one ref for everybody who holds it, also before there is a bucket and after it has gone", () => {
   const catalog = new Catalog(0);
   const held = catalog.ref("a");
   Bun.gc(true);

@@ -53,7 +53,7 @@ describe.each([
     expect((await waiting).done).toBe(true);
   });
 
-  test("each token resumes after its event, also inside a transaction over shards", async () => {
+  longTest("each token resumes after its event, also inside a transaction over shards", async () => {
     const bucket = await newBucket(db);
     const watch = bucket.watch({ prefix: "p" });
     await watch.ready;

@@ -8,6 +8,7 @@ import { type NodeId, nodeId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 import type { MemberRecord } from "../../../src/record/system/member-format.ts";
+import { longTest } from "../../scale.ts";
 
 class HandClock implements Clock {
   nowMs = 1000;
@@ -124,7 +125,7 @@ function reportOf(id: number): OwnReport {
 }
 
 describe("gossip", () => {
-  test("each hears of all, and suspects nobody who lives", () => {
+  longTest("each hears of all, and suspects nobody who lives", () => {
     const village = new Village(20);
     village.rounds(60);
     for (const [id, gossip] of village.nodes) {

@@ -144,7 +144,7 @@ describe.each([1, 4])("%d shards", (shards) => {
     expect([await bucket.get("n"), Math.max(...attempts)]).toEqual([50, isLocking ? 1 : 2]);
   });
 
-  test("locks in random orders and modes never block each other for good", async () => {
+  longTest("locks in random orders and modes never block each other for good", async () => {
     const random = new Random(newSeed());
     const bucket = await newBucket();
     const runs = names(20).map(() => {

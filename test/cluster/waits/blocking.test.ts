@@ -3,6 +3,7 @@ import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer, until } from "../changes/resp-peer.ts";
+import { longTest } from "../../scale.ts";
 
 const db = await open({ path: ":memory:", shards: 3 });
 await db.buckets.create("wide");
@@ -207,7 +208,7 @@ test("SWAPDB serves a waiter, and dropping its bucket ends it", async () => {
   expect((await dropped.take(3))[2]).toStartWith("ERR");
 });
 
-test("a revoked right ends a wait, other users cannot end it, and a stopping node closes it", async () => {
+longTest("a revoked right ends a wait, other users cannot end it, and a stopping node closes it", async () => {
   await using own = await open({ path: ":memory:" });
   const ownPort = Number((await own.serve({ client: "127.0.0.1:0" })).client.split(":")[1]);
   using root = new RespPeer(ownPort);

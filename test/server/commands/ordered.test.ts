@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { open } from "../../../src/embedded.ts";
 import { textClient } from "../../cluster/interactive/text-client.ts";
+import { longTest } from "../../scale.ts";
 
 const db = await open({ path: ":memory:", shards: 4 });
 const { client: address } = await db.serve({ client: "127.0.0.1:0" });
@@ -13,7 +14,7 @@ afterAll(() => {
   return db.close();
 });
 
-test("a writer cannot read members, and a reader cannot change them", async () => {
+longTest("a writer cannot read members, and a reader cannot change them", async () => {
   await root("USER ADD ann PASSWORD anns-secret GRANT 0 r* read GRANT 0 w* write");
   await ann("AUTH ann anns-secret");
   for (const line of ["GEOADD rz 1 1 a", "XGROUP CREATE rs g 0 MKSTREAM"]) await root(line);

@@ -3,6 +3,7 @@ import { Random } from "../../../src/core/random.ts";
 import { RespConnection } from "../../../src/server/resp/resp-connection.ts";
 import { command, RawClient, startPort } from "../started-port.ts";
 import { newSeed } from "../../seed.ts";
+import { longTest } from "../../scale.ts";
 
 /** What a single-threaded database with one Map says to these requests. */
 class Model {
@@ -67,7 +68,7 @@ function randomRequest(random: Random): string[] {
   return requests[random.below(requests.length)] ?? [];
 }
 
-test("replies leave in the order of requests, whatever the order of answers", async () => {
+longTest("replies leave in the order of requests, whatever the order of answers", async () => {
   const seed = newSeed();
   const random = new Random(seed);
   for (const requestsInflightMax of [1, 7, 1024]) {

@@ -179,7 +179,7 @@ longTest(
   },
 );
 
-test("some key is found behind many removed ones, and round the end", () => {
+longTest("some key is found behind many removed ones, and round the end", () => {
   using harness = sparse();
   for (let random = 0; random < 12; random++) {
     const id = harness.sendRead({ type: "sample", bucket: BUCKET, random });

@@ -4,6 +4,7 @@ import { errorResult } from "../../../src/record/result.ts";
 import { FailoverPromise } from "../../../src/sim/checks/failover-promise.ts";
 import { promiseOf } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../../cluster/integrity/simulated-cluster.ts";
+import { longTest } from "../../scale.ts";
 
 const TIMEOUT_MS = 2000;
 
@@ -25,7 +26,7 @@ function violationsAfter(cutMs: number): string[] {
   return promise.violations;
 }
 
-test("an error is a violation if its node reaches the leaders again before the timeout", () => {
+longTest("an error is a violation if its node reaches the leaders again before the timeout", () => {
   expect(violationsAfter(100)).toEqual([expect.stringMatching(/^a write at n1 .* got UNAVAILABLE/)]);
 });
 

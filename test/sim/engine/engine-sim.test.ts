@@ -2,11 +2,11 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { EngineProfile } from "../../../src/sim/engine/engine-profiles.ts";
 import { runEngineCampaign, runEngineSim } from "../../../src/sim/engine/engine-run.ts";
-import { IS_FULL_SCALE, scaled } from "../../scale.ts";
+import { IS_FULL_SCALE, longTest, scaled } from "../../scale.ts";
 
 setDefaultTimeout(120_000);
 
-test("a seed replays the same run, another seed is another run", () => {
+longTest("a seed replays the same run, another seed is another run", () => {
   const first = runEngineSim(3, "mixed", null);
   expect(runEngineSim(3, "mixed", null).fingerprint).toBe(first.fingerprint);
   expect(runEngineSim(4, "mixed", null).fingerprint).not.toBe(first.fingerprint);

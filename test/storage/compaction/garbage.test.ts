@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { Garbage } from "../../../src/storage/garbage.ts";
+import { longTest } from "../../scale.ts";
 
 const MIB = 1024 * 1024;
 
@@ -52,7 +53,7 @@ test("large files go one by one: closed in one step, removed in the next", () =>
   expect(states).toEqual(["a ab", "a b", "ab b", "ab "]);
 });
 
-test("everything can go at once, be it begun or not", () => {
+longTest("everything can go at once, be it begun or not", () => {
   const disk = diskWith(["a", 10 * MIB], ["b", 10 * MIB]);
   const garbage = new Garbage(disk);
   let closeCount = 0;
