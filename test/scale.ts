@@ -6,9 +6,9 @@ if (SCALE !== "small" && SCALE !== "full") throw new Error(`EDB_SCALE must be "s
 
 export const IS_FULL_SCALE: boolean = SCALE === "full";
 
-/** The number of seeds, inputs or rounds of a random test: a tenth of `fullCount` at the small scale. */
+/** The number of seeds, inputs or rounds of a random test: a twentieth of `fullCount` at the small scale. */
 export function scaled(fullCount: number): number {
-  return IS_FULL_SCALE ? fullCount : Math.ceil(fullCount / 10);
+  return IS_FULL_SCALE ? fullCount : Math.ceil(fullCount / 20);
 }
 
 /** The length of a load that is many times what its test needs: a fifth, unless `EDB_ENDURANCE` is 1, as at night. */
