@@ -1,6 +1,6 @@
 /** Changes in the files of a stopped node, with valid checksums, are found and named by `verify` and `ledger verify`. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, ProofError } from "../../src/client.ts";
 import { checkpointOf } from "../../src/cli/ledger/checkpoint-file.ts";
 import { decodeIdentity } from "../../src/cluster/members/identity-format.ts";
@@ -23,11 +23,20 @@ const BATCH = 10;
 const CHANGE_COUNT = endurance(1000);
 const place = temporaryDirectory();
 const path = `${place.path}/data`;
+const original = `${place.path}/original`;
 const checkpoint = `${place.path}/checkpoint.json`;
 let tables: StoppedTables;
 
 const keyOf = (number: number) => `entry-${(number * 37) % SIZE}`;
 const start = () => serve({ path, shards: 1, scrubBytesPerSecond: 0 });
+
+/** A node may release its log while it runs, and the rewritten tables end where the first run ended. */
+function startWith(versions: readonly PlainVersion[]) {
+  rmSync(path, { recursive: true });
+  cpSync(original, path, { recursive: true });
+  tables.write(versions);
+  return start();
+}
 
 beforeAll(async () => {
   {
@@ -37,6 +46,7 @@ beforeAll(async () => {
     for (let number = 0; number < SIZE; number++) await server.ask("ADD", keyOf(number), `value ${number}`);
     writeFileSync(checkpoint, (await server.cli("ledger", "checkpoint", "audit")).out);
   }
+  cpSync(path, original, { recursive: true });
   const { clusterId } = decodeIdentity(readFileSync(`${path}/node.meta`), "");
   tables = new StoppedTables(`${path}/shard-0000`, { shard: 0, clusterId: Uint8Array.fromHex(clusterId) });
 });
@@ -115,16 +125,14 @@ test("ledger verify finds each kind of change on the running node", async () => 
     const [versions, name] = change();
     // A read cannot tell a value whose expiry is far away from one that has none.
     if (name.includes("expiry")) continue;
-    tables.write(versions);
-    await using server = await start();
+    await using server = await startWith(versions);
     const { code, out } = await server.cli("ledger", "verify", "audit", "--against", checkpoint);
     expect([name, code, out]).toEqual([name, 1, expect.stringMatching(/^damaged: ledger audit: .*(record|block)/)]);
   }
 });
 
 test("a node whose files have another value is caught by the first verified read", async () => {
-  tables.write(changed(value(5), { value: utf8("forged") }));
-  await using server = await start();
+  await using server = await startWith(changed(value(5), { value: utf8("forged") }));
   await using db = await connect({ nodes: [server.address], trust: await server.ask("TRUST") });
   const audit = db.bucket("audit", { codec: { encode: utf8, decode: text } });
   expect(await audit.get(keyOf(5))).toBe("forged");
