@@ -130,8 +130,8 @@ export class BucketLookUps {
       this.#release(lookUp);
       return;
     }
-    // Operations that arrived after the question may know that the bucket has been created since.
-    const told = waiting.splice(0, result.code === "NO_BUCKET" ? askedCount : waiting.length);
+    // Operations that arrived after the question still have time, and may know that the bucket has been created since.
+    const told = waiting.splice(0, askedCount);
     this.#forget(told);
     this.#proceed(lookUp);
     for (const { waiter, tag } of told) waiter.resolve(tag, result);

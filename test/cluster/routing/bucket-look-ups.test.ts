@@ -76,10 +76,13 @@ test("that nobody knows the name is told to those who asked; who came meanwhile 
   expect(sent).toEqual([second.tag]);
 });
 
-test("who asks in vain is told why, and who came meanwhile too", () => {
+test("who asks in vain is told why; who came meanwhile gets a question of its own", () => {
   const { send, said, lookUps, asked } = setUp(0);
   const [first, second] = [send(), send()];
-  asked[0]!(errorResult("UNAVAILABLE", "no leader could be reached; the operation was not executed"));
+  const noLeader = errorResult("UNAVAILABLE", "no leader could be reached; the operation was not executed");
+  asked[0]!(noLeader);
+  expect(said).toEqual([`${first.tag}:UNAVAILABLE`]);
+  asked[1]!(noLeader);
   expect(said).toEqual([`${first.tag}:UNAVAILABLE`, `${second.tag}:UNAVAILABLE`]);
   expect(lookUps.any).toBe(false);
 });
