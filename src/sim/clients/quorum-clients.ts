@@ -16,6 +16,7 @@ import type { SimNode } from "../sim-node.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 import { QuorumResets } from "./quorum-resets.ts";
 
+export const QUORUM_BUCKETS: readonly string[] = ["quorum0", "quorum1"];
 /** The replicas of the second bucket. The first has three. */
 const OTHER_REPLICAS = [1, 2, 2, 4, 5];
 /** The number of keys of a bucket that are in use at a time. */
@@ -67,7 +68,7 @@ export class QuorumClients {
     this.#nodes = nodes;
     this.#foundingWaitCount = random.chance(0.8) ? FOUNDING_WAITS / (tasks.isCrowded ? 2 : 1) : 0;
     this.buckets = [3, random.pick(OTHER_REPLICAS)].map((replicas, place) => ({
-      name: `quorum${place}`,
+      name: QUORUM_BUCKETS[place]!,
       replicas,
       histories: new Map(),
       inUse: [],

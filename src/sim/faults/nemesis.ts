@@ -15,6 +15,7 @@ import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
 import { isStruck, type Scenario, type Terms } from "./scenario.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Turnover } from "./turnover.ts";
+import { QUORUM_BUCKETS } from "../clients/quorum-clients.ts";
 
 const EMPTYING_LOST_CHANCE = 0.1;
 /** About the time to give a bucket a new id and to fence the old one. */
@@ -272,11 +273,14 @@ export class Nemesis {
     if (node.isUp && random.chance(ROT_RESTART_CHANCE)) this.#kill(node, random);
   }
 
-  /** Every key must have another owner. */
+  /** Every key must have another owner, also in a bucket that the clients have yet to create. */
   #rotLocalShard(victim: SimNode, random: Random): void {
     const ring = victim.quorum?.node.ring.current;
     const isSettled = ring?.layout.phase === "settled" && ring.layout.hosts.length === this.#stage.nodes.length;
-    if (!isSettled || ring.buckets.size < 2 || ring.buckets.values().some(({ owners }) => owners.replicas < 2)) return;
+    if (!isSettled) return;
+    const hasCopies = (wanted: string): boolean =>
+      ring.buckets.values().some(({ name, owners }) => name === wanted && owners.replicas >= 2);
+    if (!QUORUM_BUCKETS.every(hasCopies) || ring.buckets.values().some(({ owners }) => owners.replicas < 2)) return;
     this.#isRestorable ||= this.#spoiled === null;
     for (let i = 0; i < LOCAL_ROT_FILES && this.#isRestorable; i++) this.#rot(victim, random, LOCAL_DIRECTORY);
   }
