@@ -301,8 +301,10 @@ class ClusterSim {
   #comeToRest(): number {
     if (this.#violations.length > 0) return 0;
     const beganMs = this.#scheduler.nowMs;
-    // Syncs that take nearly an election timeout are a fault too, because no leader lasts with them.
-    this.#syncDelayMs.max = Math.min(this.#syncDelayMs.max, this.#shape.electionMs / 2);
+    // Syncs and messages that take nearly an election timeout are faults too, because no leader lasts with them.
+    const delayMsMax = this.#shape.electionMs / 2;
+    this.#syncDelayMs.max = Math.min(this.#syncDelayMs.max, delayMsMax);
+    this.#nemesis.endDelaysAbove(delayMsMax);
     const patienceMs = REST_ELECTIONS_MAX * this.#shape.electionMs;
     this.#advance(patienceMs, () => this.#isSeenAtRest());
     if (this.#violations.length > 0) return 0;

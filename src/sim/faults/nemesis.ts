@@ -116,6 +116,12 @@ export class Nemesis {
       nodes.find((one) => one.process === scheduler.running)?.pause(drawn(random, UNFINISHED_MS));
   }
 
+  /** Ends the occasional delays of messages, if they can be longer than this. */
+  endDelaysAbove(delayMsMax: number): void {
+    const { wire } = this.#stage;
+    if (wire.options.slowMs.max > delayMsMax) wire.options = { ...wire.options, slowChance: 0 };
+  }
+
   /** Repairs everything and starts all undamaged nodes. Paused nodes continue by themselves soon. */
   end(): void {
     this.isOver = true;
