@@ -16,7 +16,7 @@ export const LEADER_LOST: Result = errorResult(
   "UNAVAILABLE",
   "the leader changed during the read; it is safe to retry",
 );
-const WRITE_UNKNOWN: Result = errorResult(
+export const WRITE_UNKNOWN = errorResult(
   "UNAVAILABLE",
   "a write sent before the read was not confirmed; the read is safe to retry",
 );

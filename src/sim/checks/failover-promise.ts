@@ -3,6 +3,7 @@
  * was served (reach.ts) without a break for a margin, at some time before the request's timeout. That time may come
  * after the error, so a node that gives up early fails too.
  */
+import { WRITE_UNKNOWN } from "../../cluster/reads/pending-reads.ts";
 import type { ErrorResult } from "../../record/result.ts";
 import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { type Judge, JUDGES } from "../requests.ts";
@@ -68,6 +69,8 @@ export class FailoverPromise {
       if (node.lanes.some(({ group }) => group.isStopped)) return;
       // The client has repeated a command of its session, which keeps no long results.
       if (error.message === NOT_KEPT_TEXT) return;
+      // A read fails with the write before it, which has used up its own time.
+      if (error.message === WRITE_UNKNOWN.message) return;
       // A waiter or a commit makes several requests, and each has a timeout of its own.
       const fromMs = Math.max(sentMs, scheduler.nowMs - this.#timeoutMs);
       const times = `from ${sentMs.toFixed(3)} to ${scheduler.nowMs.toFixed(3)} ms`;

@@ -108,8 +108,11 @@ export class Reach {
   #awaitsLease(leader: SimNode, shard: number): boolean {
     const { locks } = leader.lanes[shard]!.group;
     if (locks.waitingCount === 0) return false;
+    // A coordinator keeps its locks here while it waits for those of another shard.
+    const reachesLeaders = (node: SimNode): boolean =>
+      this.#nodes.every((other) => !this.#shards.some((one) => leads(other, one)) || this.#areLinked(node, other));
     const isLost = (name: string): boolean =>
-      !this.#nodes.some((node) => node.name === name && this.#isSound(node) && this.#areLinked(node, leader));
+      !this.#nodes.some((node) => node.name === name && this.#isSound(node) && reachesLeaders(node));
     const lost = leader.members.filter(({ name }) => isLost(name));
     const holders = [...locks.current().held.owners];
     return holders.some(({ lock }) => lost.some(({ id }) => mayCoordinate(id, lock.stream)));
