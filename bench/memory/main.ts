@@ -54,13 +54,8 @@ if (values.follower === true && values.nodes === "1") refuse("--follower needs s
 
 async function start(nodeCount: number, planMib: number): Promise<Nodes> {
   // The nodes share the cores with the load, which must not cause an election.
-  const flags = [
-    "--memory-bytes",
-    `${planMib}MiB`,
-    "--election-ms",
-    "1500",
-    ...(values["node-flags"]?.split(" ") ?? []),
-  ];
+  const patience = ["--election-ms", "1500"];
+  const flags = ["--memory-bytes", `${planMib}MiB`, ...patience, ...(values["node-flags"]?.split(" ") ?? [])];
   const build = values.from === undefined ? {} : { program: resolve(join(values.from, "src/main.ts")) };
   const nodes = await startNodes({ nodes: nodeCount, flags, ...build });
   await nodes.cluster.handOver(values.follower === true ? 1 : 0);
