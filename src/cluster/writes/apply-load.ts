@@ -2,7 +2,7 @@
  * Counts the bytes of long values that the shard must still copy for the entries that the leader has proposed. Reads
  * wait until all earlier entries are applied, so commands that copy long values wait before they are proposed while
  * there is much to copy. Other commands go ahead. An entry writes a long value once, however often its commands change
- * it (shard/store/open-versions.ts). Main thread only.
+ * it (shard/store/open-versions.ts). The index entries of a long command count like copied bytes. Main thread only.
  */
 import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";

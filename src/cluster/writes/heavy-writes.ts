@@ -1,5 +1,5 @@
 /**
- * Writes that wait because applying them copies long values while the shard has much to copy already. Operations of
+ * Writes that wait because applying them is much work while the shard has much already (apply-load.ts). Operations of
  * other connections go ahead; those of the same connection wait behind, so that each connection keeps its order. Main
  * thread only.
  */

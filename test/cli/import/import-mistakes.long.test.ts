@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { temporaryDirectory } from "../run-main.ts";
 import { cli, serve } from "./served-database.ts";
-import { longTest } from "../../scale.ts";
 
 async function prepare(name: string, content: string) {
   const served = await serve();
@@ -38,7 +37,7 @@ test("--verify-only does not create a missing bucket", async () => {
   expect((await given.run("--bucket", "right", "--verify-only")).code).toBe(0);
 });
 
-longTest("--verify names the right that it lacks", async () => {
+test("--verify names the right that it lacks", async () => {
   await using given = await prepare("in.jsonl", '{"id":1}\n');
   await given.served.ask("ACL", "SETUSER", "w", "on", ">long-enough", "allkeys", "+@write");
   Object.assign(process.env, { ENVELOPEDB_USER: "w", ENVELOPEDB_PASSWORD: "long-enough" });

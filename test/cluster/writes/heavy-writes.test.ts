@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import type { Ordering } from "../../../src/cluster/api/request.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { parseDefinition } from "../../../src/indexing/definition.ts";
+import { encodeIndexes, indexesKey, NO_INDEXES, withDefinitions } from "../../../src/indexing/upkeep-format.ts";
 import { CommandReader, CommandType } from "../../../src/record/command-format.ts";
 import { ENTRY_HEADER_BYTES } from "../../../src/record/entry-format.ts";
 import { encodeBit } from "../../../src/record/strings/part-format.ts";
@@ -139,7 +141,9 @@ test.each([
   [false, "many0 many1 short"],
 ])("a write of many documents waits for the one before it if its bucket has an index: %p", (hasIndex, first) => {
   const { leading, router, puts, small, turn, proposed } = begin();
-  if (hasIndex) leading.group.indexes.indexed.add(router.bucket("0").id);
+  const definitions = hasIndex ? [{ ...parseDefinition("by", { fields: { a: "number" } }), number: 1 }] : [];
+  const value = encodeIndexes(withDefinitions(NO_INDEXES, definitions));
+  leading.group.indexes.learn({ key: indexesKey(router.bucket("0").id), value });
   for (const name of ["many0", "many1"]) puts(router.newOrdering(), name, 800);
   small(router.newOrdering(), "short");
   leading.turn();

@@ -11,7 +11,6 @@ import { ScriptCache, Topics } from "../../../src/server/scripts/cache.ts";
 import { guestJobs } from "../../../src/server/scripts/guests.ts";
 import { termsOf } from "../../../src/server/scripts/remote-lane.ts";
 import { SCRIPT_CALL } from "../../../src/server/scripts/script-call-format.ts";
-import { longTest } from "../../scale.ts";
 
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
 const path = mkdtempSync(join(tmpdir(), "edb-lanes-"));
@@ -148,7 +147,7 @@ test("DEL and EXISTS count the keys that a script has written among absent ones"
   expect(await client.eval(script, 0)).toEqual([3, 2, 0]);
 });
 
-longTest("a loop that a wrong guess has made endless runs again long before its time limit", async () => {
+test("a loop that a wrong guess has made endless runs again long before its time limit", async () => {
   const client = await connect(1);
   await client.config("SET", "scriptTimeMs", 600_000);
   expect(await client.eval("while not redis.call('get', 'awaited') do end return 1", 0)).toBe(1);
