@@ -8,7 +8,8 @@
  * The sum is never below the real size. A copy waits until the length of its source has been read (key-lengths.ts). The
  * bucket is counted again when half of the distance to the limit may have been used. Overwrites raise the sum but not
  * the size. So if only the sum is at the limit, writes wait briefly for a new count, as they do for a leader's first
- * one. If the count takes longer, they are judged by what is known so far.
+ * one. If the count takes longer, they are judged by what is known so far. For a bucket that fits one page they always
+ * wait for the count, because only a busy machine makes that slow.
  *
  * The quota applies to the whole bucket. If it is spread, each shard may hold an equal part and a quarter more, because
  * keys are not spread evenly. A write that begins below the limit is still refused if it would end above that quarter,
@@ -74,6 +75,10 @@ interface Usage {
   restUntilMs: number;
   /** Writes wait for a count until then; null if none has waited since the last write was admitted. */
   patienceEndMs: number | null;
+  /** Whether the last count needed one page only. */
+  isSmall: boolean;
+  /** Writes to a small bucket wait until a count has ended that began at this time or later. */
+  countOwedSinceMs: number | null;
   readonly lengths: KeyLengths;
   /** Null unless a group is read while the bucket is full. */
   consumers: ConsumerAllowance | null;
@@ -142,9 +147,12 @@ export class BucketUsage {
       if (!hadRoom || !this.#isFull(usage, quota)) return false;
       usage.pauseUntilMs = usage.restUntilMs;
     }
+    if (usage.patienceEndMs === null) {
+      usage.patienceEndMs = nowMs + COUNT_WAIT_MS;
+      if (usage.isSmall) usage.countOwedSinceMs = nowMs;
+    }
     this.#count(bucket, usage);
-    usage.patienceEndMs ??= nowMs + COUNT_WAIT_MS;
-    return nowMs < usage.patienceEndMs;
+    return nowMs < usage.patienceEndMs || usage.countOwedSinceMs !== null;
   }
 
   /** Returns the error that refuses a write. If it returns null, the write is accepted and has been counted. */
@@ -232,6 +240,8 @@ export class BucketUsage {
         ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
         ...{ isCounted: false, isCounting: false, pauseUntilMs: 0, restUntilMs: 0, consumers: null },
         patienceEndMs: this.#clock.monotonicMs() + COUNT_WAIT_MS,
+        isSmall: false,
+        countOwedSinceMs: null,
         lengths: new KeyLengths(read, this.#clock, () => this.#limits.valueBytesMax),
       };
       if (this.#usages.size >= this.#sweepCount) this.#sweep();
@@ -251,8 +261,10 @@ export class BucketUsage {
     if (usage.isCounting || startedMs < usage.pauseUntilMs) return;
     usage.isCounting = true;
     const found = { ...NOTHING };
+    let pageCount = 0;
     const end = (): void => {
       usage.isCounting = false;
+      if (startedMs >= (usage.countOwedSinceMs ?? 0)) usage.countOwedSinceMs = null;
       const nowMs = this.#clock.monotonicMs();
       usage.restUntilMs = nowMs + PAUSE_FACTOR * (nowMs - startedMs);
       usage.pauseUntilMs = Math.max(nowMs + PAUSE_MS, usage.restUntilMs);
@@ -260,9 +272,12 @@ export class BucketUsage {
     const take = (result: Result): void => {
       if (result.kind === "error") return end();
       if (result.kind === "page") {
+        pageCount += 1;
         addTo(found, { byteCount: result.byteCount, keyCount: result.matchCount });
         const { next } = result;
         if (next !== null) {
+          usage.isSmall = false;
+          usage.countOwedSinceMs = null;
           // A first count may never catch up with a fast writer.
           if (!usage.isCounted) usage.counted = found;
           const after = next.slice();
@@ -272,6 +287,7 @@ export class BucketUsage {
       }
       usage.counted = found;
       usage.isCounted = true;
+      usage.isSmall = pageCount <= 1;
       usage.since = { ...usage.underway };
       end();
     };

@@ -295,3 +295,32 @@ test("a first count that never ends refuses writes once it has found the quota",
   });
   expect(codes).toEqual([undefined, undefined, undefined, "QUOTA_EXCEEDED"]);
 });
+
+test.each([
+  [1, true],
+  [3, false],
+])("at the limit, a write waits for a slow count of %d pages: %p", (pages, waitsOn) => {
+  const shard = new Shard();
+  Object.assign(shard, { pages, bytes: 900 });
+  shard.write(0);
+  shard.now += 1_000;
+  shard.settle();
+  expect(shard.write(100)).toBe(true);
+  expect(shard.usage.awaitsCount(BUCKET)).toBe(true);
+  shard.now += 60_000;
+  expect(shard.usage.awaitsCount(BUCKET)).toBe(waitsOn);
+  shard.settle();
+  expect(shard.usage.awaitsCount(BUCKET)).toBe(false);
+  expect(shard.write(100)).toBe(true);
+});
+
+test("locks that fill a small bucket let a write wait for one count only", () => {
+  const shard = new Shard();
+  shard.locked.byteCount = 1_000;
+  shard.write(0);
+  shard.settle();
+  expect(shard.usage.awaitsCount(BUCKET)).toBe(true);
+  shard.settle();
+  shard.now += 60_000;
+  expect(shard.usage.awaitsCount(BUCKET)).toBe(false);
+});
