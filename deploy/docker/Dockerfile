@@ -1,23 +1,27 @@
 # From the root of the repository: docker build -f deploy/docker/Dockerfile -t envelopedb:0.2.0 .
-FROM oven/bun:1.4.4 AS build
-WORKDIR /build
-COPY package.json bun.lock ./
-RUN bun install --frozen-lockfile --ignore-scripts
-COPY tsconfig.json ./
-COPY lib lib
-COPY packaging packaging
-COPY src src
-COPY workers workers
-RUN bun packaging/build.ts program
-
-FROM debian:bookworm-slim
+FROM oven/bun:1.4.4-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates curl \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --uid 10001 --user-group --home-dir /var/lib/envelopedb envelopedb \
     && install -d -o envelopedb -g envelopedb -m 0700 /var/lib/envelopedb
-COPY --from=build /build/dist/envelopedb /usr/local/bin/envelopedb
-COPY --from=build /build/dist/envelopedb.LICENSES /usr/local/share/doc/envelopedb/LICENSES
+
+WORKDIR /opt/envelopedb
+COPY LICENSE bun.lock package.json ./
+RUN bun install --frozen-lockfile --production --ignore-scripts --cache-dir /tmp/packages && rm -rf /tmp/packages
+COPY lib lib
+COPY packaging packaging
+COPY src src
+COPY workers workers
+RUN bun src/main.ts precompile \
+    && touch empty.toml \
+    && chmod -R a+rX . \
+    && chmod a+x src/main.ts \
+    && ln -s /opt/envelopedb/src/main.ts /usr/local/bin/envelopedb
+
+# Bun must neither run the `preload` of a bunfig.toml in the volume, nor keep its cache there.
+ENV BUN_OPTIONS=--config=/opt/envelopedb/empty.toml
+ENV BUN_RUNTIME_TRANSPILER_CACHE_PATH=0
 
 # With these addresses the node needs a first user. The peer port stays on loopback unless the node gets peers.
 ENV ENVELOPEDB_DATA=/var/lib/envelopedb/data

@@ -59,7 +59,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
   for (const add of [addTerminalViews, addLedger, addEncryption]) add(program, finish);
-  for (const add of [addInspect, addVerify, addTrust, addSim, addVersion, addCompletion]) add(program);
+  for (const add of [addInspect, addVerify, addTrust, addSim, addPrecompile, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   try {
     checkSubcommand(program, args);
@@ -118,7 +118,8 @@ function addNode(parent: Command): void {
     .addOption(new Option("--exit-with-parent").hideHelp())
     .argument("[port]", "run the member with this client port of what `cluster` starts: 9001 is n1", PORT)
     .action(async (port: number | undefined, options: NodeFlags) => {
-      const { runNode } = await import("./node.ts");
+      const { precompiled } = await import("../env/precompiled.ts");
+      const { runNode } = precompiled<typeof import("./node.ts")>("node") ?? (await import("./node.ts"));
       const { exitWithParent = false, config, clear, nodes, basePort, ...flags } = options;
       if (port === undefined && (clear ?? nodes ?? basePort) !== undefined) {
         throw new EnvelopeError("CONFIG", "--clear, --nodes and --base-port need a member's port: node 9001 --clear");
@@ -292,6 +293,17 @@ function addSim(parent: Command): void {
     .action(async (subject: "cluster" | "engine", flags: EngineSimOptions & ClusterSimOptions) => {
       const { runClusterSim, runEngineSim } = await import("./sim/sim.ts");
       exitCode = await (subject === "engine" ? runEngineSim(flags) : runClusterSim(flags));
+    });
+}
+
+function addPrecompile(parent: Command): void {
+  parent
+    .command("precompile")
+    .description("build bytecode in the package's directory, with which the library and nodes start faster")
+    .option("--check", "build nothing, and fail if the bytecode is missing, stale or damaged", false)
+    .action(async (flags: { check: boolean }) => {
+      const { runPrecompile } = await import("./precompile.ts");
+      exitCode = await runPrecompile(flags);
     });
 }
 

@@ -1,7 +1,5 @@
 /** Opens a database over the network. Runs on Bun, Node and Deno. */
 import { isAddress } from "../core/address.ts";
-import { RetryingCaller } from "./transport/retrying-caller.ts";
-import { ChannelDatabase } from "./channel-database.ts";
 import { optionsOfUrl } from "./transport/connect-url.ts";
 import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
@@ -31,8 +29,12 @@ export async function connect(
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
-  // A program that only opens an embedded database need not load sockets, TLS and compression.
-  const { openSocketChannel } = await import("./transport/open-socket.ts");
+  // The package's entry imports this file, and a precompiled `open` needs the source of none of these.
+  const [{ openSocketChannel }, { RetryingCaller }, { ChannelDatabase }] = await Promise.all([
+    import("./transport/open-socket.ts"),
+    import("./transport/retrying-caller.ts"),
+    import("./channel-database.ts"),
+  ]);
   const caller = await RetryingCaller.connect(settings, (address, events) =>
     openSocketChannel(settings, address, events),
   );

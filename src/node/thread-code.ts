@@ -19,16 +19,15 @@ export interface ThreadCode {
 export const SPARE_THREADS: Worker[] = [];
 
 export async function threadCode({ workers, compactors }: ThreadPlan): Promise<ThreadCode> {
-  const here = import.meta.url;
   const shard = () => import("../../lib/threads/shard.thread.js", { with: { type: "text" } });
   const compactor = () => import("../../lib/threads/compactor.thread.js", { with: { type: "text" } });
   const graphs = () => import("../../lib/threads/graphs.thread.js", { with: { type: "text" } });
   return {
     // A bundle without code for threads must still open a database that needs none.
-    graphs: await threadFile(here, "../../workers/graphs.worker.ts", graphs).catch(() => null),
+    graphs: await threadFile("graphs", graphs).catch(() => null),
     local: workers === 0 ? await import("./shard-code.ts") : null,
-    shard: workers === 0 ? null : await threadFile(here, "../../workers/shard.worker.ts", shard),
-    compactor: compactors === 0 ? null : await threadFile(here, "../../workers/compactor.worker.ts", compactor),
+    shard: workers === 0 ? null : await threadFile("shard", shard),
+    compactor: compactors === 0 ? null : await threadFile("compactor", compactor),
   };
 }
 

@@ -117,7 +117,7 @@ test("the unit's settings keep the data where it may write", () => {
 
 test("the Dockerfile is valid, and builds files of its context with this version of Bun", () => {
   expect(validate(dockerfile)).toEqual([]);
-  expect(dockerfile).toContain(`oven/bun:${manifest.devDependencies.bun} `);
+  expect(dockerfile).toContain(`oven/bun:${manifest.devDependencies.bun}-slim\n`);
   const copied = [...dockerfile.matchAll(/^COPY (\w.*) \S+$/gm)].flatMap(([, names]) => names.split(" "));
   expect(copied.sort()).toEqual(textOf("deploy/docker/Dockerfile.dockerignore").match(/(?<=^!).*/gm));
   expect(copied.filter((name) => !existsSync(join(ROOT, name)))).toEqual([]);

@@ -22,7 +22,7 @@ export interface PoolOptions {
 
 /** Resolves when every run has been reported or lost. */
 export async function runPool(options: PoolOptions): Promise<void> {
-  const code = await threadFile(import.meta.url, "../../../workers/sim.worker.ts", asset);
+  const code = await threadFile("sim", asset);
   await Promise.all(Array.from({ length: options.threadCount }, () => runThread(code, options)));
 }
 

@@ -1,29 +1,29 @@
 /**
- * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its source file. A
- * bundler follows imports but not the file names of threads. So a bundled application contains each thread as a text
- * from lib/threads; a separate file would make `bun build --outfile` fail. The single program contains each as a file.
+ * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its bytecode or
+ * its source file. A bundler follows imports but not the file names of threads. So a bundled application contains each
+ * thread as a text from lib/threads; a separate file would make `bun build --outfile` fail. The single program contains
+ * each as a file.
  */
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
+import { packageDirectory, precompiledFile } from "../precompiled.ts";
 
-/** The URL of each text, by its source file. A blob stays in memory until the process ends. */
-const blobs = new Map<string, URL>();
+type ThreadName = "shard" | "compactor" | "graphs" | "sim";
 
-/**
- * `from` is the `import.meta.url` of the calling module, `source` the thread's source file relative to it, and `asset`
- * an import of the built file. Throws CONFIG in a bundle that was made without the asset.
- */
-export async function threadFile(
-  from: string,
-  source: string,
-  asset: () => Promise<{ readonly default: string }>,
-): Promise<URL> {
-  // A bundled module has the bundle's name.
-  if (from.endsWith(".ts")) return new URL(source, from);
+/** The URL of each text, by its thread. A blob stays in memory until the process ends. */
+const blobs = new Map<ThreadName, URL>();
+
+/** `asset` is an import of the built file. Throws CONFIG in a bundle that was made without the asset. */
+export async function threadFile(name: ThreadName, asset: () => Promise<{ readonly default: string }>): Promise<URL> {
+  const root = packageDirectory();
+  if (root !== null) {
+    const bundle = name === "sim" ? null : precompiledFile(name);
+    return Bun.pathToFileURL(bundle ?? `${root}/workers/${name}.worker.ts`);
+  }
   try {
     const { default: textOrPath } = await asset();
-    if (textOrPath.endsWith(".js")) return new URL(textOrPath, from);
-    const url = blobs.get(source) ?? (await blobOf(textOrPath));
-    blobs.set(source, url);
+    if (textOrPath.endsWith(".js")) return new URL(textOrPath, import.meta.url);
+    const url = blobs.get(name) ?? (await blobOf(textOrPath));
+    blobs.set(name, url);
     return url;
   } catch (cause) {
     const why = messageOf(cause);
