@@ -274,12 +274,17 @@ export class ClusterNode implements NodeParts {
   readonly #depart = (): void => {
     if (this.turns.isStopped || this.#departure === null) return;
     const hasPeers = this.members.list().some(({ id }) => this.transport.connected(id));
-    if (!this.#departure.isOver(hasPeers)) return;
+    if (this.#departure.isOver(hasPeers)) this.stopShards();
+  };
+
+  /** Ends the departure that `stop` has begun, also if it is incomplete. */
+  stopShards(): void {
+    if (this.turns.isStopped || this.#departure === null) return;
     this.turns.stop();
     this.#timer?.cancel();
     this.transport.stop();
     for (const group of this.#groups) group.stop(this.#departure.tidyUntilMs);
-  };
+  }
 
   get stopped(): boolean {
     return this.#groups.every((group) => group.isStopped);

@@ -28,6 +28,7 @@ import { EmbeddedChannel } from "./embedded-channel.ts";
 import { classified } from "./failures.ts";
 import { OpenWrites } from "./open-writes.ts";
 import type { DatabaseOptions, ServeOptions } from "./options.ts";
+import { stopAtScriptEnd } from "./script-end.ts";
 import { clientSettings, IN_MEMORY, nodeSettings, servedSettings } from "./settings.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import { holdProcess } from "../env/disk/hold-process.ts";
@@ -47,11 +48,7 @@ import { parseKey } from "../env/encryption/master-key.ts";
 /** Replaces the codec `bytes`: every value that is read inside the process is a copy already. */
 const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
 
-/**
- * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
- * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
- * damaged, and with CONFIG for invalid settings or a missing or wrong key.
- */
+/** The package's `open`, which embedded.ts describes. */
 export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> {
   const release = holdProcess();
   try {
@@ -127,6 +124,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   readonly #reader: DirectReader;
   readonly #writer: DirectWriter;
   readonly #backups = new Set<Promise<BackupInfo>>();
+  readonly #cancelStopAtEnd: (() => void) | null;
   #ports: Promise<OpenPorts> | null = null;
   #closed: Promise<void> | null = null;
   #closedListener: () => void = () => undefined;
@@ -137,6 +135,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
     this.#core = core;
     this.#reader = new DirectReader(core, gate, caller);
     this.#writer = new DirectWriter(host);
+    this.#cancelStopAtEnd = core.environment.disk instanceof MemoryDisk ? null : stopAtScriptEnd(core);
   }
 
   /** Runs `run` when the directory is free. */
@@ -192,6 +191,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
 
   async #close(): Promise<void> {
     const release = holdProcess();
+    this.#cancelStopAtEnd?.();
     try {
       if (this.#backups.size > 0) await Promise.allSettled(this.#backups);
       const ports = await this.#ports?.catch(() => null);

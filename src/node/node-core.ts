@@ -261,6 +261,21 @@ export class NodeCore {
     }
   }
 
+  /** Lets the shards finish in a process whose event loop has ended. The end of the process releases the directory. */
+  stopAtExit(): void {
+    // A script may have removed its directory.
+    if (this.#failure !== null || !this.environment.disk.exists(this.settings.data)) return;
+    this.gate?.run(() => {
+      this.node.stop();
+      this.node.stopShards();
+      const deadline = this.#clock.monotonicMs() + STOP_MS_MAX;
+      while (!this.node.stopped && this.#clock.monotonicMs() <= deadline) {
+        Bun.sleepSync(1);
+        this.shards.poll();
+      }
+    }, undefined);
+  }
+
   async #stopNode(): Promise<boolean> {
     this.node.stop(!(this.environment.disk instanceof MemoryDisk));
     const deadline = this.#clock.monotonicMs() + STOP_MS_MAX;

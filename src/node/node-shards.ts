@@ -57,6 +57,8 @@ export interface RunningShards {
   rings(): readonly (RingFigures | null)[];
   /** Starts to work with the opened shards. */
   start(): void;
+  /** Takes the replies of other threads, which the event loop delivers otherwise. */
+  poll(): void;
   /** Ends the shards' compactors and threads after they have stopped. */
   stop(): void;
 }
@@ -110,7 +112,11 @@ export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => v
     threads.stop();
     graphs?.stop();
   };
-  return { open, local, meters, rings: () => [null], start: () => undefined, stop };
+  const poll = (): void => {
+    graphs?.drain();
+    for (const shard of local) shard?.turn();
+  };
+  return { open, local, meters, rings: () => [null], start: () => undefined, poll, stop };
 }
 
 /** Assigns shards to workers in turn. A worker opens its shards when it starts. */
@@ -142,6 +148,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
   const graphs = graphOptions(housing);
   const workers = threads.ends.map((ends) => newWorker(ends, settings.blockCacheBytes));
   const meters: ShardMeters[] = [];
+  let ofLocal: ShardWorker | undefined;
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(sizesOf(housing, shard).memtableBytes, settings.memtableArenas);
     meters[shard] = new ShardMeters(memory.meters);
@@ -153,6 +160,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
       onReply,
     );
     if (isLocal) worker.start();
+    if (isLocal) ofLocal = worker;
     return { ...sharedParts(memory, settings), link, steps: null };
   };
   return {
@@ -162,6 +170,9 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     start: () => {
       threads.start();
       for (const worker of workers) worker.start();
+    },
+    poll: () => {
+      for (const worker of [...workers, ofLocal]) worker?.drain();
     },
     stop: threads.stop,
   };

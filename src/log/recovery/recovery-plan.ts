@@ -53,8 +53,6 @@ export interface Plan {
   readonly originTerm: number;
   /** The last segment on disk if it was made in advance and never used: its file becomes the new segment. */
   readonly spare: SegmentHeader | null;
-  /** Length of the segment that the new one replaces; infinite if it replaces none. */
-  readonly replacedBytes: number;
   /** The segments that stay, with their groups that still count. */
   readonly kept: readonly { readonly evidence: SegmentEvidence; readonly groups: readonly ScannedGroup[] }[];
   /** The groups that are copied, in order. Groups without entries are left out, because they only prove durability. */
@@ -72,7 +70,7 @@ export function makePlan(
   const last = segments.at(-1);
   if (last === undefined) {
     const nothing = { cutPosition: 0, firstGroup: 1, originIndex: 0, originTerm: 0, kept: [], copied: [] };
-    return { id: 1, basePosition: 0, spare, replacedBytes: Number.POSITIVE_INFINITY, ...nothing };
+    return { id: 1, basePosition: 0, spare, ...nothing };
   }
   const isClaimed = claims.holds(last.header.segmentId);
   const smallBytesMax = isClaimed ? 0 : Math.min(SMALL_SEGMENT_BYTES, freeBytes * SMALL_SEGMENT_SHARE);
@@ -99,7 +97,6 @@ export function makePlan(
     originIndex: replaces ? header.originIndex : 0,
     originTerm: replaces ? header.originTerm : 0,
     spare,
-    replacedBytes: replaces ? header.segmentBytes : Number.POSITIVE_INFINITY,
     kept,
     copied: moving.filter(({ group }) => group.entries.length > 0),
   };
@@ -127,10 +124,8 @@ export function copiedGroups(plan: Plan): GroupSummary {
  */
 export function writeNewSegment(disk: Disk, directory: string, plan: Plan, options: LogOptions): MadeSegment {
   const copiedBytes = blockBehind(copiedGroups(plan).endOffset) - SEGMENT_HEADER_BYTES;
-  const before = plan.kept.at(-1)?.evidence.header.segmentBytes ?? copiedBytes;
-  // A stop leaves a short segment. It stays short, because filling a long one with zeros would delay the start.
-  const grown = grownSegmentBytes(Math.min(before, plan.replacedBytes / 2), options.segmentBytes);
-  const usual = segmentBytesFor(copiedBytes, grown);
+  // The segment is short, and its successors grow again. The next start may have to read it whole.
+  const usual = segmentBytesFor(copiedBytes, grownSegmentBytes(copiedBytes, options.segmentBytes));
   const room = new DiskRoom(disk, directory, options.segmentBytes);
   const isReady = plan.spare !== null && plan.spare.segmentBytes >= usual;
   if (isReady || room.suffices(false)) {
@@ -200,6 +195,7 @@ function makeSegment(
 ): MadeSegment {
   const preparation = beginSegment(disk, directory, plan, segmentBytes, mayReuse);
   try {
+    if (!preparation.isFilled) preparation.allocate();
     preparation.fill();
     const header: SegmentHeader = {
       shard: options.shard,

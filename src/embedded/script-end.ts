@@ -1,0 +1,28 @@
+/**
+ * Stops the databases that a script has left open when it runs out of work, so that the next `open` has little log to
+ * replay. Durability does not depend on this, and `process.exit` and uncaught errors do not wait for it.
+ *
+ * Handlers of `beforeExit` and `exit` may still use a database. So the stop is the last handler of `exit`.
+ */
+import type { NodeCore } from "../node/node-core.ts";
+
+const cores = new Set<NodeCore>();
+
+/** Returns the function to call when the program closes the database itself. */
+export function stopAtScriptEnd(core: NodeCore): () => void {
+  if (cores.size === 0) process.on("beforeExit", queueStop);
+  cores.add(core);
+  return () => {
+    cores.delete(core);
+    if (cores.size === 0) process.off("beforeExit", queueStop).off("exit", stopAll);
+  };
+}
+
+/** The other handlers of `beforeExit` may add handlers of `exit`, so this waits until they have run. */
+function queueStop(): void {
+  queueMicrotask(() => process.off("exit", stopAll).once("exit", stopAll));
+}
+
+function stopAll(): void {
+  for (const core of cores) core.stopAtExit();
+}
