@@ -233,6 +233,8 @@ export interface Clients {
   /** Whether clients that write must be paused now. Each `onRelief` callback is called once when that ends. */
   readonly congested: boolean;
   onRelief(run: () => void): void;
+  /** A port has taken the requests of one connection. This runs the turn if it should not wait for the others. */
+  turnIfUrged(): void;
   /** Whether a turn is scheduled. */
   readonly isTurnAhead: boolean;
 }

@@ -77,6 +77,10 @@ export class NodeClients implements Clients {
     this.#node.turns.wake();
   }
 
+  turnIfUrged(): void {
+    this.#node.turns.runIfUrged();
+  }
+
   get isTurnAhead(): boolean {
     return this.#node.turns.isScheduled;
   }

@@ -55,6 +55,7 @@ export class Turns {
    */
   #writesWallMs = 0;
   #isTimeCurrent = false;
+  #isUrged = false;
   #isStepScheduled = false;
   #dueTimer: Timer | null = null;
 
@@ -114,7 +115,7 @@ export class Turns {
   };
 
   /** Returns the callbacks with which the group of a shard asks for turns. */
-  eventsOf(shard: number): Pick<GroupEvents, "touched" | "gathered" | "wake" | "replied" | "turnWallMs"> {
+  eventsOf(shard: number): Pick<GroupEvents, "touched" | "gathered" | "urged" | "wake" | "replied" | "turnWallMs"> {
     const { touched, backlog } = this;
     return {
       touched: () => touched.touch(shard),
@@ -123,6 +124,9 @@ export class Turns {
         this.#isTimeCurrent = true;
         touched.touch(shard);
         this.wake();
+      },
+      urged: () => {
+        this.#isUrged = true;
       },
       wake: () => {
         touched.touch(shard);
@@ -137,8 +141,12 @@ export class Turns {
     };
   }
 
+  runIfUrged(): void {
+    if (this.#isUrged && this.isScheduled && !this.isRunning) this.run();
+  }
+
   run(): void {
-    this.isScheduled = false;
+    this.isScheduled = this.#isUrged = false;
     if (this.isStopped) return;
     const { touched, backlog } = this;
     this.count += 1;

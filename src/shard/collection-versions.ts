@@ -4,11 +4,12 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 import { pageSpaceOf } from "../core/companions.ts";
 import { willCopy } from "../core/read-meter.ts";
 import type { Stamp } from "../core/stamp.ts";
+import { KEYS_AHEAD_MAX, KeysAhead } from "../bridge/memtable/memtable.ts";
 import { NewVersion } from "../bridge/memtable/new-version.ts";
 import type { Found } from "../keys/collections/reading.ts";
 import type { PageReader, ValueBytes } from "../keys/collections/versions.ts";
 import { collectionBytes, idOf } from "../record/collections/head-format.ts";
-import { PAGE_KEY_BYTES, writePageKey } from "../record/collections/page-format.ts";
+import { PAGE_KEY_BYTES, renumberPageKey, writePageKey } from "../record/collections/page-format.ts";
 import type { Patch } from "../record/collections/patch-format.ts";
 import { copiedValue, VersionKind } from "../record/version.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
@@ -20,11 +21,18 @@ const PART_BYTES = 16 * 1024 * 1024;
 /** One set for the thread. */
 const KEY = new Uint8Array(PAGE_KEY_BYTES);
 const PAGE: ShardVersion = new NewVersion();
+const AHEAD = new KeysAhead();
 
 /** A page with its revision, or null. Throws CORRUPTION. */
 export function storedPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
   const page = findPage(store, bucket, id, number);
   return page && copiedValue(page);
+}
+
+/** Like `storedPage`, but a page in a memtable is not copied. It is valid during this batch of entries. */
+export function lentPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
+  const page = findPage(store, bucket, id, number);
+  return page && (store.isInMemtable ? page.valueBytes.subarray(page.valueStart, page.valueEnd) : copiedValue(page));
 }
 
 function findPage(store: VersionStore, bucket: number, id: string, number: number, asOf?: Stamp): ValueBytes | null {
@@ -77,6 +85,34 @@ export function writePatch(store: VersionStore, head: ShardVersion, patch: Patch
     }
     writeHead(store, head, patch, expiryMs);
   });
+}
+
+/** A page of an open collection, with the last command that wrote it. Null bytes delete it. */
+export interface WrittenPage {
+  readonly number: number;
+  readonly bytes: Uint8Array | null;
+  readonly writer: Pick<ShardVersion, "stampHigh" | "stampLow" | "origin">;
+}
+
+/** Inserts the pages of an open collection. Their waits for memory overlap. */
+export function insertPages(store: VersionStore, bucket: number, id: string, pages: readonly WrittenPage[]): void {
+  const space = pageSpaceOf(bucket);
+  store.pages.note(true);
+  writePageKey(id, 0, KEY);
+  for (let first = 0; first < pages.length; first += KEYS_AHEAD_MAX) {
+    AHEAD.count = Math.min(KEYS_AHEAD_MAX, pages.length - first);
+    for (let i = 0; i < AHEAD.count; i++) {
+      renumberPageKey(pages[first + i]!.number, KEY);
+      AHEAD.hashes[i] = murmur3(KEY, 0, KEY.length, space);
+    }
+    store.active.warm(AHEAD);
+    for (let i = 0; i < AHEAD.count; i++) {
+      const { number, bytes, writer } = pages[first + i]!;
+      renumberPageKey(number, KEY);
+      setBytes(PAGE.setKey(space, KEY, 0, KEY.length, AHEAD.hashes[i]!), bytes, 0);
+      store.insertDeferred(PAGE.setStamp(writer.stampHigh, writer.stampLow, writer.origin));
+    }
+  }
 }
 
 function writeHead(store: VersionStore, head: ShardVersion, { kind, cause, events, value }: Patch, expiryMs: number) {

@@ -291,6 +291,7 @@ function replay(
     }
     pending.advance();
   }
+  store.writeDeferred();
   log.noteApplied(commitIndex);
   context.system = [];
   return appliedTerm;

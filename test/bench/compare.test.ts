@@ -86,7 +86,7 @@ describe("the generator", () => {
     const traffic = { mix: "set", clients: 1, depth: 1, rate: 2_000, seconds: 0.25 } as const;
     const run = await generate({ protocol: "resp", ports: [server.port], valueBytes: 1 }, new Workload(10), traffic);
     expect([run.requests, count]).toEqual([500, 500]);
-    expect(run.p99Ms).toBeGreaterThan(150);
+    expect(run.tailMs).toBeGreaterThan(150);
   });
 
   test("speaks gRPC, and fails on a refused Put", async () => {

@@ -97,6 +97,7 @@ export class LeadingGroup {
         this.wakeCount += 1;
       },
       gathered: () => events.wake(),
+      urged: () => undefined,
       touched: () => undefined,
       frame: (to: NodeId, type: number) => this.frames.push({ to, type }),
       replied: () => undefined,

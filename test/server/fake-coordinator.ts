@@ -321,6 +321,10 @@ export class FakeCoordinator implements Coordinator {
     else this.#answer(waiter, tag, entry ?? NIL);
   }
 
+  turnIfUrged(): void {
+    // It has no turns.
+  }
+
   executeReads(): void {
     // Every read is answered at once.
   }

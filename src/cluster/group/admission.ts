@@ -57,6 +57,12 @@ const OF_CLOSED_ROUND = errorResult(
 const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
 const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
 
+/**
+ * Clients wait for the results of these writes. If one turn took the requests of all, main would be idle while the
+ * shard's thread works, and the other way round.
+ */
+const EARLY_RESULTS = 128;
+
 export class Admission implements UsageGroup, CollectingLeader {
   readonly #group: GroupState;
   readonly #core: GroupCore;
@@ -162,6 +168,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (write.type === CommandType.setLimits) this.#limitsIndex = index;
     if (write.type === CommandType.transaction) this.#transactionIndex = index;
     if (this.#isWeighed) this.#load.added(index);
+    if (proposer.openResultCount === EARLY_RESULTS && this.#group.port.steps === null) this.#events.urged();
     if (proposer.entryIsFull) {
       if (proposer.isDue) proposer.propose(this.#clock.monotonicMs());
       this.#events.wake();

@@ -42,6 +42,8 @@ export interface GroupEvents {
   readonly wake: () => void;
   /** As `wake`, for a write that has joined the open entry and cannot have congested the group. */
   readonly gathered: () => void;
+  /** The shard's thread has enough to do with the open entry, so the turn should not wait for more requests. */
+  readonly urged: () => void;
   /** The shard has sent a reply. During a turn it is handled before the turn ends. */
   replied(): void;
   /** The wall-clock time for the write that has just been `gathered`, in milliseconds. */

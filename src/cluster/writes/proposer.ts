@@ -105,6 +105,11 @@ export class Proposer {
     return this.#batch.commandCount > 0 ? this.#raft.lastIndex + 1 : this.#raft.lastIndex;
   }
 
+  /** The writes in the open entry whose results the shard has to compute. */
+  get openResultCount(): number {
+    return this.#entry.applyWaiters.length;
+  }
+
   /** The bytes in the open entry. They exceed ENTRY_BYTES_MAX only while Raft refuses the entry. */
   get openBytes(): number {
     return this.#batch.byteCount;

@@ -44,31 +44,60 @@ export function slabCopy(bytes: Uint8Array): Uint8Array {
 
 const SCRATCH_BYTES = 128 * 1024;
 
-let scratch: ArrayBuffer | null = null;
-let scratchLeft = 0;
+/** Memory from which `scratchBytes` cuts its arrays during some work. They are valid until `clear`. */
+export class Scratch {
+  leftBytes: number;
+  readonly #byteCount: number;
+  #buffer: ArrayBuffer | null = null;
 
-/** Like `unclearedBytes`. Within `withScratch`, the array is valid only until that call returns. */
+  constructor(byteCount: number) {
+    this.leftBytes = this.#byteCount = byteCount;
+  }
+
+  /** Calls must not be nested. */
+  during<Value>(work: () => Value): Value {
+    current = this;
+    try {
+      return work();
+    } finally {
+      current = null;
+    }
+  }
+
+  cut(byteCount: number): Uint8Array {
+    this.#buffer ??= new ArrayBuffer(this.#byteCount);
+    this.leftBytes -= byteCount;
+    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
+  }
+
+  clear(): void {
+    this.leftBytes = this.#byteCount;
+  }
+
+  /** The arrays that have been cut stay valid for ever. */
+  keep(): void {
+    this.#buffer = null;
+  }
+}
+
+const COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
+
+let current: Scratch | null = null;
+
+/** Like `unclearedBytes`. During work with a `Scratch`, the array is valid only until that is cleared. */
 export function scratchBytes(byteCount: number): Uint8Array {
-  if (byteCount >= scratchLeft) return unclearedBytes(byteCount);
-  scratchLeft -= byteCount;
-  return new Uint8Array(scratch!, scratchLeft, byteCount);
+  return current === null || byteCount >= current.leftBytes ? unclearedBytes(byteCount) : current.cut(byteCount);
 }
 
 /** The arrays that `scratchBytes` has returned in the present call of `withScratch` stay valid after it. */
 export function keepScratch(): void {
-  scratch = null;
-  scratchLeft = 0;
+  COMMAND_SCRATCH.keep();
 }
 
-/** Calls must not be nested. */
+/** The arrays that `scratchBytes` returns to `work` are valid only until this call returns. */
 export function withScratch<Value>(work: () => Value): Value {
-  scratch ??= new ArrayBuffer(SCRATCH_BYTES);
-  scratchLeft = SCRATCH_BYTES;
-  try {
-    return work();
-  } finally {
-    scratchLeft = 0;
-  }
+  COMMAND_SCRATCH.clear();
+  return COMMAND_SCRATCH.during(work);
 }
 
 // Large arrays that one owner grows and frees. JavaScriptCore frees an object that has survived one collection only

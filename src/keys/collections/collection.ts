@@ -2,7 +2,7 @@
  * A collection as one command sees it: its two trees and its meta data. Changes stay in this object until `finish`, so
  * a command that is refused, or that misses a page, has no effect. Any thread.
  */
-import { decodeHead, EMPTY_HEAD, encodeHead, type Head } from "../../record/collections/head-format.ts";
+import { decodeHead, EMPTY_HEAD, encodeHead, headBytes } from "../../record/collections/head-format.ts";
 import {
   encodePage,
   encodeTrash,
@@ -55,6 +55,9 @@ export class Collection implements PageStore {
   readonly second: BTree;
   /** A short text that belongs to the type, such as the last id of a stream. */
   meta: string;
+  /** That of the head before the present command. */
+  protected revision: number;
+  #metaBefore: string;
   #id: string;
   #nextPage: number;
   #isChanged = false;
@@ -65,13 +68,12 @@ export class Collection implements PageStore {
   #read: Pages | null = null;
   #readCount = 0;
   #written: Pages | null = null;
-  readonly #head: Head;
   readonly #key: string;
   readonly #stored: StoredCollection | null;
-  readonly #host: CollectionHost;
+  #host: CollectionHost | null;
 
-  /** Without `stored` it is new and empty. */
-  constructor(key: string, kind: CollectionKind, stored: StoredCollection | null, host: CollectionHost) {
+  /** Without `stored` it is new and empty. Without `host`, `beginCommand` has to follow. */
+  constructor(key: string, kind: CollectionKind, stored: StoredCollection | null, host: CollectionHost | null) {
     const head = stored === null ? EMPTY_HEAD : decodeHead(stored.head);
     if (head === null) throw new Refusal(errorResult("NEWER_FORMAT", "this version cannot read the collection"));
     this.kind = kind;
@@ -80,14 +82,33 @@ export class Collection implements PageStore {
     this.meta = head.meta;
     this.#id = head.id;
     this.#nextPage = head.nextPage;
-    this.#head = head;
+    this.revision = head.revision;
+    this.#metaBefore = head.meta;
     this.#key = key;
     this.#stored = stored;
     this.#host = host;
   }
 
+  /** The id of the pages; empty if there are none. */
+  get id(): string {
+    return this.#id;
+  }
+
   get isChanged(): boolean {
-    return this.#isChanged || this.meta !== this.#head.meta;
+    return this.#isChanged || this.meta !== this.#metaBefore;
+  }
+
+  protected get host(): CollectionHost {
+    return this.#host!;
+  }
+
+  /** For a collection that serves several commands (shard/apply/open-collections.ts). */
+  protected beginCommand(host: CollectionHost): void {
+    this.#host = host;
+    this.#isChanged = false;
+    this.#metaBefore = this.meta;
+    this.#trash = "";
+    this.#trashPage = 0;
   }
 
   /** Whether it is a sorted set whose first tree still has removed members (sorted-sets/stale-entries.ts). */
@@ -103,27 +124,32 @@ export class Collection implements PageStore {
   read(number: number): Uint8Array {
     const known = this.#written?.get(number) ?? this.#read?.get(number);
     if (known) return known;
-    const page = this.#stored?.pages?.get(number) ?? this.#host.page(this.#key, this.#id, number);
-    if (page === null || revisionOf(page) > this.#head.revision) throw new Refusal(INCOMPLETE);
-    this.#host.spend(page.length);
+    const page = this.storedPage(number);
+    this.host.spend(page.length);
     if (++this.#readCount > UNKEPT_READS) this.#read ??= new Map();
     this.#read?.set(number, page);
+    return page;
+  }
+
+  protected storedPage(number: number): Uint8Array {
+    const page = this.#stored?.pages?.get(number) ?? this.host.page(this.#key, this.#id, number);
+    if (page === null || revisionOf(page) > this.revision) throw new Refusal(INCOMPLETE);
     return page;
   }
 
   write(number: number, page: Uint8Array | null): void {
     this.#written ??= new Map();
     const byteCount = countedBytes(page) - countedBytes(this.#written.get(number));
-    this.#host.spendOnWrite(byteCount);
+    this.host.spendOnWrite(byteCount);
     this.#writtenBytes += byteCount;
-    if (page !== null) setRevision(page, this.#head.revision + 1);
+    if (page !== null) setRevision(page, this.revision + 1);
     this.#written.set(number, page);
     this.#isChanged = true;
   }
 
   allocate(): number {
     if (this.#id === "") {
-      this.#id = this.#host.newId(this.#key);
+      this.#id = this.host.newId(this.#key);
       this.write(OWNER_PAGE, encodePage(this.#key));
     }
     return this.#nextPage++;
@@ -141,7 +167,7 @@ export class Collection implements PageStore {
   }
 
   willRead(byteCount: number): void {
-    this.#host.willRead(byteCount);
+    this.host.willRead(byteCount);
   }
 
   /** The collection under another key of the same shard. Only the page that names the owner changes. */
@@ -154,7 +180,7 @@ export class Collection implements PageStore {
   copied(key: string): StoredCollection {
     const copy = new Collection(key, this.kind, null, this.#host);
     copy.meta = this.meta;
-    this.#host.willWrite(this.first.byteCount + this.second.byteCount);
+    this.host.willWrite(this.first.byteCount + this.second.byteCount);
     if (this.first.height + this.second.height > 0) copy.allocate();
     copy.#nextPage = this.#nextPage;
     for (const name of ["first", "second"] as const) {
@@ -167,7 +193,6 @@ export class Collection implements PageStore {
 
   /** Ends the command. The result takes over the pages of the stored collection, which is invalid afterwards. */
   finish(): StoredCollection {
-    const revision = this.#head.revision + 1;
     let pages = this.#stored?.pages ?? null;
     let pageBytes = this.#stored?.pageBytes ?? 0;
     if (pages === null) [pages, pageBytes] = [this.#written, this.#writtenBytes];
@@ -176,9 +201,16 @@ export class Collection implements PageStore {
         pageBytes += countedBytes(page) - countedBytes(pages.get(number));
         pages.set(number, page);
       }
-    const { kind, hasStale, meta, first, second } = this;
-    const head = encodeHead({ hasStale, revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
-    return { kind, head, pages, pageBytes };
+    return { kind: this.kind, head: this.head(this.revision + 1), pages, pageBytes };
+  }
+
+  head(revision = this.revision): Uint8Array {
+    const { hasStale, id, meta, first, second } = this;
+    return encodeHead({ hasStale, revision, nextPage: this.#nextPage, id, meta, first, second });
+  }
+
+  get headBytes(): number {
+    return headBytes(this);
   }
 }
 

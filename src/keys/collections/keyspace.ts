@@ -9,7 +9,7 @@ import { type ErrorResult, errorResult } from "../../record/result.ts";
 import { type CollectionKind, VersionKind } from "../../record/version.ts";
 import { Refusal, RESULT_VALUES_MAX, WRONG_TYPE } from "../key-context.ts";
 import { Collection, type CollectionHost } from "./collection.ts";
-import type { KeyVersion, KeyVersions } from "./versions.ts";
+import type { KeyVersion, KeyVersions, StoredCollection } from "./versions.ts";
 
 /** The errors of a command beyond its limits, which say what to do instead. */
 interface Excess {
@@ -36,24 +36,36 @@ export const STORING = excess(
 /** The room that a command leaves for its heads and keys, as a share of `valueBytesMax`. */
 const HEADS_SHARE = 1 / 64;
 
+/** Most commands name a few keys, and a Map would cost more than the search. */
+const UNINDEXED_SLOTS_MAX = 8;
+
+/** The versions below a command whose only collection stays open for later ones (shard/apply/open-collections.ts). */
+export interface OpenKeyVersions extends KeyVersions {
+  resume?(host: CollectionHost): Collection;
+}
+
 interface Slot {
+  readonly key: string;
   readonly before: KeyVersion | null;
   /** Undefined: the value is that of `before`, and has not been opened. */
   value: Collection | Uint8Array | null | undefined;
   expiryMs: number;
   isReplaced: boolean;
   events: string;
+  /** The new value after the command. Null: the key is removed. Undefined: it is unchanged. */
+  outcome: StoredCollection | Uint8Array | null | undefined;
 }
 
 export class Keyspace implements CollectionHost {
-  readonly #versions: KeyVersions;
+  readonly #versions: OpenKeyVersions;
   readonly #excess: Excess;
-  readonly #slots = new Map<string, Slot>();
+  readonly #slots: Slot[] = [];
+  #slotsByKey: Map<string, Slot> | null = null;
   #readBytesLeft: number;
   #writeBytesLeft: number;
   #random: Random | null = null;
 
-  constructor(versions: KeyVersions, excess: Excess) {
+  constructor(versions: OpenKeyVersions, excess: Excess) {
     this.#versions = versions;
     this.#excess = excess;
     this.#readBytesLeft = RESULT_VALUES_MAX * versions.valueBytesMax;
@@ -76,7 +88,10 @@ export class Keyspace implements CollectionHost {
   /** Whether more than half of both limits is left, so that upkeep will hardly make the command exceed one. */
   get hasSpareRoom(): boolean {
     const half = this.valueBytesMax / 2;
-    return this.#writeBytesLeft > half && this.#readBytesLeft > RESULT_VALUES_MAX * half;
+    const hasRoom = this.#writeBytesLeft > half && this.#readBytesLeft > RESULT_VALUES_MAX * half;
+    // An open collection counts more than another, so its answer might differ from that of other replicas.
+    if (!hasRoom && this.#versions.resume !== undefined) throw new Refusal(this.#excess.writing);
+    return hasRoom;
   }
 
   /** The only random numbers that a command may use. */
@@ -96,7 +111,7 @@ export class Keyspace implements CollectionHost {
   find(key: string, kind: CollectionKind): Collection | null {
     const slot = this.#slot(key);
     const stored = slot.value === undefined ? slot.before?.collection : null;
-    if (stored) slot.value = new Collection(key, stored.kind, stored, this);
+    if (stored) slot.value = this.#versions.resume?.(this) ?? new Collection(key, stored.kind, stored, this);
     if (slot.value instanceof Collection && slot.value.kind === kind) return slot.value;
     if (this.kindOf(key) === null) return null;
     throw new Refusal(WRONG_TYPE);
@@ -189,24 +204,27 @@ export class Keyspace implements CollectionHost {
   /** Passes the changes on, after the command has returned. */
   commit(): void {
     // `finish` may throw, and then no key must have changed.
-    const changes: Parameters<KeyVersions["change"]>[] = [];
-    for (const [key, { before, value, expiryMs, isReplaced, events }] of this.#slots) {
-      const isCollection = value instanceof Collection;
-      if (value === undefined || !(isReplaced || events !== "" || (isCollection && value.isChanged))) continue;
-      if (value !== null && !(isCollection && value.isGone))
-        changes.push([key, isCollection ? value.finish() : value, expiryMs, events]);
-      else if (before !== null) changes.push([key, null, 0, events + eventCode("del")]);
+    for (const slot of this.#slots) slot.outcome = outcomeOf(slot);
+    for (const { key, outcome, expiryMs, events } of this.#slots) {
+      if (outcome === null) this.#versions.change(key, null, 0, events + eventCode("del"));
+      else if (outcome !== undefined) this.#versions.change(key, outcome, expiryMs, events);
     }
-    for (const change of changes) this.#versions.change(...change);
   }
 
   #slot(key: string): Slot {
-    let slot = this.#slots.get(key);
-    if (slot === undefined) {
-      const before = this.#versions.versionOf(key);
-      slot = { before, value: undefined, expiryMs: before?.expiryMs ?? 0, isReplaced: false, events: "" };
-      this.#slots.set(key, slot);
-    }
+    const slots = this.#slots;
+    if (this.#slotsByKey !== null) return this.#slotsByKey.get(key) ?? this.#addSlot(key);
+    for (let i = 0; i < slots.length; i++) if (slots[i]!.key === key) return slots[i]!;
+    if (slots.length === UNINDEXED_SLOTS_MAX) this.#slotsByKey = new Map(slots.map((slot) => [slot.key, slot]));
+    return this.#addSlot(key);
+  }
+
+  #addSlot(key: string): Slot {
+    const before = this.#versions.versionOf(key);
+    const expiryMs = before?.expiryMs ?? 0;
+    const slot: Slot = { key, before, value: undefined, expiryMs, isReplaced: false, events: "", outcome: undefined };
+    this.#slots.push(slot);
+    this.#slotsByKey?.set(key, slot);
     return slot;
   }
 
@@ -216,4 +234,11 @@ export class Keyspace implements CollectionHost {
     slot.expiryMs = expiryMs;
     slot.isReplaced = true;
   }
+}
+
+function outcomeOf({ before, value, isReplaced, events }: Slot): Slot["outcome"] {
+  const isCollection = value instanceof Collection;
+  if (value === undefined || !(isReplaced || events !== "" || (isCollection && value.isChanged))) return undefined;
+  if (value === null || (isCollection && value.isGone)) return before === null ? undefined : null;
+  return isCollection ? value.finish() : value;
 }

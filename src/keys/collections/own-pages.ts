@@ -1,6 +1,6 @@
 /**
- * The pages that one command has made its own in one tree. The first change of a page copies it into an array with room
- * to grow, and later changes happen in place. No earlier version is touched, so a refused command still has no effect.
+ * The pages that one command has made its own in one tree. The first change of a page copies it, and later ones happen
+ * in place, in an array with room to grow. No earlier version is touched, so a refused command still has no effect.
  * Any thread.
  */
 import { copyBytes } from "../../core/bytes/bytes.ts";
@@ -27,11 +27,17 @@ export class OwnPages {
     // A page that is too long will be split, which compares the pieces with its old content.
     if (length > bytesMax || end > page.length) return withGap(page, start, end, gapBytes);
     let own = this.#byNumber.get(number);
-    if (own?.page === page && length <= own.room.length) {
+    // Most leaves of a large tree change once, so the first copy has no room.
+    if (own === undefined) {
+      const copy = withGap(page, start, end, gapBytes);
+      this.#byNumber.set(number, { room: copy, page: copy });
+      return copy;
+    }
+    if (own.page === page && length <= own.room.length) {
       if (length === page.length) return page;
       own.room.copyWithin(start + gapBytes, end, page.length);
     } else {
-      if (own === undefined || length > own.room.length) {
+      if (length > own.room.length) {
         own = { room: scratchBytes(Math.min(2 * length, bytesMax)), page };
         this.#byNumber.set(number, own);
       }

@@ -18,7 +18,7 @@ import { rankIn } from "./lists.ts";
 import { scoreReply } from "./sorted-sets/scores.ts";
 import { boundOf } from "./streams/stream-ids.ts";
 import { entryReply } from "./streams/stream.ts";
-import { enterChild, enterRank } from "./tree.ts";
+import { enterRank } from "./tree.ts";
 import type { PageReader, ValueBytes } from "./versions.ts";
 
 /** With more members, the row is faster, because it finds each inner page only once. */
@@ -130,7 +130,7 @@ class Descents {
     const sought = first.height === 0 ? key : sortKey("hashed", key);
     let at = this.#rootOf(first);
     for (let { height } = first; height > 0; height--) {
-      enterChild(at, sought, false);
+      at.enter(sought, false);
       at = this.#childOf(at);
     }
     while (at.next()) if (at.hasKey(key)) return whole(at);
@@ -141,7 +141,7 @@ class Descents {
     let at = this.#rootOf(tree);
     this.rank = 0;
     for (let { height } = tree; height > 0; height--) {
-      this.rank += enterChild(at, key, true);
+      this.rank += at.enter(key, true);
       at = this.#childOf(at);
     }
     for (; at.next(); this.rank++) if (at.compare(key) >= 0) return at.hasKey(key) ? whole(at) : null;

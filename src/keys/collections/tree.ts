@@ -1,7 +1,7 @@
 /**
  * The B+tree of all five types of collections. Its root lies in the head, and its other pages in a `PageStore`. A page
  * is an array of entries (record/collections/page-format.ts). A stored page is immutable, so a change copies the pages
- * along its path. A tree object serves one command, which then changes its copies in place (own-pages.ts).
+ * along its path. A tree object serves one command or a batch, which change their copies in place (own-pages.ts).
  *
  *   hashed       found by key. Pages are ordered by the key's hash, and a leaf keeps the order of insertion
  *   sorted       found by key or by rank, in the order of the keys' bytes
@@ -246,7 +246,7 @@ export class BTree implements TreeRoot {
     let step: Step | null = null;
     for (let height = this.height, rank = 0; height > 0; height--) {
       const at: EntryCursor = new EntryCursor(step === null ? this.root : this.pages.read(step.at.child));
-      rank += enterChild(at, sought, hasRanks);
+      rank += at.enter(sought, hasRanks);
       step = { at, rank, parent: step };
     }
     return step;
@@ -345,21 +345,7 @@ export class BTree implements TreeRoot {
   }
 }
 
-/** Moves a new cursor on an inner page to the child that covers a key of `sortKey`. Returns the entries before it. */
-export function enterChild(at: EntryCursor, sought: string, hasRanks: boolean): number {
-  let start = at.end;
-  let rank = 0;
-  at.next();
-  for (let count = hasRanks ? at.childCount : 0; at.next() && at.compare(sought) <= 0; ) {
-    start = at.start;
-    rank += count;
-    if (hasRanks) count = at.childCount;
-  }
-  at.moveTo(start);
-  return rank;
-}
-
-/** The same for a rank. Returns the rank within the child. */
+/** Moves a new cursor on an inner page to the child that holds a rank. Returns the rank within the child. */
 export function enterRank(at: EntryCursor, rank: number): number {
   let left = rank;
   while (at.next() && at.end < at.limit && left >= at.childCount) left -= at.childCount;

@@ -62,10 +62,16 @@ export const EMPTY_HEAD: Head = {
   second: EMPTY_TREE,
 };
 
-export function encodeHead({ hasStale, revision, nextPage, id, meta, first, second }: Head): Uint8Array {
+export function headBytes({ id, meta, first, second }: Pick<Head, "id" | "meta" | "first" | "second">): number {
+  const rootBytes = entryBytes(first.root.length - PAGE_START, second.root.length - PAGE_START);
+  return FIXED_BYTES + entryBytes(id.length, meta.length) + rootBytes;
+}
+
+export function encodeHead(content: Head): Uint8Array {
+  const { hasStale, revision, nextPage, id, meta, first, second } = content;
   const firstBytes = first.root.length - PAGE_START;
   const secondBytes = second.root.length - PAGE_START;
-  const head = scratchBytes(FIXED_BYTES + entryBytes(id.length, meta.length) + entryBytes(firstBytes, secondBytes));
+  const head = scratchBytes(headBytes(content));
   head[0] = hasStale ? STALE_VERSION : VERSION;
   setU40(head, 1, revision);
   setU40(head, 1 + U40_BYTES, nextPage);

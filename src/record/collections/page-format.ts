@@ -68,6 +68,10 @@ export function pageKey(id: string, number: number): Uint8Array {
 
 export function writePageKey(id: string, number: number, key: Uint8Array): void {
   writeLatin1(id, key, 0);
+  renumberPageKey(number, key);
+}
+
+export function renumberPageKey(number: number, key: Uint8Array): void {
   setU40(key, ID_BYTES, number);
 }
 
@@ -239,15 +243,39 @@ export class EntryCursor {
     setU40(page, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
   }
 
+  /**
+   * Moves a new cursor on an inner page to the last entry whose key is not above `sought`. With `hasRanks` it returns
+   * the number of entries in the children before that one.
+   */
+  enter(sought: string, hasRanks: boolean): number {
+    const { page, limit } = this;
+    const firstByte = sought.charCodeAt(0);
+    let rank = 0;
+    this.next();
+    // Most of a descent is spent in this loop, so it keeps its place in variables.
+    let { start, keyEnd, end } = this;
+    while (end + 1 < limit) {
+      let keyStart = end + 2;
+      let nextKeyEnd = keyStart + page[end]!;
+      let nextEnd = nextKeyEnd + page[end + 1]!;
+      if ((page[end]! | page[end + 1]!) >= 128) {
+        this.moveTo(end);
+        ({ keyStart, keyEnd: nextKeyEnd, end: nextEnd } = this);
+      }
+      const isBelow = keyStart < nextKeyEnd && page[keyStart]! < firstByte;
+      if (!isBelow && !(compareAt(page, keyStart, nextKeyEnd, sought) <= 0)) break;
+      if (hasRanks) rank += u40At(page, keyEnd + U40_BYTES);
+      start = end;
+      keyEnd = nextKeyEnd;
+      end = nextEnd;
+    }
+    this.moveTo(start);
+    return rank;
+  }
+
   /** Negative if the entry's key sorts before this one. */
   compare(key: string): number {
-    const { page, keyStart } = this;
-    const length = this.keyEnd - keyStart;
-    for (let i = 0, shared = Math.min(length, key.length); i < shared; i++) {
-      const difference = page[keyStart + i]! - key.charCodeAt(i);
-      if (difference !== 0) return difference;
-    }
-    return length - key.length;
+    return compareAt(this.page, this.keyStart, this.keyEnd, key);
   }
 
   /** Compares from the end, because members often share a prefix. */
@@ -266,6 +294,15 @@ export class EntryCursor {
     }
     return value;
   }
+}
+
+function compareAt(page: Uint8Array, keyStart: number, keyEnd: number, key: string): number {
+  const length = keyEnd - keyStart;
+  for (let i = 0, shared = Math.min(length, key.length); i < shared; i++) {
+    const difference = page[keyStart + i]! - key.charCodeAt(i);
+    if (difference !== 0) return difference;
+  }
+  return length - key.length;
 }
 
 const FNV_BASIS = 0x811c9dc5;

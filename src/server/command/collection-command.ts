@@ -6,7 +6,7 @@ import { decodeCall, isWrite, nameOf, rightsOf } from "../../keys/collections/co
 import { readWithoutCollection } from "../../keys/collections/reading.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
 import { COLLECTIONS_FEATURE, encodeArgs, encodeCall } from "../../record/collections/call-format.ts";
-import { rangeOf } from "../../record/command-format.ts";
+import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorResult } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
@@ -52,7 +52,7 @@ function container(name: string, entries: readonly KeyCommand[]): KeyCommand {
 export function collectionCommand(row: CollectionCommand): KeyCommand {
   const { syntax, arity, summary, flags, docs, keySpecs, tips, keys = ONE_KEY, target, showsContents } = row;
   const name = nameOf(row);
-  const writes = isWrite(row);
+  const typeOfOne = isWrite(row) ? logTypeOf(row, 1) : null;
   const positionsIn = (request: RequestArguments): readonly number[] =>
     keys === ONE_KEY ? FIRST_ARGUMENT : keyPositions(row, argsOf(name, request));
   const rights = rightsOf(row);
@@ -68,15 +68,16 @@ export function collectionCommand(row: CollectionCommand): KeyCommand {
     ...(tips === undefined ? {} : { tips }),
   };
   const handler = (client: CommandClient, request: RequestArguments): void =>
-    submit(client, request, row, writes, positionsIn(request));
+    submit(client, request, row, typeOfOne, positionsIn(request));
   return keyCommand(syntax, arity, summary, handler, facts);
 }
 
+/** `typeOfOne` is the type in the log if the command has one key; null for a read. */
 function submit(
   client: CommandClient,
   request: RequestArguments,
   row: CollectionCommand,
-  writes: boolean,
+  typeOfOne: CommandType | null,
   positions: readonly number[],
 ): void {
   const { valueBytesMax } = client.limits;
@@ -92,12 +93,13 @@ function submit(
   }
   if (!client.isAgreed(COLLECTIONS_FEATURE)) return replyFailure(client, NOT_UPGRADED_FOR_COMMAND);
   if (positions.length === 1)
-    return writes
-      ? client.writeValue(logTypeOf(row, 1), request, first, rangeOf(call))
+    return typeOfOne !== null
+      ? client.writeValue(typeOfOne, request, first, rangeOf(call))
       : client.query(request, { run, encoded: call }, first);
   const key = request.copy(first);
-  const operation: TransactionOperation = writes
-    ? { kind: "write", type: logTypeOf(row, positions.length), modifiers: 0, key, value: call, expiryMs: 0 }
-    : { kind: "read", key, metadataOnly: false, query: call };
+  const operation: TransactionOperation =
+    typeOfOne !== null
+      ? { kind: "write", type: logTypeOf(row, positions.length), modifiers: 0, key, value: call, expiryMs: 0 }
+      : { kind: "read", key, metadataOnly: false, query: call };
   client.transact({ conditions: [], operations: [operation] }, ReplyShape.only);
 }

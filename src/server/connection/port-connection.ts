@@ -159,6 +159,7 @@ export abstract class PortConnection
     const isCountedSoon = this.#isDirty && !this.#isStalled && this.frameWatch.sinceMs === 0;
     if (!this.isGone && !isCountedSoon) this.port.memory.count(this);
     if (!isCountedSoon && this.isOpen && !this.#isStalled) this.#paceLongRequest(bytes.length);
+    this.port.coordinator.clients.turnIfUrged();
   }
 
   readOn(): void {

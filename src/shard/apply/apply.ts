@@ -79,6 +79,7 @@ import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
 import { applyChangeSchema } from "./apply-schema.ts";
 import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
+import { OpenCollections } from "./open-collections.ts";
 
 const YES = (): boolean => true;
 const NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the result of the lock was lost");
@@ -86,6 +87,7 @@ const NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the res
 export class Applier {
   readonly #context: CommandContext;
   readonly #companions: CompanionWrites;
+  readonly #collections: OpenCollections;
   readonly changes: ShardChanges;
   readonly integrity: ShardIntegrity;
   readonly indexes: ShardIndexes;
@@ -123,6 +125,7 @@ export class Applier {
   constructor(context: CommandContext) {
     this.#context = context;
     this.#companions = new CompanionWrites(context, this);
+    this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
     this.integrity = new ShardIntegrity(context, this.#companions, this);
     this.indexes = new ShardIndexes(context, this.#companions);
@@ -195,7 +198,10 @@ export class Applier {
     const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
     let isDone: boolean;
     if (this.#companions.followsCommand) isDone = this.#companions.apply(this.#applyStaged);
-    else isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
+    else if (isPut) {
+      store.writeDeferred();
+      isDone = fences.has(command.bucket) || context.putCommand(hash);
+    } else isDone = this.#applyOne(this.#collections.apply(hash));
     if (!isDone) return false;
     if (isPut) store.places?.note(command, this.#offset, byteCount);
     if ((flags & RECEIPT_FLAGS) === 0) return true;
@@ -231,12 +237,13 @@ export class Applier {
 
   readonly #applyStaged = (): boolean => this.#applyOne();
 
-  #applyOne(): boolean {
+  /** `known`: the result, if the command has been applied to an open collection. */
+  #applyOne(known: Result | null = null): boolean {
     const context = this.#context;
     const { type, bucket, flags } = context.command;
     const isOnce = (flags & FLAG_SESSION) !== 0 && bucket !== SESSION_BUCKET && bucket !== SYSTEM_BUCKET;
     context.longResultBytes = 0;
-    const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
+    const result = known ?? (isOnce ? this.#decideOnce(bucket) : this.#decide(bucket));
     if (result === null) return false;
     this.#result = result;
     if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {

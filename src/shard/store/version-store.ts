@@ -8,6 +8,7 @@
  */
 import { ArenaPool } from "../../bridge/memtable/arena-pool.ts";
 import { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
 import type { MemtableWriter } from "../../bridge/memtable/memtable.ts";
 import type { ShardMemory } from "../../bridge/shard-memory.ts";
 import type { SharedState } from "../../bridge/shared-state.ts";
@@ -50,6 +51,12 @@ export interface StoreState {
   readonly insertCount: number;
 }
 
+/** Versions that their owner keeps until the store asks for them (apply/open-collections.ts). */
+export interface DeferredWrites {
+  /** Inserts them all by `insertDeferred`. */
+  write(): void;
+}
+
 export class VersionStore implements FoundValue {
   readonly tree: Tree;
   readonly arenas: ArenaPool;
@@ -84,6 +91,7 @@ export class VersionStore implements FoundValue {
   readonly #open = new OpenVersions();
   /** Whether a version was opened since the last `writeOpen`, even if it has been replaced. */
   #wasOpened = false;
+  #deferred: DeferredWrites | null = null;
   #isInserting = false;
   readonly #observers = new Map<number, WriteObserver[]>();
   /** Bit `bucket % 32` is set for each observed bucket, so that other writes skip the map. */
@@ -124,6 +132,11 @@ export class VersionStore implements FoundValue {
   /** The value is at [valueStart, valueEnd) of these bytes. Throws CORRUPTION. */
   get valueBytes(): Uint8Array {
     return this.#hit.valueBytes;
+  }
+
+  /** Whether the value that was found last lies in a memtable, where it stays until a later batch replaces it. */
+  get isInMemtable(): boolean {
+    return this.#hit instanceof MemtableReader;
   }
 
   find(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): boolean {
@@ -249,17 +262,47 @@ export class VersionStore implements FoundValue {
 
   /** Defers a long version until `writeOpen`. False if it has to be inserted now. */
   #keepOpen(version: ShardVersion): boolean {
-    if (
-      version.valueEnd < this.longBytes ||
-      this.pins.from !== null ||
-      this.settings.withHistory.has(version.bucket) ||
-      !this.#open.add(version)
-    )
-      return false;
+    if (version.valueEnd < this.longBytes || this.#keepsAll(version.bucket) || !this.#open.add(version)) return false;
     // Main must not see later writes before this one.
     this.#state.setHalfWritten(true);
     this.#wasOpened = true;
     return true;
+  }
+
+  #keepsAll(bucket: number): boolean {
+    return this.pins.from !== null || this.settings.withHistory.has(bucket);
+  }
+
+  /** Whether only the last of several versions of a key has to be inserted, and no observer needs their values. */
+  mayDefer(bucket: number): boolean {
+    return !this.#keepsAll(bucket) && !this.#observers.has(bucket);
+  }
+
+  /** The owner has checked `fits`. Until `writeDeferred`, nothing else may be written. */
+  defer(writes: DeferredWrites): void {
+    this.#deferred = writes;
+  }
+
+  /** Whether anything listens to the writes of users' buckets. */
+  get isWatched(): boolean {
+    return this.onWrite !== null || this.#observerOfAll !== undefined;
+  }
+
+  /** Reports a deferred version of an existing key. Its value is absent. */
+  announce(version: ShardVersion): void {
+    this.onWrite?.(version);
+    for (const observer of this.#observerOfAll ?? []) observer.written(version, false);
+  }
+
+  writeDeferred(): void {
+    const writes = this.#deferred;
+    if (writes === null) return;
+    this.#deferred = null;
+    this.insertTogether(() => writes.write());
+  }
+
+  insertDeferred(version: ShardVersion): void {
+    assert(this.#active.insert(version), "deferred versions have room");
   }
 
   byteAt(offset: number): number {
@@ -282,6 +325,7 @@ export class VersionStore implements FoundValue {
 
   /** Inserts the open versions and returns their bytes. Call this before a read and before the arena is frozen. */
   writeOpen(): number {
+    this.writeDeferred();
     const { byteCount } = this.#open;
     if (!this.#wasOpened) return 0;
     this.#wasOpened = false;
@@ -305,12 +349,17 @@ export class VersionStore implements FoundValue {
    * open versions are written: the arena is about to be frozen.
    */
   hasRoom(byteCount: number, versionCount: number): boolean {
+    if (this.fits(byteCount, versionCount)) return true;
+    this.writeOpen();
+    return false;
+  }
+
+  /** Like `hasRoom`, without its effect. */
+  fits(byteCount: number, versionCount: number): boolean {
     const { bytesUsed, bytesMax, keyCount, keyCountMax } = this.#active;
     const versions = versionCount + this.#open.count;
     const needed = byteCount + this.#open.byteCount + versions * VERSION_OVERHEAD_BYTES;
-    if (bytesUsed + needed <= bytesMax && keyCount + versions <= keyCountMax) return true;
-    this.writeOpen();
-    return false;
+    return bytesUsed + needed <= bytesMax && keyCount + versions <= keyCountMax;
   }
 
   /** Like `hasRoom`, for a version that replaces the one found last. An open version passes on its room. */

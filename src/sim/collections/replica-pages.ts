@@ -17,7 +17,7 @@ export interface Survey {
   /** Describes the first head that does not fit its pages. */
   fault: string | null;
   garbageCount: number;
-  /** Of all heads, and of the pages that they reach. */
+  /** Of all heads, and of the pages that they reach with their stamps. */
   checksum: number;
 }
 
@@ -27,23 +27,24 @@ export function surveyPages(reader: ShardReader, buckets: readonly number[]): Su
   const at = reader.asOf(reader.lastStamp);
   const walkOf = (bucket: number) => reader.iterate({ bucket, prefix: EMPTY_BYTES, low: EMPTY_BYTES, high: null }, at);
   for (const bucket of buckets) {
-    const pages = new Map<string, Uint8Array>();
+    const pages = new Map<string, { readonly bytes: Uint8Array; readonly stampLow: number }>();
     using pageWalk = walkOf(pageSpaceOf(bucket));
-    for (pageWalk.first(); pageWalk.valid; pageWalk.next()) pages.set(byteString(pageWalk.key), pageWalk.value.slice());
+    for (pageWalk.first(); pageWalk.valid; pageWalk.next())
+      pages.set(byteString(pageWalk.key), { bytes: pageWalk.value.slice(), stampLow: pageWalk.stampLow });
     using keys = walkOf(bucket);
     for (keys.first(); keys.valid; keys.next()) {
       if (keys.keyType === undefined) continue;
       const { value, expiryMs } = reader.get(bucket, keys.key, at)!;
       const head = decodeHead(value)!;
-      const sum = (bytes: Uint8Array): void => {
-        if (expiryMs === 0) survey.checksum = crc32(bytes, survey.checksum);
+      const sum = (bytes: Uint8Array, stampLow = 0): void => {
+        if (expiryMs === 0) survey.checksum = crc32(bytes, (survey.checksum ^ stampLow) >>> 0);
       };
       sum(value);
       const fault = faultOf(byteString(keys.key), head, (number) => {
         const name = byteString(pageKey(head.id, number));
         const page = pages.get(name);
-        if (pages.delete(name)) sum(page!);
-        return page;
+        if (pages.delete(name)) sum(page!.bytes, page!.stampLow);
+        return page?.bytes;
       });
       if (fault !== null) survey.fault ??= `the ${keys.keyType} ${byteString(keys.key)} of bucket ${bucket} ${fault}`;
     }

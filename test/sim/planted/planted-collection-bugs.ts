@@ -30,6 +30,16 @@ export const PLANTED_COLLECTION_BUGS = {
       "if (pages === null || (store.pages.isTorn && delete store.pages.isTorn)) return",
     ],
   ),
+  "the pages of a batch get the stamp of its last command": bug(50, [
+    "shard/apply/open-collections",
+    "this.#bucket, id, written);",
+    "this.#bucket, id, written.map((page) => ({ ...page, writer: this.#writer })));",
+  ]),
+  "a failed command leaves half a change in an open collection": bug(50, [
+    "shard/apply/open-collections",
+    "      key.takeBack();\n",
+    "",
+  ]),
   "live pages of a collection are collected before its expiry": bug(50, [
     "shard/reads/garbage-walk",
     "expiryMs, this.#read.settledMs)",

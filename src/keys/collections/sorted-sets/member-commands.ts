@@ -66,10 +66,13 @@ export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
 
 const SMALL_MEMBERS_MAX = 128;
 const ADD_OPTIONS = ["nx", "xx", "gt", "lt", "ch", "incr"];
+const FIRST_LETTER = "A".charCodeAt(0);
 
 /** The options after the key, in lower case. */
 export function optionsIn(args: Args, known = ADD_OPTIONS): string[] {
   const options: string[] = [];
+  // Most commands have none, and a score begins with a digit or a sign.
+  if (!((args[2] ?? "").charCodeAt(0) >= FIRST_LETTER)) return options;
   while (known.includes(wordAt(args, 2 + options.length))) options.push(wordAt(args, 2 + options.length));
   return options;
 }
@@ -77,8 +80,9 @@ export function optionsIn(args: Args, known = ADD_OPTIONS): string[] {
 /** ZADD. ZINCRBY and GEOADD bring `implied` options. */
 export function addScored(keys: Keyspace, args: Args, implied: readonly string[] = []): Reply {
   const named = optionsIn(args);
-  const [start, options] = [2 + named.length, [...implied, ...named]];
-  const [nx, xx, gt, lt, ch, incr] = ADD_OPTIONS.map((option) => options.includes(option));
+  const start = 2 + named.length;
+  const options = named.length === 0 ? implied : [...implied, ...named];
+  const [nx, xx, gt, lt, ch, incr] = options.length === 0 ? [] : ADD_OPTIONS.map((one) => options.includes(one));
   if (start === args.length || (args.length - start) % 2 !== 0) throw SYNTAX;
   if (nx && xx) throw refusal("XX and NX options at the same time are not compatible");
   if ((nx && (gt || lt)) || (gt && lt)) throw refusal("GT, LT, and/or NX options at the same time are not compatible");
