@@ -13,7 +13,7 @@ import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { generate } from "./compare/generator.ts";
 import { Workload } from "./compare/workload.ts";
-import { runJobs } from "./features/job-queue.ts";
+import { runJobs } from "./support/jobs.ts";
 import { threadTimes, untilIdle } from "./support/processes.ts";
 import { redisBenchmark } from "./support/redis-benchmark.ts";
 import { type Nodes, startNodes } from "./support/servers.ts";

@@ -87,7 +87,7 @@ export function respPeers({ peers }: Plan, isSynced: boolean): (() => Promise<Se
 }
 
 export function resultOf(row: Row, names: readonly string[], samples: readonly Sample[][]): Result {
-  const field = row.unit === "/s" ? "rate" : row.unit === " ms" ? "p99Ms" : "serverMicros";
+  const field = row.unit === "/s" ? "rate" : row.unit === " ms" ? "tailMs" : "serverMicros";
   const figures = samples.map((own, i) => {
     const { generatorShare, serverMicros } = medians(own);
     return { contestant: names[i]!, values: own.map((sample) => sample[field]), generatorShare, serverMicros };

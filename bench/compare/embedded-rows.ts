@@ -1,6 +1,7 @@
 /** The rows of the embedded database, beside classic-level, lmdb and bun:sqlite. Each store has a process of its own. */
+import { cpSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { scratchDirectory } from "../support/processes.ts";
+import { outputOf, scratchDirectory } from "../support/processes.ts";
 import { type Remote, startRemote } from "../support/remote.ts";
 import { takeTurns } from "../support/turns.ts";
 import { type Row, type Suite, scaled } from "./row.ts";
@@ -16,7 +17,11 @@ interface StoreRow extends Row {
 interface FreshRow extends Row {
   readonly peer: StoreName;
   readonly call: "firstRead" | "firstBatches" | "firstScans";
+  readonly isPrecompiled?: true;
 }
+
+const ROOT = join(import.meta.dir, "../..");
+const COPIED = ["package.json", "src", "workers", "lib", "packaging", "bench/compare", "bench/support"];
 
 const ALL_PEERS: readonly StoreName[] = ["classic-level", "lmdb", "sqlite"];
 const IN_MEMORY: StoreData = { keys: 100_000, valueBytes: 100, isSynced: false, isFlushed: false };
@@ -26,6 +31,15 @@ const YCSB_ORDER = ["a", "b", "c", "f", "d", "e"] as const;
 
 const FRESH_ROWS: readonly FreshRow[] = [
   { name: "fresh-open", work: "import, `open`, first read", unit: " ms", goal: 0.5, peer: "lmdb", call: "firstRead" },
+  {
+    name: "fresh-open-precompiled",
+    work: "the same after `precompile`",
+    unit: " ms",
+    goal: 0.3,
+    peer: "lmdb",
+    call: "firstRead",
+    isPrecompiled: true,
+  },
   {
     name: "fresh-batch",
     work: "the first 100,000 keys, `batch()` of 100, `os`",
@@ -37,8 +51,27 @@ const FRESH_ROWS: readonly FreshRow[] = [
   { name: "fresh-scan", work: "then 1,000 `scan` of 100", unit: "/s", goal: 0.7, peer: "lmdb", call: "firstScans" },
 ];
 
+const UNCLOSED: Suite = {
+  rows: [{ name: "unclosed-open", work: "`open` after a script that ended without `close`", unit: " ms", goal: 0.75 }],
+  async *run([row], plan) {
+    const script = (path: string, keys: number, ending: string): Promise<string> =>
+      outputOf([process.execPath, join(import.meta.dir, "short-script.ts"), path, String(keys), ending]);
+    const [ended = [], closed = []] = await takeTurns(["end", "close"], plan.rounds, async (ending) => {
+      using directory = scratchDirectory();
+      await script(directory.path, scaled(IN_MEMORY.keys, plan), ending);
+      return Number(await script(directory.path, 0, "close"));
+    });
+    const figures = [
+      { contestant: "EnvelopeDB", values: ended },
+      { contestant: "itself, after `close`", values: closed },
+    ];
+    yield { row: row!, figures };
+  },
+};
+
 export const EMBEDDED: readonly Suite[] = [
   freshSuite(IN_MEMORY),
+  UNCLOSED,
   suite(
     { ...IN_MEMORY, isSynced: true },
     ["sqlite"],
@@ -92,8 +125,15 @@ function row(name: string, work: string, goal: number, load: StoreLoad): StoreRo
   return { name, work, unit: "/s", goal, load };
 }
 
-function startStore(): Remote<StoreFunctions> {
-  return startRemote(join(import.meta.dir, "store-process.ts"));
+function startStore(root = ROOT): Remote<StoreFunctions> {
+  return startRemote(join(root, "bench/compare/store-process.ts"));
+}
+
+/** Copies the package, so that a row neither depends on the bytecode in the checkout nor builds any there. */
+async function copyPackage(root: string, isPrecompiled: boolean): Promise<void> {
+  for (const name of COPIED) cpSync(join(ROOT, name), join(root, name), { recursive: true });
+  symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
+  if (isPrecompiled) await outputOf([process.execPath, join(root, "src/main.ts"), "precompile"]);
 }
 
 function freshSuite(data: StoreData): Suite<FreshRow> {
@@ -102,6 +142,8 @@ function freshSuite(data: StoreData): Suite<FreshRow> {
     async *run(selected, plan) {
       for (const row of selected) {
         const names: StoreName[] = plan.peers.has(row.peer) ? ["EnvelopeDB", row.peer] : ["EnvelopeDB"];
+        using copy = scratchDirectory();
+        await copyPackage(copy.path, row.isPrecompiled === true);
         const figures = await takeTurns(names, plan.rounds, async (name) => {
           using directory = scratchDirectory();
           const setup = { ...data, keys: scaled(data.keys, plan), name, path: directory.path };
@@ -110,7 +152,7 @@ function freshSuite(data: StoreData): Suite<FreshRow> {
             await filler.call("open", setup);
             await filler.call("close", undefined);
           }
-          using store = startStore();
+          using store = startStore(name === "EnvelopeDB" ? copy.path : ROOT);
           return await store.call(row.call, setup);
         });
         yield { row, figures: names.map((contestant, i) => ({ contestant, values: figures[i]! })) };

@@ -25,6 +25,8 @@ export interface Traffic {
   readonly requests?: number;
   /** Requests a second; by default as many as the server answers. */
   readonly rate?: number;
+  /** Of the latencies at a `rate`; 99 by default. */
+  readonly percentile?: number;
 }
 
 export interface Target extends Pick<Server, "protocol" | "ports"> {
@@ -34,8 +36,8 @@ export interface Target extends Pick<Server, "protocol" | "ports"> {
 export interface Generated {
   readonly requests: number;
   readonly rate: number;
-  /** Measured only with a `rate`. */
-  readonly p99Ms: number;
+  /** The latency at the traffic's percentile. It is measured only with a `rate`. */
+  readonly tailMs: number;
   /** Of one core. Near 1, the generator may be the limit. */
   readonly generatorShare: number;
 }
@@ -109,7 +111,7 @@ class Run {
     return {
       requests: this.#sent,
       rate: this.#sent / seconds,
-      p99Ms: this.#latencies.getValueAtPercentile(99) / 1000,
+      tailMs: this.#latencies.getValueAtPercentile(this.traffic.percentile ?? 99) / 1000,
       generatorShare: (user + system) / 1e6 / seconds,
     };
   }

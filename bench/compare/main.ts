@@ -7,6 +7,7 @@ import { selectionFrom } from "../support/selection.ts";
 import { printTable } from "../support/table.ts";
 import { chartOf } from "./chart.ts";
 import { COLD } from "./cold-rows.ts";
+import { COLLECTIONS } from "./collection-rows.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
 import { barsIn, cellsOf, remarksOf, withResult } from "./report.ts";
@@ -19,7 +20,7 @@ const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("1k", 1_000, 100_000),
   suite("64k", 65_536, 2_000),
 ]);
-const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...ENGINE, MEMORY, ...MATRIX];
+const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...COLLECTIONS, ...ENGINE, MEMORY, ...MATRIX];
 const ROWS = SUITES.flatMap(({ rows }) => rows);
 const NAMES = ROWS.map(({ name }) => name);
 

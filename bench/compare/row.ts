@@ -7,7 +7,7 @@ export interface Row {
   /** Of "/s" more is better, of the others less. */
   readonly unit: "/s" | " µs" | " ms" | " MB" | " ×";
   /** The least ratio to the best peer that the project aims at. */
-  readonly goal?: number;
+  readonly goal?: number | undefined;
   /** For rows without a peer: the largest figure that the project aims at. */
   readonly limit?: number;
 }

@@ -27,6 +27,7 @@ interface Setup extends Data {
 const PARTIAL_LOAD = 0.7;
 /** Code that runs once for each sync takes this long to be compiled. */
 const WARM_UP_ROUNDS = 10;
+const TAIL_SECONDS = 10;
 /** The matrix leaves out loads with more bytes under way, which exceed a node's default `clientMemoryBytes`. */
 const INFLIGHT_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -54,6 +55,24 @@ const THREE_NODES: Suite = {
   },
 };
 
+/** The turns together include several flushes of the memtable, and the compactions that follow them. */
+const TAIL: Suite = {
+  rows: [{ name: "server-p999", work: "p99.9 of SET at 15,000 a second, 1.5 M keys", unit: " ms", goal: 0.5 }],
+  async *run([row], plan) {
+    using started = new DisposableStack();
+    const starts = [() => startNodes({ flags: plan.nodeFlags }), ...respPeers(plan, true).slice(0, 1)];
+    const all: Contestant[] = [];
+    for (const start of starts)
+      all.push(started.use(new Contestant(await start(), { ...USUAL, keys: 1_500_000 }, plan)));
+    for (const contestant of all) await contestant.fill();
+    const traffic: Traffic = { mix: "set", clients: 50, depth: 1, rate: 15_000, percentile: 99.9 };
+    const turns = (rounds: number, seconds: number): Promise<Sample[][]> =>
+      takeTurns(all, rounds, (one) => one.run({ ...traffic, seconds: seconds * plan.seconds }));
+    await turns(1, TAIL_SECONDS / 2);
+    yield resultOf(row!, namesOf(all), await turns(plan.rounds, TAIL_SECONDS));
+  },
+};
+
 export const MEMORY: Suite = {
   rows: [{ name: "memory", work: "anonymous, peak: 25 M SETs on 20 M keys, a minute idle", unit: " MB", limit: 460 }],
   async *run([row], plan) {
@@ -76,6 +95,7 @@ export const SERVERS: readonly Suite[] = [
     row("server-get-16", "get", 16, 1.25),
     { ...row("server-p99", "set", 1, 1), work: "p99 of SET at 70 % of the slower one's rate", unit: " ms" },
   ]),
+  TAIL,
   oneNode(USUAL, [
     compoundRow("mset", "mset", 1, 1),
     compoundRow("mget", "mget", 1, 1),

@@ -1,18 +1,9 @@
-/**
- * BullMQ on one node and on three, beside Valkey with `appendfsync always`. One process adds jobs and completes them, 50
- * at once each. The figures are medians of alternating rounds.
- *
- *   bun bench/features/job-queue.ts [--rounds 7] [--jobs 3000] [--nodes 1,3]
- */
-import { parseArgs } from "node:util";
+/** The load of BullMQ: one process adds jobs and completes them, by default 50 at once each. */
 import { Queue, Worker } from "bullmq";
-import { processorMicros } from "../support/processes.ts";
-import { type Server, startNodes, startRedis } from "../support/servers.ts";
-import { printTable } from "../support/table.ts";
-import { medians, takeTurns } from "../support/turns.ts";
+import { processorMicros } from "./processes.ts";
+import type { Server } from "./servers.ts";
 
 const AT_ONCE = 50;
-const WARM_UP_TURNS = 2;
 
 export async function runJobs({ ports, pids }: Pick<Server, "ports" | "pids">, jobCount: number, atOnce = AT_ONCE) {
   const connection = { host: "127.0.0.1", port: ports[0] };
@@ -34,18 +25,4 @@ export async function runJobs({ ports, pids }: Pick<Server, "ports" | "pids">, j
   };
   await Promise.all([worker.close(), queue.close()]);
   return figures;
-}
-
-if (import.meta.main) {
-  const text = (value: string) => ({ type: "string", default: value }) as const;
-  const { values } = parseArgs({ options: { rounds: text("7"), jobs: text("3000"), nodes: text("1,3") } });
-  using valkey = await startRedis(Bun.which("valkey-server") ? "valkey-server" : "redis-server", true);
-  const print = printTable("nodes", "jobs/s", "processor, µs", `${valkey.name}, jobs/s`, "ratio");
-  const turn = (server: Server) => runJobs(server, Number(values.jobs));
-  for (const nodes of values.nodes.split(",").map(Number)) {
-    using own = await startNodes({ nodes });
-    await takeTurns([own, valkey], WARM_UP_TURNS, turn);
-    const [ours, theirs] = (await takeTurns([own, valkey], Number(values.rounds), turn)).map(medians);
-    print(nodes, ours.rate, ours.micros, theirs.rate, ours.rate / theirs.rate);
-  }
 }

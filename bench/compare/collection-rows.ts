@@ -1,0 +1,104 @@
+/** The rows of commands on one collection, which redis-benchmark sends, and of BullMQ. */
+import { redisBenchmark } from "../support/redis-benchmark.ts";
+import { type Server, startNodes } from "../support/servers.ts";
+import { medians, takeTurns } from "../support/turns.ts";
+import { respPeers } from "./contestant.ts";
+import { type Plan, type Result, type Row, type Suite, scaled } from "./row.ts";
+
+interface Load {
+  readonly command: string;
+  /** Runs before each turn as often as the command, or once with `fillCount` requests. */
+  readonly fill?: string;
+  readonly fillCount?: number;
+  /** For 1 and 16 deep. */
+  readonly goals?: readonly (number | undefined)[];
+}
+
+interface Turn {
+  readonly rate: number;
+  readonly micros: number;
+}
+
+const HSET = "hset hash field:__rand_int__ value";
+const LOADS: Readonly<Record<string, Load>> = {
+  hset: { command: HSET, goals: [undefined, 0.45] },
+  hget: { command: "hget hash field:__rand_int__", fill: HSET, fillCount: 200_000, goals: [0.9, 0.4] },
+  lpush: { command: "lpush pushed element", goals: [undefined, 0.4] },
+  lpop: { command: "lpop list", fill: "lpush list element" },
+  lrange: { command: "lrange range 0 99", fill: "lpush range element", fillCount: 1000 },
+  sadd: { command: "sadd set member:__rand_int__" },
+  zadd: { command: "zadd zset __rand_int__ member:__rand_int__", goals: [undefined, 0.35] },
+  zpopmin: { command: "zpopmin popped", fill: "zadd popped __rand_int__ member:__rand_int__" },
+  xadd: { command: "xadd stream * field value" },
+};
+const FIRST_RATE = 20_000;
+const WARM_UP_TURNS = 4;
+const JOBS = 3_000;
+
+const COMMANDS: Suite<Row & { readonly load: Load; readonly depth: number }> = {
+  rows: Object.entries(LOADS).flatMap(([name, load]) =>
+    [1, 16].map((depth, i) => {
+      const work = `${name.toUpperCase()}${name === "lrange" ? " of 100" : ""} on one key, ${depth} deep`;
+      return { name: `${name}-${depth}`, work, unit: "/s", goal: load.goals?.[i], load, depth };
+    }),
+  ),
+  async *run(selected, plan) {
+    using started = new DisposableStack();
+    const servers = await startAll(1, plan, started);
+    for (const row of selected) {
+      const { command, fill, fillCount } = row.load;
+      const fillWith = (server: Server, requests: number): Promise<Turn> =>
+        redisBenchmark(server, { command: fill!, requests, depth: 64, keys: fillCount ? 100_000 : 2e9 });
+      if (fillCount !== undefined) for (const server of servers) await fillWith(server, scaled(fillCount, plan));
+      // Each turn has as many requests as the last one of that server would have done in its time.
+      const rates = new Map<Server, number>();
+      yield await measure(row, servers, plan, async (server) => {
+        const requests = Math.ceil(plan.seconds * (rates.get(server) ?? FIRST_RATE));
+        if (fill !== undefined && fillCount === undefined) await fillWith(server, requests + 50 * row.depth);
+        const figures = await redisBenchmark(server, { command, requests, depth: row.depth });
+        rates.set(server, figures.rate);
+        return figures;
+      });
+    }
+  },
+};
+
+const JOB_QUEUE: Suite<Row & { readonly nodes: number }> = {
+  rows: [
+    { name: "bullmq", work: "jobs of BullMQ, added and completed, 50 at once", unit: "/s", goal: 0.4, nodes: 1 },
+    { name: "bullmq-cluster", work: "the same on three nodes", unit: "/s", nodes: 3 },
+  ],
+  async *run(selected, plan) {
+    const { runJobs } = await import("../support/jobs.ts");
+    for (const row of selected) {
+      using started = new DisposableStack();
+      const servers = await startAll(row.nodes, plan, started);
+      yield await measure(row, servers, plan, (server) => runJobs(server, Math.ceil(JOBS * plan.seconds)));
+    }
+  },
+};
+
+export const COLLECTIONS: readonly Suite[] = [COMMANDS, JOB_QUEUE];
+
+async function startAll(nodes: number, plan: Plan, started: DisposableStack): Promise<Server[]> {
+  const servers: Server[] = [started.use(await startNodes({ nodes, flags: plan.nodeFlags }))];
+  for (const start of respPeers(plan, true)) servers.push(started.use(await start()));
+  return servers;
+}
+
+async function measure(
+  row: Row,
+  servers: readonly Server[],
+  plan: Plan,
+  turn: (server: Server) => Promise<Turn>,
+): Promise<Result> {
+  // The peers have no compiler to wait for.
+  await takeTurns(servers.slice(0, 1), WARM_UP_TURNS, turn);
+  await takeTurns(servers, 1, turn);
+  const figures = (await takeTurns(servers, plan.rounds, turn)).map((turns, i) => ({
+    contestant: servers[i]!.name,
+    values: turns.map(({ rate }) => rate),
+    serverMicros: medians(turns).micros,
+  }));
+  return { row, figures };
+}
