@@ -38,6 +38,8 @@ const GIB = 1024 ** 3;
 /** With its code, buffers and garbage, a busy thread takes about a quarter of this. */
 const BYTES_PER_WORKER = 384 * MIB;
 const BYTES_PER_COMPACTOR = 768 * MIB;
+/** The runtime takes about this much under heavy load. The pool gets its share of the rest, or of half the plan. */
+const RUNTIME_BYTES = 256 * MIB;
 /** With less memory, threads collect their garbage up to twice as often. */
 const USUAL_GARBAGE_FROM_BYTES = GIB;
 /** More memory does not raise these settings above their defaults, and less would make the node slow. */
@@ -167,7 +169,8 @@ export function poolBytes(settings: {
   readonly clientMemoryBytes: number;
 }): number {
   const plannedBytes = settings.requested.memory?.memoryBytes ?? Number.POSITIVE_INFINITY;
-  return Math.min(settings.clientMemoryBytes, Math.floor(plannedBytes * POOL_SHARE));
+  const sharedBytes = Math.max(plannedBytes - RUNTIME_BYTES, plannedBytes / 2);
+  return Math.min(settings.clientMemoryBytes, Math.floor(sharedBytes * POOL_SHARE));
 }
 
 /** Beyond this memory for requests, long ones arrive in turn. */

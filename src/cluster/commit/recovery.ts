@@ -12,7 +12,13 @@
 import type { NodeId } from "../../core/ids.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { decidedStream, decodeDecision, encodeReference, mayCoordinate } from "../../record/system/commit-format.ts";
+import {
+  decidedStream,
+  decodeDecision,
+  encodeReference,
+  mayCoordinate,
+  WaitPolicy,
+} from "../../record/system/commit-format.ts";
 import type { Features } from "../api/features.ts";
 import type { GroupState } from "../group/group-state.ts";
 import type { Aging, HeldLock, KeptDecision } from "../locks/commit-locks.ts";
@@ -40,6 +46,7 @@ export function recoverCommits(
 ): void {
   const table = locks.current();
   const isOrphan = (stream: number): boolean => absent.some((member) => mayCoordinate(member, stream));
+  renewLeases(table.held.owners, nowMs);
   for (const held of table.held.owners) {
     if (!takeIfDue(held, isOrphan(held.lock.stream) ? 0 : held.lock.leaseMs, nowMs)) continue;
     if (held.state === "hold") {
@@ -52,6 +59,18 @@ export function recoverCommits(
     if (takeIfDue(kept, isOrphan(decidedStream(kept.record)) ? 0 : decisionMs, nowMs))
       run(completeDecision(dispatcher, shard, kept, features));
   }
+}
+
+/** A further portion of a long command shows that its coordinator is at work, however slow the node is. */
+function renewLeases(locks: Iterable<HeldLock>, nowMs: number): void {
+  let working: Map<number, number> | undefined;
+  for (const { seenMs, lock } of locks) {
+    if (seenMs !== null || lock.waitPolicy !== WaitPolicy.following) continue;
+    working ??= new Map();
+    working.set(lock.stream, lock.sequence);
+  }
+  if (working === undefined) return;
+  for (const held of locks) if (working.get(held.lock.stream) === held.lock.sequence) held.seenMs = nowMs;
 }
 
 function takeIfDue(record: Aging, leaseMs: number, nowMs: number): boolean {

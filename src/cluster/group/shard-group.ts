@@ -123,7 +123,7 @@ export class ShardGroup extends GroupState {
       const nowMs = this.#context.clock.monotonicMs();
       const longAgo = nowMs - requestTimeoutMs;
       proposer.expire(nowMs, longAgo);
-      reader.expire(longAgo);
+      reader.expire(longAgo, nowMs, this.appliedIndex);
     }
     this.catchUp?.tick(this.quarantinedCount > 0 && !this.isLeaving);
     if (hasWork || hasReleased || isAwaited) this.#events.wake();

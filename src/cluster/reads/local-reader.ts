@@ -211,11 +211,11 @@ export class LocalReader {
    * Fails reads that arrived at or before `askedMs`, and those that wait for a write with an unknown outcome. Gathered
    * reads are executed first, with the present state.
    */
-  expire(askedMs: number): void {
+  expire(askedMs: number, nowMs?: number, appliedIndex?: number): void {
     this.executeGathered();
     // The open gate may be among the failed ones, so no later read may join it.
     this.closeGate();
-    this.#reads.expire(askedMs);
+    this.#reads.expire(askedMs, nowMs, appliedIndex);
     const { commitIndex } = this.#raft;
     this.#reads.writesGivenUp((index) => index > commitIndex && this.#proposer.awaitedIndex(index) === 0);
   }

@@ -71,6 +71,9 @@ export class PendingReads {
   readonly #long = new LongResults();
   #lastRequest = 0;
   #lastContext = 0;
+  /** Whether the shard has answered a read since the last `expire`, and when it had last done so before. */
+  #hasAnswered = false;
+  #answeredMs = Number.NEGATIVE_INFINITY;
 
   get count(): number {
     let count = this.#gates.size;
@@ -119,6 +122,7 @@ export class PendingReads {
   answered(requestId: number, result: Result, gateAfterLease: () => ReadGate | null, isLast = true): void {
     const read = this.#asked.get(requestId);
     if (read === undefined) return;
+    this.#hasAnswered = true;
     if (isLast) this.#asked.delete(requestId);
     const gate = read.isOnLease ? gateAfterLease() : read.gate;
     if (gate === null || gate.state === "confirmed") read.waiter.resolve(read.tag, result);
@@ -184,14 +188,20 @@ export class PendingReads {
     }
   }
 
-  /** Fails reads that arrived at or before `askedMs`; a read can always be sent again. */
-  expire(askedMs: number): void {
+  /**
+   * Fails reads that arrived at or before `askedMs`; a read can always be sent again. A read whose entry is applied only
+   * waits for its turn, so it stays as long as the shard answers others.
+   */
+  expire(askedMs: number, nowMs = 0, appliedIndex = -1): void {
+    if (this.#hasAnswered) this.#answeredMs = nowMs;
+    this.#hasAnswered = false;
     for (const gate of this.#gates.values()) {
       if (gate.openedMs > askedMs) break;
       this.#endRound(gate.context, "failed", TOO_LATE);
     }
     for (const [requestId, read] of this.#asked) {
       if (read.askedMs > askedMs) break;
+      if (read.minIndex <= appliedIndex && this.#answeredMs > askedMs) continue;
       this.#asked.delete(requestId);
       read.waiter.resolve(read.tag, TOO_LATE);
     }

@@ -1,0 +1,25 @@
+/** When a read that the shard has not answered runs out of time. */
+import { expect, test } from "bun:test";
+import { PendingReads } from "../../../src/cluster/reads/pending-reads.ts";
+import { NIL } from "../../../src/record/result.ts";
+
+const TIMEOUT_MS = 1_000;
+const APPLIED_INDEX = 5;
+
+test("a read waits for its turn as long as the shard answers others, but not for an entry", () => {
+  const reads = new PendingReads();
+  const answers: string[] = [];
+  const ask = (name: string, minIndex: number): number =>
+    reads.ask({ resolve: (_, { kind }) => answers.push(`${name} ${kind}`) }, 0, null, false, 0, minIndex);
+  const tick = (nowMs: number): string[] => {
+    reads.expire(nowMs - TIMEOUT_MS, nowMs, APPLIED_INDEX);
+    return answers.splice(0);
+  };
+  const first = ask("first", 0);
+  ask("queued", APPLIED_INDEX);
+  ask("unapplied", APPLIED_INDEX + 1);
+  reads.answered(first, NIL, () => null);
+  expect(tick(900)).toEqual(["first nil"]);
+  expect(tick(1_899)).toEqual(["unapplied error"]);
+  expect(tick(1_900)).toEqual(["queued error"]);
+});
