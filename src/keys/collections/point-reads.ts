@@ -4,13 +4,12 @@
  * Any thread.
  */
 import { type HeadInPlace, headInPlace, type RootInPlace } from "../../record/collections/head-format.ts";
-import { EntryCursor, PAGE_START, u40At } from "../../record/collections/page-format.ts";
+import { EntryCursor, memberHash, PAGE_START, u40At } from "../../record/collections/page-format.ts";
 import { type Reply, replyBytes } from "../../record/collections/reply-format.ts";
 import { SCORE_BYTES, scoreAt } from "../../record/collections/sorted-set-format.ts";
 import type { Result } from "../../record/result.ts";
 import { type CollectionKind, VersionKind } from "../../record/version.ts";
 import { Refusal, RESULT_VALUES_MAX } from "../key-context.ts";
-import { sortKey } from "./balance.ts";
 import { INCOMPLETE } from "./collection.ts";
 import type { Args } from "./command.ts";
 import { type Call, COLLECTION_ROWS } from "./commands.ts";
@@ -127,14 +126,13 @@ class Descents {
   /** In a first tree that is hashed. */
   member(key: string): EntryCursor | null {
     const { first } = this.head;
-    const sought = first.height === 0 ? key : sortKey("hashed", key);
+    const hash = first.height === 0 ? 0 : memberHash(key);
     let at = this.#rootOf(first);
     for (let { height } = first; height > 0; height--) {
-      at.enter(sought, false);
+      at.enterHashed(hash, key);
       at = this.#childOf(at);
     }
-    while (at.next()) if (at.hasKey(key)) return whole(at);
-    return null;
+    return at.find(key) ? whole(at) : null;
   }
 
   byKey(tree: RootInPlace, key: string): EntryCursor | null {

@@ -19,6 +19,7 @@ import {
   encodePage,
   entryBytes,
   contentOf,
+  HASH_BYTES,
   PAGE_START,
   withGap,
   writeEntry,
@@ -27,20 +28,10 @@ import {
   u32At,
   u32Text,
 } from "../../record/collections/page-format.ts";
-import {
-  type Change,
-  HEAD_BYTES,
-  type Order,
-  PAGE_BYTES,
-  type PageStore,
-  settleChild,
-  sortKey,
-  splitRoot,
-} from "./balance.ts";
+import { type Change, HEAD_BYTES, type Order, PAGE_BYTES, type PageStore, settleChild, splitRoot } from "./balance.ts";
 import { buildTree, type OrderedEntries } from "./build-tree.ts";
 import { OwnPages, ROOT } from "./own-pages.ts";
 
-const HASH_BYTES = 4;
 /** The bytes that an entry counts as read besides its own, for the objects that it becomes. */
 const ENTRY_OVERHEAD_BYTES = 16;
 /** Most commands change a tree once or twice, and exact copies cost them less than pages with room. */
@@ -232,21 +223,23 @@ export class BTree implements TreeRoot {
 
   /** The entry of the key, or the place where it belongs. */
   #seekKey(key: string): Step {
-    const parent = this.height === 0 ? null : this.#seekParent(sortKey(this.order, key));
+    const hash = this.order === "hashed" && this.height > 0 ? memberHash(key) : null;
+    const parent = this.#seekParent(key, hash);
     const at = new EntryCursor(parent === null ? this.root : this.pages.read(parent.at.child));
     let rank = parent?.rank ?? 0;
-    if (this.order === "hashed") while (at.next() && !at.hasKey(key));
+    if (this.order === "hashed") at.find(key);
     else while (at.next() && at.compare(key) < 0) rank += 1;
     return { at, rank, parent };
   }
 
-  /** The inner entry whose leaf covers a key of `sortKey`. */
-  #seekParent(sought: string): Step | null {
+  /** The inner entry whose leaf covers a member with this hash, or without a hash a key of `sortKey`. */
+  #seekParent(sought: string, hash: number | null = null): Step | null {
     const hasRanks = this.order !== "hashed";
     let step: Step | null = null;
     for (let height = this.height, rank = 0; height > 0; height--) {
       const at: EntryCursor = new EntryCursor(step === null ? this.root : this.pages.read(step.at.child));
-      rank += at.enter(sought, hasRanks);
+      if (hash === null) rank += at.enter(sought, hasRanks);
+      else at.enterHashed(hash, sought);
       step = { at, rank, parent: step };
     }
     return step;

@@ -20,6 +20,7 @@ import { scratchBytes } from "../../core/bytes/slab-bytes.ts";
 
 export const ID_BYTES = 16;
 export const U40_BYTES = 5;
+export const HASH_BYTES = 4;
 export const PAGE_KEY_BYTES = ID_BYTES + U40_BYTES;
 export const OWNER_PAGE = 0;
 export const TRASH_FIRST = 2 ** 39;
@@ -273,6 +274,44 @@ export class EntryCursor {
     return rank;
   }
 
+  /** Like `enter` in a hashed tree, whose keys are the hash and then the member. It needs no string of the two. */
+  enterHashed(hash: number, member: string): void {
+    const { page, limit } = this;
+    const firstByte = hash >>> 24;
+    this.next();
+    let { start, end } = this;
+    while (end + 1 < limit) {
+      const keyBytes = page[end]!;
+      const valueBytes = page[end + 1]!;
+      let nextEnd = end + 2 + keyBytes + valueBytes;
+      if (keyBytes === 0 || (keyBytes | valueBytes) >= 128 || !(page[end + 2]! < firstByte)) {
+        this.moveTo(end);
+        if (!(compareHashed(page, this.keyStart, this.keyEnd, hash, member) <= 0)) break;
+        nextEnd = this.end;
+      }
+      start = end;
+      end = nextEnd;
+    }
+    this.moveTo(start);
+  }
+
+  /** Moves a new cursor on a leaf without order to the entry of this key, or else to the end of the page. */
+  find(key: string): boolean {
+    const { page, limit } = this;
+    const lastByte = key.charCodeAt(key.length - 1);
+    for (let { end } = this; ; end = this.end) {
+      // Members often share a prefix, so their last byte tells most of them apart.
+      while (end + 1 < limit && page[end]! > 0 && (page[end]! | page[end + 1]!) < 128) {
+        const keyEnd = end + 2 + page[end]!;
+        if (page[keyEnd - 1] === lastByte) break;
+        end = keyEnd + page[end + 1]!;
+      }
+      this.end = end;
+      if (!this.next()) return false;
+      if (this.hasKey(key)) return true;
+    }
+  }
+
   /** Negative if the entry's key sorts before this one. */
   compare(key: string): number {
     return compareAt(this.page, this.keyStart, this.keyEnd, key);
@@ -303,6 +342,15 @@ function compareAt(page: Uint8Array, keyStart: number, keyEnd: number, key: stri
     if (difference !== 0) return difference;
   }
   return length - key.length;
+}
+
+function compareHashed(page: Uint8Array, keyStart: number, keyEnd: number, hash: number, member: string): number {
+  for (let i = 0; i < HASH_BYTES; i++) {
+    if (keyStart + i >= keyEnd) return -1;
+    const difference = page[keyStart + i]! - ((hash >>> (24 - 8 * i)) & 255);
+    if (difference !== 0) return difference;
+  }
+  return compareAt(page, keyStart + HASH_BYTES, keyEnd, member);
 }
 
 const FNV_BASIS = 0x811c9dc5;
