@@ -1,3 +1,17 @@
+var __defProp = Object.defineProperty;
+var __returnValue = (v) => v;
+function __exportSetter(name, newValue) {
+  this[name] = __returnValue.bind(null, newValue);
+}
+var __export = (target, all) => {
+  for (var name in all)
+    __defProp(target, name, {
+      get: all[name],
+      enumerable: true,
+      configurable: true,
+      set: __exportSetter.bind(all, name)
+    });
+};
 var __esm = (fn, res, err) => () => {
   if (fn)
     try {
@@ -384,6 +398,1177 @@ var init_errors2 = __esm(() => {
   };
 });
 
+// src/client/lost-values.ts
+function findLoss(value, loss) {
+  above.length = 0;
+  const found = searched(value, loss);
+  return found === null ? null : `${found.what} at $${found.path}`;
+}
+function searched(value, loss) {
+  if (typeof value === "string" || typeof value === "boolean" || value === null)
+    return null;
+  if (typeof value !== "object")
+    return lost(loss(value));
+  const isArray = Array.isArray(value);
+  if (!isArray && Object.getPrototypeOf(value) !== Object.prototype) {
+    const what = loss(value);
+    if (what !== null || "toJSON" in value)
+      return lost(what);
+  }
+  if (above.includes(value))
+    return lost("a value that contains itself");
+  above.push(value);
+  const found = isArray ? searchedItems(value, loss) : searchedFields(value, loss);
+  above.pop();
+  return found;
+}
+function searchedItems(items, loss) {
+  for (let i = 0;i < items.length; i++) {
+    const found = searched(items[i], loss);
+    if (found !== null)
+      return { what: found.what, path: `[${i}]${found.path}` };
+  }
+  return null;
+}
+function searchedFields(fields, loss) {
+  for (const name of Object.keys(fields)) {
+    const found = searched(fields[name], loss);
+    if (found !== null)
+      return { what: found.what, path: `${stepOf(name)}${found.path}` };
+  }
+  return null;
+}
+function lost(what) {
+  return what === null ? null : { what, path: "" };
+}
+function stepOf(name) {
+  return /^[^.[\]"]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
+}
+var above;
+var init_lost_values = __esm(() => {
+  above = [];
+});
+
+// src/client/codec.ts
+function isWholeBuffer(stored) {
+  return stored.length > SHORT_BYTES_MAX && stored.length === stored.buffer.byteLength;
+}
+function json() {
+  return { name: "json", encode: encodeJson, decode: (stored) => decodeJson(stored) };
+}
+function encodeText(value) {
+  if (typeof value !== "string" || value.length > SHORT_TEXT_MAX)
+    return utf8(checkedText(value));
+  const ascii = new Uint8Array(value.length);
+  return writeAscii(value, ascii) ? ascii : utf8(checkedText(value));
+}
+function writeAscii(value, target) {
+  let allBits = 0;
+  for (let i = 0;i < value.length; i++) {
+    const code = value.charCodeAt(i);
+    target[i] = code;
+    allBits |= code;
+  }
+  return allBits < 128;
+}
+function checkedText(value) {
+  if (typeof value !== "string")
+    throw new InvalidArgumentError(`text is needed, not ${typeof value}`);
+  if (!value.isWellFormed())
+    throw new InvalidArgumentError("the text has half a surrogate pair, which UTF-8 cannot hold");
+  return value;
+}
+function checkedBytes(value) {
+  if (!(value instanceof Uint8Array))
+    throw new InvalidArgumentError(`bytes are needed, not ${typeof value}`);
+  return value;
+}
+function decodeText(stored) {
+  try {
+    return DECODER2.decode(stored);
+  } catch (cause) {
+    if (cause instanceof TypeError)
+      return null;
+    throw cause;
+  }
+}
+function encodeJson(value) {
+  const lost = findLoss(value, jsonLoss);
+  if (lost !== null)
+    throw new InvalidArgumentError(`JSON would lose ${lost}; the codec \`structured\` keeps more`);
+  const written = toJson(value);
+  if (written === undefined)
+    throw new InvalidArgumentError(`JSON has no ${typeof value}`);
+  return utf8(written);
+}
+function jsonLoss(value) {
+  if (typeof value === "number")
+    return Number.isFinite(value) ? null : String(value);
+  if (typeof value === "function" || typeof value === "symbol")
+    return `a ${typeof value}`;
+  if (typeof value !== "object" || value === null)
+    return null;
+  if (value instanceof Map || value instanceof Set)
+    return `a ${value.constructor.name}`;
+  return ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? "bytes" : null;
+}
+function toJson(value) {
+  try {
+    return JSON.stringify(value);
+  } catch (cause) {
+    if (cause instanceof TypeError)
+      throw new InvalidArgumentError(`JSON has no such value: ${cause.message}`);
+    throw cause;
+  }
+}
+function decodeJson(stored) {
+  const written = decodeText(stored);
+  if (written === null)
+    throw new NotJsonError("the value is not JSON");
+  try {
+    return JSON.parse(written);
+  } catch (cause) {
+    if (cause instanceof SyntaxError)
+      throw new NotJsonError("the value is not JSON");
+    throw cause;
+  }
+}
+var DECODER2, SHORT_BYTES_MAX = 4096, SHORT_TEXT_MAX = 32, bytes, text2;
+var init_codec = __esm(() => {
+  init_bytes();
+  init_errors2();
+  init_lost_values();
+  DECODER2 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  bytes = {
+    name: "bytes",
+    encode: checkedBytes,
+    decode: (stored) => isWholeBuffer(stored) ? stored : stored.slice()
+  };
+  text2 = {
+    name: "text",
+    encode: encodeText,
+    decode: (stored) => {
+      const value = decodeText(stored);
+      if (value === null)
+        throw new InvalidArgumentError("the value is not UTF-8; read it with the codec `bytes`");
+      return value;
+    }
+  };
+});
+
+// src/core/text/units.ts
+function parseDuration(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
+  if (match === null)
+    return null;
+  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
+  return Number.isSafeInteger(ms) ? ms : null;
+}
+function parseByteSize(text) {
+  const match = /^(\d{1,16})\s*([a-z]*)$/i.exec(text);
+  const unit = BYTES_OF_SUFFIX[match?.[2]?.toLowerCase() ?? "none"];
+  if (match === null || unit === undefined)
+    return null;
+  const byteCount = Number(match[1]) * unit;
+  return Number.isSafeInteger(byteCount) ? byteCount : null;
+}
+var UNIT_MS, KIB = 1024, BYTES_OF_SUFFIX, TIMER_MS_MAX;
+var init_units = __esm(() => {
+  UNIT_MS = {
+    ms: 1,
+    s: 1000,
+    m: 60000,
+    h: 3600000,
+    d: 86400000,
+    w: 604800000
+  };
+  BYTES_OF_SUFFIX = {
+    "": 1,
+    kib: KIB,
+    mib: KIB * KIB,
+    gib: KIB * KIB * KIB,
+    tib: KIB * KIB * KIB * KIB
+  };
+  TIMER_MS_MAX = 2 ** 31 - 1;
+});
+
+// src/proofs/note-format.ts
+function check(holds, reason) {
+  if (!holds)
+    throw new ProofError(reason);
+}
+function toBase64(bytes) {
+  let binary = "";
+  for (let at = 0;at < bytes.length; at += 4096)
+    binary += String.fromCharCode(...bytes.subarray(at, at + 4096));
+  return btoa(binary);
+}
+function fromBase64(text, what, length) {
+  const reason = `${what} is not ${length === undefined ? "" : `${length} bytes in `}base64`;
+  check(typeof text === "string" && text.length % 4 === 0 && !/[^A-Za-z0-9+/=]|=[^=]|===/.test(text), reason);
+  const binary = atob(text);
+  check(btoa(binary) === text && binary.length === (length ?? binary.length), reason);
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0;at < bytes.length; at++)
+    bytes[at] = binary.charCodeAt(at);
+  return bytes;
+}
+function parseNote(note) {
+  check(typeof note === "string", "a note is missing");
+  check(note.length <= NOTE_CHARS_MAX, "a note is too large");
+  const end = note.lastIndexOf(`
+
+`) + 1;
+  const lines = note.slice(end + 1).split(`
+`);
+  check(end > 0 && lines.pop() === "", "a note is cut or malformed");
+  const signatures = lines.map((line) => {
+    const [, name, signed] = /^\u2014 ([^\s+]+) (\S+)$/.exec(line) ?? [];
+    check(name, "a note has a malformed signature");
+    return { name, signed: fromBase64(signed, "a signature") };
+  });
+  return { text: note.slice(0, end), signatures };
+}
+function parseHeadText(text) {
+  const [, origin, escaped = "", size, ledgerRoot, stamp = "0", stateRoot, noncesHash] = HEAD.exec(text) ?? [];
+  check(origin, "the note is neither a checkpoint nor a state");
+  const root = toBase64(fromBase64(ledgerRoot ?? stateRoot, "the root", 32));
+  const integrity = size === undefined ? "state" : "ledger";
+  const timeMs = Number(BigInt(stamp) >> 16n);
+  return { head: { integrity, bucket: unescaped(escaped), origin, root, size: Number(size ?? 0), timeMs }, noncesHash };
+}
+function unescaped(bucket) {
+  try {
+    return decodeURIComponent(bucket);
+  } catch (cause) {
+    throw new ProofError("the origin is malformed", { cause });
+  }
+}
+function parseKeyList(text) {
+  const [, cluster, number, threshold, keys = ""] = KEY_LIST.exec(text) ?? [];
+  check(cluster, "a list of keys is malformed");
+  return { version: 1, cluster, number: Number(number), threshold: Number(threshold), keys: keys.split(`
+`) };
+}
+function parseKey(key) {
+  const [, name, hash, encoded] = typeof key === "string" && /^([^\s+]+)\+([0-9a-f]{8})\+(\S+)$/.exec(key) || [];
+  check(name && hash, "a trusted key is malformed");
+  const bytes = fromBase64(encoded, "a trusted key", 33);
+  check(bytes[0] === ED25519, "a trusted key is not an Ed25519 key");
+  return { name, hash, publicKey: bytes.subarray(1) };
+}
+function keyHashOf(bytes) {
+  return Array.from(bytes.subarray(0, 4), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+var NOTE_CHARS_MAX, NONCE_BYTES = 16, ED25519 = 1, HEAD, KEY_LIST;
+var init_note_format = __esm(() => {
+  init_proof();
+  NOTE_CHARS_MAX = 256 * 1024;
+  HEAD = /^([^\s/]+\/([^\s/]+)\/[^\s/]+)\n(?:(0|[1-9]\d{0,14})\n(\S{44})|state (0|[1-9]\d{0,19})\n(\S{44})\n(\S{44}))\n$/;
+  KEY_LIST = /^(\S+)\nkeys ([1-9]\d{0,8}) ([1-9]\d{0,8})\n(.+)\n$/s;
+});
+
+// src/proofs/trust-file.ts
+function readTrust(given) {
+  const text = given instanceof Uint8Array ? decoded(given) : given;
+  const trust = typeof text === "string" ? parsed(text) : text;
+  check(trust?.version === 1, "it is no document of version 1");
+  const { cluster, number, threshold, keys } = trust;
+  const isWhole = typeof cluster === "string" && Number.isSafeInteger(number) && Array.isArray(keys);
+  check(isWhole, "it lacks its cluster, number or keys");
+  const isReachable = Number.isInteger(threshold) && threshold >= 1 && threshold <= keys.length;
+  check(isReachable, "its threshold is not between 1 and the number of its keys");
+  for (const key of keys)
+    parseKey(key);
+  return { version: 1, cluster, number, threshold, keys: [...keys] };
+}
+function decoded(bytes) {
+  if (bytes[0] !== 255 && bytes[0] !== 254)
+    return new TextDecoder().decode(bytes);
+  return new TextDecoder(bytes[0] === 255 ? "utf-16le" : "utf-16be").decode(bytes);
+}
+function parsed(text) {
+  try {
+    return JSON.parse(text.trim());
+  } catch (cause) {
+    throw new ProofError("it is not JSON", { cause });
+  }
+}
+var init_trust_file = __esm(() => {
+  init_note_format();
+  init_proof();
+});
+
+// src/client/integrity/trust.ts
+function trustStateOf({ trust, heads = [] }) {
+  return {
+    keys: trust === undefined ? null : checkedTrust(trust),
+    keyLists: null,
+    heads: checkedHeads(heads),
+    advancing: new Map
+  };
+}
+function savedKeyLists(heads, { cluster }) {
+  const own = [...heads].filter(({ origin }) => origin.startsWith(`${cluster}/`));
+  return own.map(({ keyLists = [] }) => keyLists).reduce((a, b) => lastListNumber(b) > lastListNumber(a) ? b : a, []);
+}
+function lastListNumber(keyLists) {
+  return Array.isArray(keyLists) && keyLists.length > 0 ? parseKeyList(parseNote(keyLists.at(-1)).text).number : 0;
+}
+function checkedTrust(given) {
+  try {
+    return readTrust(given);
+  } catch (cause) {
+    if (!(cause instanceof ProofError))
+      throw cause;
+    throw new InvalidArgumentError(`trust must be the content of the file that "envelopedb trust" prints, but ${cause.message}`);
+  }
+}
+function checkedHeads(given) {
+  const isEntry = (entry) => {
+    const { bucket, origin, root, size, timeMs, integrity, keyLists = [] } = entry?.[1] ?? {};
+    const hasTexts = [bucket, origin, root, integrity].every((text) => typeof text === "string");
+    return hasTexts && Array.isArray(keyLists) && bucket === entry[0] && Number.isSafeInteger(size) && Number.isFinite(timeMs);
+  };
+  const entries = typeof given?.[Symbol.iterator] === "function" ? [...given] : null;
+  if (entries?.every(isEntry))
+    return new Map(entries);
+  throw new InvalidArgumentError("heads must be the entries of an earlier db.heads: [[bucket, head], …]");
+}
+var init_trust = __esm(() => {
+  init_note_format();
+  init_proof();
+  init_trust_file();
+  init_errors2();
+});
+
+// src/client/settings.ts
+function settingsOf(options) {
+  const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
+  const trust = trustStateOf(options);
+  const settings = { ...DEFAULTS, ...hasOwnLimit ? { waitingMax: 0 } : {}, ...options, trust };
+  if (settings.nodes.length === 0)
+    throw new InvalidArgumentError("at least one node is needed");
+  if (settings.token !== undefined && settings.user !== undefined) {
+    throw new InvalidArgumentError("either a token or a user, not both");
+  }
+  if (settings.user === undefined !== (settings.password === undefined)) {
+    throw new InvalidArgumentError("a user needs a password, and a password a user");
+  }
+  const counts = ["timeoutMs", "connectTimeoutMs", "silenceMs", "connectionsPerNode", "sessionTtlMs"];
+  for (const name of [...counts, "pendingMax", "pendingBytesMax"]) {
+    const value = settings[name];
+    if (!Number.isSafeInteger(value) || value < 1)
+      throw new InvalidArgumentError(`${name} is a whole number from 1`);
+  }
+  if (!Number.isSafeInteger(settings.waitingMax) || settings.waitingMax < 0) {
+    throw new InvalidArgumentError("waitingMax is a whole number from 0");
+  }
+  for (const name of ["timeoutMs", "connectTimeoutMs", "silenceMs"])
+    refuseEndless(name, settings[name]);
+  return settings;
+}
+function refuseEndless(name, ms) {
+  if (typeof ms === "number" && ms >= 0 && ms <= TIMER_MS_MAX)
+    return;
+  throw new InvalidArgumentError(`${name} is ${ms}; it must be from 0 to ${TIMER_MS_MAX} (24 days)`);
+}
+var DEFAULTS;
+var init_settings = __esm(() => {
+  init_units();
+  init_errors2();
+  init_trust();
+  DEFAULTS = {
+    clientName: "envelopedb-client",
+    timeoutMs: 1e4,
+    connectTimeoutMs: 5000,
+    silenceMs: 3000,
+    connectionsPerNode: 1,
+    compress: false,
+    read: "linearizable",
+    exactlyOnce: true,
+    sessionTtlMs: 120000,
+    pendingMax: 16384,
+    pendingBytesMax: 64 * 1024 * 1024,
+    waitingMax: 131072
+  };
+});
+
+// src/wire/tuple-format.ts
+function packTuple(tuple) {
+  const out = [];
+  for (let i = 0;i < tuple.length; i++) {
+    const problem = packPart(out, tuple[i]);
+    if (problem !== null)
+      return `part ${i} of the key ${problem}`;
+  }
+  return new Uint8Array(out);
+}
+function packPart(out, part) {
+  if (typeof part === "string") {
+    if (!part.isWellFormed())
+      return "has half a surrogate pair, which UTF-8 cannot hold";
+    packEscaped(out, Code.string, utf8(part));
+  } else if (typeof part === "number") {
+    if (Number.isNaN(part))
+      return "is NaN, which has no place in an order";
+    DOUBLE.setFloat64(0, part + 0);
+    out.push(Code.number);
+    for (let i = 0;i < 8; i++)
+      out.push(DOUBLE.getUint8(i) ^ flippedBits(part < 0, i));
+  } else if (typeof part === "bigint")
+    return packInteger(out, part);
+  else if (typeof part === "boolean")
+    out.push(part ? Code.true : Code.false);
+  else if (part instanceof Uint8Array)
+    packEscaped(out, Code.bytes, part);
+  else
+    return `is a string, a number, a bigint, a boolean or bytes, not ${part === null ? "null" : typeof part}`;
+  return null;
+}
+function flippedBits(isNegative, place) {
+  return isNegative ? 255 : place === 0 ? 128 : 0;
+}
+function packEscaped(out, code, bytes) {
+  out.push(code);
+  for (const byte of bytes) {
+    out.push(byte);
+    if (byte === 0)
+      out.push(TUPLE_ESCAPE);
+  }
+  out.push(0);
+}
+function packInteger(out, value) {
+  const [sign, mask] = value < 0n ? [-1, 255] : [1, 0];
+  const digits = [];
+  for (let rest = value * BigInt(sign);rest > 0n; rest >>= 8n) {
+    if (digits.push(Number(rest & 0xffn) ^ mask) > INTEGER_BYTES_MAX)
+      return `has more than ${INTEGER_BYTES_MAX} bytes`;
+  }
+  out.push(Code.zero + sign * Math.min(digits.length, SHORT_INTEGER_BYTES_MAX + 1));
+  if (digits.length > SHORT_INTEGER_BYTES_MAX)
+    out.push(digits.length ^ mask);
+  out.push(...digits.reverse());
+  return null;
+}
+function unpackTuple(bytes) {
+  const parts = [];
+  for (let at = 0;at < bytes.length; ) {
+    const code = bytes[at++];
+    if (code === Code.bytes || code === Code.string) {
+      const plain = [];
+      for (;at < bytes.length && (bytes[at] !== 0 || bytes[at + 1] === TUPLE_ESCAPE); at += bytes[at] === 0 ? 2 : 1)
+        plain.push(bytes[at]);
+      at += 1;
+      parts.push(code === Code.bytes ? new Uint8Array(plain) : DECODER3.decode(new Uint8Array(plain)));
+    } else if (code === Code.number) {
+      const isNegative = (bytes[at] ?? 0) < 128;
+      for (let i = 0;i < 8; i++)
+        DOUBLE.setUint8(i, (bytes[at++] ?? 0) ^ flippedBits(isNegative, i));
+      parts.push(DOUBLE.getFloat64(0));
+    } else if (Math.abs(code - Code.zero) <= SHORT_INTEGER_BYTES_MAX + 1) {
+      const mask = code < Code.zero ? 255 : 0;
+      let length = Math.abs(code - Code.zero);
+      if (length > SHORT_INTEGER_BYTES_MAX)
+        length = (bytes[at++] ?? 0) ^ mask;
+      let magnitude = 0n;
+      for (;length > 0; length--)
+        magnitude = magnitude << 8n | BigInt((bytes[at++] ?? 0) ^ mask);
+      parts.push(mask === 0 ? magnitude : -magnitude);
+    } else if (code === Code.false || code === Code.true)
+      parts.push(code === Code.true);
+    else
+      return null;
+  }
+  const again = packTuple(parts);
+  return typeof again !== "string" && equalBytes(again, bytes) ? parts : null;
+}
+var Code, TUPLE_ESCAPE = 255, SHORT_INTEGER_BYTES_MAX = 8, INTEGER_BYTES_MAX = 255, DOUBLE, DECODER3;
+var init_tuple_format = __esm(() => {
+  init_bytes();
+  Code = { bytes: 1, string: 2, zero: 20, number: 33, false: 38, true: 39 };
+  DOUBLE = new DataView(new ArrayBuffer(8));
+  DECODER3 = new TextDecoder("utf-8", { ignoreBOM: true });
+});
+
+// src/core/bucket-kinds.ts
+function isQuorum(settings) {
+  return settings?.consistency === "quorum";
+}
+function isLedger(settings) {
+  return settings?.integrity === "ledger";
+}
+function isState(settings) {
+  return settings?.integrity === "state";
+}
+function kindOf(settings) {
+  if (isQuorum(settings))
+    return "quorum";
+  if (isLedger(settings))
+    return "ledger";
+  if (isState(settings))
+    return "state";
+  return settings.placement === "single" ? "single" : "plain";
+}
+function supports(settings, capability) {
+  const row = CAPABILITIES[capability];
+  return !row.refusedBy.includes(kindOf(settings));
+}
+var RAFT_BUCKET = "a bucket with the consistency raft", orRaft = (other) => `${other}, or ${RAFT_BUCKET}`, CAPABILITIES;
+var init_bucket_kinds = __esm(() => {
+  CAPABILITIES = {
+    computedWrites: {
+      refusedBy: ["quorum"],
+      what: "a write that depends on the old value",
+      instead: orRaft("GET, SET and DEL if a concurrent write may be lost")
+    },
+    transactions: { refusedBy: ["quorum"], what: "a transaction", instead: orRaft("single commands or a pipeline") },
+    scripts: { refusedBy: ["quorum"], what: "a script", instead: orRaft("single commands") },
+    past: { refusedBy: ["quorum"], what: "a snapshot or history", instead: orRaft("GET and scans of the present") },
+    watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
+    notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
+    tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
+    indexes: { refusedBy: ["quorum"], what: "an index, a query or a vector search" },
+    schemas: { refusedBy: ["quorum"], what: "a schema" },
+    orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
+    syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
+    collections: {
+      refusedBy: ["quorum", "ledger", "state"],
+      what: "a collection",
+      because: "holds only strings",
+      instead: orRaft("strings only")
+    },
+    removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
+    proofs: {
+      refusedBy: ["plain", "single", "quorum"],
+      what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
+      because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
+      instead: "a bucket with the setting integrity"
+    }
+  };
+});
+
+// src/core/durability.ts
+function durabilityLevel(durability) {
+  if (durability === SYNC)
+    return "sync";
+  return durability === OS_DECIDES ? "os" : "interval";
+}
+function durabilityText(durability) {
+  const level = durabilityLevel(durability);
+  return level === "interval" ? `interval:${durability}` : level;
+}
+function parseDurability(text) {
+  if (text === "sync")
+    return SYNC;
+  if (text === "os")
+    return OS_DECIDES;
+  const digits = /^interval:([1-9][0-9]{0,4})$/.exec(text)?.[1];
+  const ms = Number(digits ?? Number.NaN);
+  return ms <= INTERVAL_MS_MAX ? ms : null;
+}
+var SYNC = 0, OS_DECIDES = 65535, INTERVAL_MS_MAX = 60000;
+
+// src/core/levels.ts
+function parseLevel(text) {
+  const word = text.toLowerCase().replace("-", "_");
+  return LEVELS.find((level) => level === word) ?? null;
+}
+function unknownLevel(text) {
+  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
+}
+function termsProblem({
+  level,
+  partition
+}) {
+  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
+    return unknownLevel(String(level));
+  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
+  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
+}
+var LEVELS, QUORUM_FEATURE = 26, DEFAULT_REPLICAS = 3, REPLICAS_MAX = 9, PARTITION_COUNT = 64, QUORUM_LIMITS, NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
+var init_levels = __esm(() => {
+  LEVELS = ["quorum", "one", "local_quorum", "all"];
+  QUORUM_LIMITS = {
+    sweepBytesPerSecond: 16 * 1024 * 1024,
+    sweepIntervalMs: 3600000,
+    moveBytesPerSecond: 64 * 1024 * 1024,
+    hintBytes: 256 * 1024 * 1024
+  };
+});
+
+// src/core/text/quantities.ts
+function scaled(value, scale) {
+  if (value === null || !Number.isFinite(value))
+    return UNKNOWN;
+  const [size, unit] = scale.findLast(([least]) => Math.abs(value) >= least * 0.9995) ?? scale[0];
+  const shown = value / size;
+  return `${Number(shown.toFixed(Math.abs(shown) >= 100 ? 0 : Math.abs(shown) >= 10 ? 1 : 2))}${unit}`;
+}
+function showBytes(byteCount) {
+  return scaled(byteCount, BYTES);
+}
+function showMs(ms) {
+  return ms === 0 ? "0 ms" : scaled(ms, TIMES);
+}
+function showRate(perSecond, unit = "ops") {
+  return perSecond === null ? UNKNOWN : `${scaled(perSecond, COUNTS)} ${unit}/s`;
+}
+function showCount(count, one, many = `${one}s`) {
+  return count === null ? UNKNOWN : `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+}
+var UNKNOWN = "–", BYTES, COUNTS, TIMES;
+var init_quantities = __esm(() => {
+  BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
+  COUNTS = ["", "k", "M", "G"].map((unit, power) => [1000 ** power, unit]);
+  TIMES = [
+    [0.001, " µs"],
+    [1, " ms"],
+    [1000, " s"],
+    [60000, " min"],
+    [3600000, " h"],
+    [86400000, " d"]
+  ];
+});
+
+// src/core/bucket-settings.ts
+function limit(max, display) {
+  const parse = (text) => /^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null;
+  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
+  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
+}
+function choice(words) {
+  return {
+    form: "text",
+    unset: words[0],
+    unsetText: words[0],
+    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
+    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
+    show: (value) => value,
+    display: String
+  };
+}
+function isLimit({ right }) {
+  return right === "cluster";
+}
+function whyFixed({ name }) {
+  return `${name} cannot be changed after the bucket is created`;
+}
+function parseSettings(given) {
+  const settings = {};
+  for (const [name, text] of Object.entries(given)) {
+    if (text === undefined)
+      continue;
+    const row = BUCKET_SETTINGS.find((known) => known.name === name);
+    if (row === undefined)
+      return `this build has no bucket setting ${JSON.stringify(name)}`;
+    const value = typeof text === "object" ? null : row.type.parse(String(text));
+    if (value === null)
+      return `${name} is ${row.type.syntax}`;
+    settings[row.field] = value;
+  }
+  return settings;
+}
+function settingsWhere(settings, test) {
+  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]));
+  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
+}
+function isSet({ type }, value) {
+  return value !== type.unset;
+}
+function showSettings(settings, key) {
+  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
+  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field])]));
+}
+function settingTexts(settings) {
+  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
+}
+var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET;
+var init_bucket_settings = __esm(() => {
+  init_bucket_kinds();
+  init_levels();
+  init_units();
+  init_quantities();
+  RETENTION_MS_MAX = 36500 * DAY_MS;
+  COUNT_MAX = 10 ** 15 - 1;
+  BYTE_LIMIT = {
+    ...limit(COUNT_MAX, showBytes),
+    form: "size",
+    syntax: "a size like 4096 or 100MiB; 0 is no limit",
+    parse: parseByteSize
+  };
+  RETENTION = {
+    form: "duration",
+    unset: 0,
+    unsetText: "off",
+    syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
+    parse(text) {
+      if (/^(on|true|yes)$/i.test(text))
+        return DAY_MS;
+      const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
+      return ms === null || ms > RETENTION_MS_MAX ? null : ms;
+    },
+    show: Number,
+    display: showMs
+  };
+  DURABILITY = {
+    form: "text",
+    unset: -1,
+    unsetText: "as the node has it",
+    syntax: "sync, os or interval:<milliseconds up to 60000>",
+    parse: (text) => parseDurability(text.toLowerCase()),
+    show: durabilityText,
+    display: String
+  };
+  BATCH = {
+    ...limit(1e6, (count) => showCount(count, "record")),
+    syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
+  };
+  REPLICAS = {
+    ...limit(REPLICAS_MAX, String),
+    unsetText: String(DEFAULT_REPLICAS),
+    syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
+  };
+  LEVEL = { ...choice(LEVELS), parse: parseLevel };
+  TABLE = [
+    {
+      field: "durability",
+      name: "durability",
+      word: "durability",
+      label: "Durability",
+      description: "When a write is acknowledged.",
+      type: DURABILITY,
+      right: "admin",
+      feature: null,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "quotaBytes",
+      name: "quotaBytes",
+      word: "quota",
+      label: "Size limit",
+      description: "The bytes of all keys and values.",
+      type: BYTE_LIMIT,
+      right: "cluster",
+      feature: null,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "quotaKeys",
+      name: "quotaKeys",
+      word: "keys",
+      label: "Key limit",
+      description: "The number of keys.",
+      type: limit(COUNT_MAX, (count) => showCount(count, "key")),
+      right: "cluster",
+      feature: null,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "rate",
+      name: "rate",
+      word: "rate",
+      label: "Rate limit",
+      description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
+      type: limit(1e7, showRate),
+      right: "cluster",
+      feature: null,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "historyMs",
+      name: "history",
+      word: "history",
+      label: "History",
+      description: "How long replaced and deleted values stay readable.",
+      type: RETENTION,
+      right: "admin",
+      feature: HISTORY_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "changesMs",
+      name: "changes",
+      word: "changes",
+      label: "Changes",
+      description: "How long changes are kept for watches.",
+      type: RETENTION,
+      right: "admin",
+      feature: HISTORY_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "placement",
+      name: "placement",
+      word: "placement",
+      label: "Placement",
+      description: "Whether the keys are spread over all shards, or lie in a single one.",
+      type: choice(["spread", "single"]),
+      right: "admin",
+      feature: PLACEMENT_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "integrity",
+      name: "integrity",
+      word: "integrity",
+      label: "Integrity",
+      description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
+      type: choice(["none", "ledger", "state"]),
+      right: "admin",
+      feature: INTEGRITY_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: true
+    },
+    {
+      field: "batch",
+      name: "batch",
+      word: "batch",
+      label: "Batch",
+      description: "The number of records in each block of a ledger.",
+      type: BATCH,
+      right: "admin",
+      feature: INTEGRITY_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: true
+    },
+    {
+      field: "consistency",
+      name: "consistency",
+      word: "consistency",
+      label: "Consistency",
+      description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
+      type: choice(["raft", "quorum"]),
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "replicas",
+      name: "replicas",
+      word: "replicas",
+      label: "Replicas",
+      description: "The number of nodes that store each key of a quorum bucket.",
+      type: REPLICAS,
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: false,
+      isCopiedToShards: false
+    },
+    {
+      field: "readLevel",
+      name: "readLevel",
+      word: "read",
+      label: "Read level",
+      description: "How many replicas of a quorum bucket answer a read that names no level.",
+      type: LEVEL,
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "writeLevel",
+      name: "writeLevel",
+      word: "write",
+      label: "Write level",
+      description: "How many replicas of a quorum bucket confirm a write that names no level.",
+      type: LEVEL,
+      right: "admin",
+      feature: QUORUM_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    }
+  ];
+  BUCKET_SETTINGS = TABLE;
+  CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
+  UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
+});
+
+// src/client/known-options.ts
+function checkOptions(of, options) {
+  if (typeof options !== "object" || options === null) {
+    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
+  }
+  const known = OPTIONS[of];
+  for (const name in options) {
+    if (Object.hasOwn(known, name))
+      continue;
+    if (name === "verify")
+      refuseVerify(options);
+    else if (STRICT.has(of))
+      throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
+    else
+      warnOfUnknown(of, name);
+  }
+}
+function refuseVerify(options) {
+  if (options?.verify)
+    throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
+}
+function warnIfUndefined(condition) {
+  if (condition.ifVersion === undefined && "ifVersion" in condition) {
+    warnOnce("ifVersion", "EnvelopeDB writes without a condition when ifVersion is undefined; for a key that must be absent write `ifVersion: seen?.version ?? null`");
+  }
+  if (condition.ifValue === undefined && "ifValue" in condition) {
+    warnOnce("ifValue", "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`");
+  }
+}
+function warnOfUnknown(of, name) {
+  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
+  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS[of]).join(", ")}` : whyFixed(fixed);
+  if (of === "the target of a watch")
+    hint = "the options of a watch are its second argument";
+  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
+}
+function warnOnce(subject, text) {
+  if (warned.has(subject) || warned.size >= WARNINGS_MAX)
+    return;
+  warned.add(subject);
+  if (typeof globalThis.process?.emitWarning === "function")
+    globalThis.process.emitWarning(text);
+  else
+    console.warn(text);
+}
+var CALL, KEY, CONDITION, EXPIRY, READ, PUT, RANGE, SCAN, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
+  [name, true],
+  [field, true]
+])), TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, STRICT;
+var init_known_options = __esm(() => {
+  init_bucket_settings();
+  init_errors2();
+  CALL = { timeoutMs: true, signal: true, traceparent: true };
+  KEY = { ...CALL, level: true };
+  CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
+  EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
+  READ = { ...KEY, read: true };
+  PUT = { ...KEY, ...CONDITION, ...EXPIRY };
+  RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
+  SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
+  TLS = { ca: true, cert: true, key: true, serverName: true };
+  CONNECT = {
+    nodes: true,
+    user: true,
+    password: true,
+    token: true,
+    tls: true,
+    clientName: true,
+    timeoutMs: true,
+    connectTimeoutMs: true,
+    silenceMs: true,
+    connectionsPerNode: true,
+    compress: true,
+    read: true,
+    exactlyOnce: true,
+    sessionTtlMs: true,
+    pendingMax: true,
+    pendingBytesMax: true,
+    waitingMax: true,
+    trust: true,
+    heads: true
+  };
+  OPTIONS = {
+    call: CALL,
+    key: KEY,
+    read: READ,
+    get: { ...READ, verify: true },
+    prove: { ...CALL, verify: true },
+    ledger: { ...CALL, from: true, limit: true, follow: true },
+    put: PUT,
+    putMany: { ...KEY, ...EXPIRY },
+    update: { ...KEY, ...EXPIRY },
+    delete: { ...KEY, ...CONDITION },
+    scan: SCAN,
+    scanPage: { ...KEY, ...RANGE, partition: true, after: true },
+    count: { ...KEY, prefix: true, start: true, end: true },
+    changes: {
+      ...CALL,
+      prefix: true,
+      start: true,
+      end: true,
+      reverse: true,
+      limit: true
+    },
+    versions: { ...CALL, limit: true, before: true },
+    scanSync: RANGE,
+    watch: { ...CALL, since: true, previous: true },
+    "the target of a watch": { prefix: true },
+    migrate: { ...CALL, prefix: true, after: true, onProgress: true },
+    "schemas.check": { ...CALL, version: true, schema: true },
+    "batch.put": { ...CONDITION, ...EXPIRY },
+    "batch.delete": CONDITION,
+    "batch.check": CONDITION,
+    lock: { bucket: true, shared: true },
+    commit: { ...KEY, atomic: true },
+    bucket: { codec: true, schema: true, read: true, level: true, keys: true },
+    "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
+    "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
+    "buckets.drop": { ...CALL, force: true, confirmed: true },
+    backup: {
+      buckets: true,
+      full: true,
+      signal: true,
+      onProgress: true,
+      s3Endpoint: true,
+      s3Region: true,
+      encryptionKey: true
+    },
+    connect: CONNECT,
+    tls: TLS
+  };
+  warned = new Set;
+  STRICT = new Set(["count", "scanPage", "migrate"]);
+});
+
+// src/client/keys.ts
+function keyBytes(key) {
+  if (typeof key === "string")
+    return encodeText(key);
+  if (key instanceof Uint8Array)
+    return key;
+  if (!Array.isArray(key))
+    throw new InvalidArgumentError(`a key is a string, bytes or a tuple, not ${typeof key}`);
+  if (key.length === 0)
+    throw new InvalidArgumentError("a tuple that is a key has at least one part");
+  return encodeTuple(key);
+}
+function copiedKey(key) {
+  return key instanceof Uint8Array ? new Uint8Array(key) : keyBytes(key);
+}
+function rangeKey(key) {
+  return Array.isArray(key) ? encodeTuple(key) : copiedKey(key);
+}
+function encodeTuple(tuple) {
+  const packed = packTuple(checkedList(tuple, "the parts of a tuple"));
+  if (typeof packed === "string")
+    throw new InvalidArgumentError(packed);
+  return packed;
+}
+function decodeTuple(key) {
+  const tuple = unpackTuple(checkedBytes(key));
+  if (tuple === null)
+    throw new InvalidArgumentError(`the key ${shownKey(key)} is not a tuple`);
+  return tuple;
+}
+function pieceBytes(piece) {
+  return typeof piece === "string" ? encodeText(piece) : checkedBytes(piece);
+}
+function keyText(key) {
+  return text(key);
+}
+function shownKey(key) {
+  const cut = (whole) => whole.length > SHOWN_LENGTH_MAX ? `${whole.slice(0, SHOWN_LENGTH_MAX)}…` : whole;
+  const tuple = /[\p{Cc}\ufffd]/u.test(text(key)) ? unpackTuple(key) : null;
+  return tuple === null ? JSON.stringify(cut(text(key))) : cut(`[${tuple.map(shownPart).join(", ")}]`);
+}
+function shownPart(part) {
+  if (part instanceof Uint8Array)
+    return `bytes(${part.join(" ")})`;
+  return typeof part === "string" ? JSON.stringify(part) : `${part}${typeof part === "bigint" ? "n" : ""}`;
+}
+function wireMode(mode) {
+  if (typeof mode !== "object" || mode === null) {
+    if (MODES.has(mode))
+      return { mode, staleMs: 0 };
+    throw new InvalidArgumentError(`read is linearizable, lease, follower or { stale: ms }, not ${String(mode)}`);
+  }
+  return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
+}
+function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
+  const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
+  if (count > 1)
+    throw new InvalidArgumentError("one of ttlMs, expiresAt and keepTtl, not several");
+  if (ttlMs !== undefined)
+    return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
+  if (expiresAt !== undefined)
+    return { kind: "at", ms: instant(expiresAt) };
+  return keepTtl === undefined ? NO_EXPIRY : { kind: "keep" };
+}
+function wireEnd(when) {
+  return typeof when === "object" ? { kind: "at", ms: instant(when) } : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
+}
+function wireCondition(condition, values) {
+  const { ifAbsent, ifPresent, ifVersion } = condition;
+  const isValue = condition.ifValue !== undefined;
+  const count = Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
+  if (count > 1)
+    throw new InvalidArgumentError("one of ifAbsent, ifPresent, ifVersion and ifValue, not several");
+  if (count === 0)
+    warnIfUndefined(condition);
+  if (ifAbsent === true || ifVersion === null)
+    return { kind: "absent" };
+  if (ifPresent === true)
+    return { kind: "present" };
+  if (ifVersion !== undefined)
+    return { kind: "version", version: checkedVersion(ifVersion) };
+  return condition.ifValue === undefined ? ALWAYS : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
+}
+function integer(value) {
+  if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
+    throw new InvalidArgumentError("what is added is a whole number, a bigint if it is large");
+  }
+  const whole = BigInt(value);
+  if (BigInt.asIntN(64, whole) === whole)
+    return whole;
+  throw new InvalidArgumentError(`${whole} does not fit into 64 bits`);
+}
+function checkedVersion(version) {
+  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version)
+    return version;
+  throw new InvalidArgumentError("ifVersion is a version as `getVersioned` gives it, a bigint");
+}
+function checkedList(list, what) {
+  if (Array.isArray(list))
+    return list;
+  throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
+}
+function checkedEntries(entries) {
+  if (typeof entries?.[Symbol.iterator] === "function")
+    return entries;
+  throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
+}
+function checkedEntry(entry) {
+  if (Array.isArray(entry))
+    return entry;
+  throw new InvalidArgumentError("an entry is [key, value]");
+}
+function sumLike(by, sum) {
+  return typeof by === "bigint" ? sum : Number(sum);
+}
+function dateOf(expiryMs) {
+  return expiryMs === 0 ? null : new Date(expiryMs);
+}
+function milliseconds(value, name) {
+  if (!Number.isSafeInteger(value) || value < 1)
+    throw new InvalidArgumentError(`${name} is a whole number from 1`);
+  return value;
+}
+function instant(date) {
+  const ms = typeof date?.getTime === "function" ? date.getTime() : Number.NaN;
+  if (!Number.isSafeInteger(ms) || ms < 1)
+    throw new InvalidArgumentError("a Date after 1970 is needed");
+  return ms;
+}
+var SHOWN_LENGTH_MAX = 100, MODES, NO_EXPIRY, ALWAYS;
+var init_keys = __esm(() => {
+  init_bytes();
+  init_tuple_format();
+  init_codec();
+  init_errors2();
+  init_known_options();
+  MODES = new Set(["linearizable", "lease", "follower"]);
+  NO_EXPIRY = { kind: "none" };
+  ALWAYS = { kind: "always" };
+});
+
 // src/core/assert.ts
 function assert(condition, promise) {
   if (!condition)
@@ -399,58 +1584,113 @@ var init_assert = __esm(() => {
   };
 });
 
-// src/client/transport/retry-policy.ts
-function judge(outcome, isRepeatable) {
-  if (outcome.kind === "lost")
-    return judgeLoss(outcome.reason, outcome.wasSent, isRepeatable);
-  const { reply } = outcome;
-  if (reply.type !== "error")
-    return { kind: "done", reply };
-  const error = errorFrom(reply);
-  const { code, retry } = error;
-  if (FINAL.has(code) || TOO_LATE.has(code) || retry === "never")
-    return { kind: "failed", error };
-  if (retry === "safe")
-    return { kind: "again", inDoubt: false, error };
-  return isRepeatable && code !== "SESSION_GONE" ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
-}
-function judgeLoss(reason, wasSent, isRepeatable) {
-  if (!wasSent)
-    return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
-  const error = lostError(reason);
-  return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
-}
-function lostError(reason) {
-  return new UnknownOutcomeError(`${reason}; it may have been executed`);
-}
-function errorFrom({ code, message, retry }) {
-  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
-  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
-}
-function lastError(error, doubt) {
-  if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))
-    return error;
-  return errorOf(error.code, `${error.message}; before that ${doubt.code} ${doubt.message}`, "unknown", error);
-}
-function impatienceError(patience, inDoubt, last) {
-  const fate = inDoubt ? "it may have been executed" : "it was not executed";
-  const retry = inDoubt ? "unknown" : "safe";
-  if (patience.over === "abort") {
-    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
+// src/core/bytes/byte-writer.ts
+class ByteWriter {
+  bytes;
+  length = 0;
+  view;
+  constructor(initialBytes = 256) {
+    assert(initialBytes > 0, "a writer starts with room");
+    this.bytes = new Uint8Array(initialBytes);
+    this.view = new DataView(this.bytes.buffer);
   }
-  const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
-  return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
+  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
+    this.length = 0;
+    if (this.bytes.length > keepBytesMax)
+      this.#replace(new Uint8Array(keepBytesMax));
+  }
+  expect(byteCount) {
+    if (this.length + byteCount > this.bytes.length)
+      this.#grow(this.length + byteCount + (byteCount >>> 4));
+  }
+  reserve(byteCount) {
+    const start = this.length;
+    const end = start + byteCount;
+    if (end > this.bytes.length)
+      this.#grow(end);
+    this.length = end;
+    return start;
+  }
+  u8(value) {
+    const offset = this.reserve(1);
+    this.bytes[offset] = value;
+  }
+  u16(value) {
+    const offset = this.reserve(2);
+    this.view.setUint16(offset, value, true);
+  }
+  u32(value) {
+    const offset = this.reserve(4);
+    this.view.setUint32(offset, value, true);
+  }
+  u64(value) {
+    const offset = this.reserve(8);
+    setU64(this.view, offset, value);
+  }
+  i64(value) {
+    const offset = this.reserve(8);
+    this.view.setBigInt64(offset, value, true);
+  }
+  raw(bytes) {
+    const offset = this.reserve(bytes.length);
+    this.bytes.set(bytes, offset);
+  }
+  ascii(value) {
+    const offset = this.reserve(value.length);
+    for (let i = 0;i < value.length; i++)
+      this.bytes[offset + i] = value.charCodeAt(i);
+  }
+  blob(bytes) {
+    const offset = this.reserve(4 + bytes.length);
+    this.view.setUint32(offset, bytes.length, true);
+    this.bytes.set(bytes, offset + 4);
+  }
+  latin1(value) {
+    const offset = this.reserve(4 + value.length);
+    this.view.setUint32(offset, value.length, true);
+    writeLatin1(value, this.bytes, offset + 4);
+  }
+  blobs(items) {
+    this.u32(items.length);
+    for (const item of items)
+      this.blob(item);
+  }
+  optionalBlob(bytes) {
+    this.u8(bytes === null ? 0 : 1);
+    if (bytes !== null)
+      this.blob(bytes);
+  }
+  text(value) {
+    this.blob(utf8(value));
+  }
+  patchU32(offset, value) {
+    assert(offset + 4 <= this.length, "a patch lies inside what was written");
+    this.view.setUint32(offset, value, true);
+  }
+  written() {
+    return this.bytes.subarray(0, this.length);
+  }
+  copy() {
+    noteAllocated(this.length);
+    return this.bytes.slice(0, this.length);
+  }
+  #grow(needed) {
+    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
+  }
+  #replace(bytes) {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
 }
-var FINAL, OF_COMMAND, TOO_LATE;
-var init_retry_policy = __esm(() => {
-  init_errors2();
-  FINAL = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
-  OF_COMMAND = new Set([
-    ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
-    ...["INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"]
-  ]);
-  TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
+var init_byte_writer = __esm(() => {
+  init_assert();
+  init_allocation();
+  init_bytes();
 });
+
+// src/core/reports/trace-context.ts
+var TRACE_TEXT_LENGTH_MAX = 512;
+var init_trace_context = () => {};
 
 // src/wire/chunk-queue.ts
 class ChunkQueue {
@@ -672,7 +1912,7 @@ function packNil(into) {
 function packBoolean(into, value) {
   into.u8(value ? TRUE : FALSE);
 }
-function packInteger(into, value) {
+function packInteger2(into, value) {
   if (value >= 0 && value < 128)
     into.u8(value);
   else if (value >= -32 && value < 0)
@@ -688,7 +1928,7 @@ function packWide(into, value) {
     return;
   }
   if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
-    packInteger(into, Number(value));
+    packInteger2(into, Number(value));
     return;
   }
   into.u8(value < 0n ? INT64 : UINT64);
@@ -1000,7 +2240,7 @@ class PackReader {
   }
   #decoded(bytes) {
     try {
-      return DECODER3.decode(bytes);
+      return DECODER4.decode(bytes);
     } catch (cause) {
       if (cause instanceof TypeError)
         throw this.invalid("a text that is not UTF-8");
@@ -1008,7 +2248,7 @@ class PackReader {
     }
   }
 }
-var NIL = 192, FALSE = 194, TRUE = 195, BIN8 = 196, EXT8 = 199, EXT32 = 201, FLOAT32 = 202, FLOAT64 = 203, UINT8 = 204, UINT64 = 207, INT8 = 208, INT64 = 211, FIXEXT1 = 212, FIXEXT16 = 216, STR8 = 217, STR32 = 219, ARRAY16 = 220, ARRAY32 = 221, MAP16 = 222, FIXARRAY = 144, FIXSTR = 160, TWO_322 = 4294967296, U64_LIMIT, I64_LIMIT, SKIP_DEPTH_MAX = 16, WIDE_SAFE_MIN, WIDE_SAFE_MAX, SHORT_ASCII, ENCODER2, DECODER3;
+var NIL = 192, FALSE = 194, TRUE = 195, BIN8 = 196, EXT8 = 199, EXT32 = 201, FLOAT32 = 202, FLOAT64 = 203, UINT8 = 204, UINT64 = 207, INT8 = 208, INT64 = 211, FIXEXT1 = 212, FIXEXT16 = 216, STR8 = 217, STR32 = 219, ARRAY16 = 220, ARRAY32 = 221, MAP16 = 222, FIXARRAY = 144, FIXSTR = 160, TWO_322 = 4294967296, U64_LIMIT, I64_LIMIT, SKIP_DEPTH_MAX = 16, WIDE_SAFE_MIN, WIDE_SAFE_MAX, SHORT_ASCII, ENCODER2, DECODER4;
 var init_message_pack = __esm(() => {
   init_bytes();
   init_errors();
@@ -1018,7 +2258,7 @@ var init_message_pack = __esm(() => {
   WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
   SHORT_ASCII = /^[ -~]{0,127}$/;
   ENCODER2 = new TextEncoder;
-  DECODER3 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  DECODER4 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 });
 
 // src/wire/pack-fields.ts
@@ -1027,7 +2267,7 @@ function text3(bytesMax) {
 }
 function oneOf(values) {
   return {
-    write: (into, value) => packInteger(into, values.indexOf(value) + 1),
+    write: (into, value) => packInteger2(into, values.indexOf(value) + 1),
     read(from) {
       const place = from.integer();
       const value = values[place - 1];
@@ -1122,16 +2362,16 @@ function messages(table) {
 function isByHand(body) {
   return typeof body.read === "function";
 }
-var FIELDS_MAX = 64, U32_MAX = 4294967295, bool, bytes2, float, integer, count, count32, unsigned64;
+var FIELDS_MAX = 64, U32_MAX = 4294967295, bool, bytes2, float, integer2, count, count32, unsigned64;
 var init_pack_fields = __esm(() => {
   init_assert();
   init_message_pack();
   bool = { write: packBoolean, read: (from) => from.boolean() };
   bytes2 = { write: packBytes, read: (from) => from.bytes() };
   float = { write: packFloat, read: (from) => from.float() };
-  integer = { write: packInteger, read: (from) => from.integer() };
-  count = { write: packInteger, read: (from) => from.count() };
-  count32 = { write: packInteger, read: (from) => from.count(U32_MAX) };
+  integer2 = { write: packInteger2, read: (from) => from.integer() };
+  count = { write: packInteger2, read: (from) => from.count() };
+  count32 = { write: packInteger2, read: (from) => from.count(U32_MAX) };
   unsigned64 = { write: packWide, read: (from) => from.unsigned() };
 });
 
@@ -1139,7 +2379,7 @@ var init_pack_fields = __esm(() => {
 function encodeOperation(into, operation) {
   const begin = (fields) => {
     packArray(into, fields + 2);
-    packInteger(into, OperationCode[operation.type]);
+    packInteger2(into, OperationCode[operation.type]);
     packBytes(into, operation.key);
   };
   switch (operation.type) {
@@ -1265,8 +2505,8 @@ function encodeOnce(into, once) {
     return;
   }
   packArray(into, 2);
-  packInteger(into, once.session);
-  packInteger(into, once.sequence);
+  packInteger2(into, once.session);
+  packInteger2(into, once.sequence);
 }
 function decodeOnce(from) {
   if (from.nil())
@@ -1286,13 +2526,13 @@ function encodeExpiry(expiry, into) {
       return;
     case "keep":
       packArray(into, 1);
-      packInteger(into, 1);
+      packInteger2(into, 1);
       return;
     case "ttl":
     case "at":
       packArray(into, 2);
-      packInteger(into, expiry.kind === "ttl" ? 2 : 3);
-      packInteger(into, expiry.ms);
+      packInteger2(into, expiry.kind === "ttl" ? 2 : 3);
+      packInteger2(into, expiry.ms);
       return;
     default:
       unreachable(expiry);
@@ -1300,7 +2540,7 @@ function encodeExpiry(expiry, into) {
 }
 function decodeExpiry(from) {
   if (from.nil())
-    return NO_EXPIRY;
+    return NO_EXPIRY2;
   const fields = from.array(FIELDS_MAX);
   const code = fields === 0 ? 0 : from.integer();
   if (code === 1) {
@@ -1321,16 +2561,16 @@ function encodeCondition(condition, into) {
     case "absent":
     case "present":
       packArray(into, 1);
-      packInteger(into, condition.kind === "absent" ? 1 : 2);
+      packInteger2(into, condition.kind === "absent" ? 1 : 2);
       return;
     case "version":
       packArray(into, 2);
-      packInteger(into, 3);
+      packInteger2(into, 3);
       packWide(into, condition.version);
       return;
     case "value":
       packArray(into, 2);
-      packInteger(into, 4);
+      packInteger2(into, 4);
       packBytes(into, condition.value);
       return;
     default:
@@ -1339,7 +2579,7 @@ function encodeCondition(condition, into) {
 }
 function decodeCondition(from) {
   if (from.nil())
-    return ALWAYS;
+    return ALWAYS2;
   const fields = from.array(FIELDS_MAX);
   const code = fields === 0 ? 0 : from.integer();
   if (code === 1 || code === 2) {
@@ -1352,7 +2592,7 @@ function decodeCondition(from) {
   closeFields(from, fields - 2);
   return condition;
 }
-var OperationCode, PATH_BYTES_MAX, NAME_BYTES_MAX = 1024, ARGUMENTS_MAX = 65536, SEQUENCE_MAX = 4294967295, ARGUMENTS, ONLY, NO_EXPIRY, KEEP_EXPIRY, ALWAYS, ABSENT, PRESENT;
+var OperationCode, PATH_BYTES_MAX, NAME_BYTES_MAX = 1024, ARGUMENTS_MAX = 65536, SEQUENCE_MAX = 4294967295, ARGUMENTS, ONLY, NO_EXPIRY2, KEEP_EXPIRY, ALWAYS2, ABSENT, PRESENT;
 var init_binary_operation_format = __esm(() => {
   init_assert();
   init_message_pack();
@@ -1374,9 +2614,9 @@ var init_binary_operation_format = __esm(() => {
   PATH_BYTES_MAX = 64 * 1024;
   ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
   ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
-  NO_EXPIRY = { kind: "none" };
+  NO_EXPIRY2 = { kind: "none" };
   KEEP_EXPIRY = { kind: "keep" };
-  ALWAYS = { kind: "always" };
+  ALWAYS2 = { kind: "always" };
   ABSENT = { kind: "absent" };
   PRESENT = { kind: "present" };
 });
@@ -1385,22 +2625,22 @@ var init_binary_operation_format = __esm(() => {
 function packVector(vector) {
   return new Uint8Array(new Float32Array(vector).buffer);
 }
-var deadlineMs, name, bucket, OPTIONS, FIND_REQUESTS;
+var deadlineMs, name, bucket, OPTIONS2, FIND_REQUESTS;
 var init_find_request_format = __esm(() => {
   init_errors();
   init_pack_fields();
   deadlineMs = count;
   name = text3(1024);
   bucket = name;
-  OPTIONS = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
+  OPTIONS2 = { options: text3(U32_MAX), prefixes: listOf(bytes2, FIELDS_MAX) };
   FIND_REQUESTS = {
-    createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS }],
+    createIndex: [57, { deadlineMs, bucket, name, ...OPTIONS2 }],
     dropIndex: [58, { deadlineMs, bucket, name }],
     listIndexes: [59, { deadlineMs, bucket }],
     verifyIndex: [60, { deadlineMs, bucket, name }],
-    find: [61, { deadlineMs, bucket, ...OPTIONS }],
-    countFound: [62, { deadlineMs, bucket, ...OPTIONS }],
-    nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS }]
+    find: [61, { deadlineMs, bucket, ...OPTIONS2 }],
+    countFound: [62, { deadlineMs, bucket, ...OPTIONS2 }],
+    nearest: [63, { deadlineMs, bucket, field: name, vector: bytes2, ...OPTIONS2 }]
   };
 });
 
@@ -1416,10 +2656,10 @@ function readBatch(from, countMax = 0) {
 }
 function packHead(into, fieldCount, request) {
   packArray(into, fieldCount + tailCount(request));
-  packInteger(into, request.deadlineMs);
+  packInteger2(into, request.deadlineMs);
   packText(into, request.bucket);
   mode.write(into, request.mode);
-  packInteger(into, request.staleMs);
+  packInteger2(into, request.staleMs);
   encodeOnce(into, request.once);
 }
 function tailCount(tail) {
@@ -1461,7 +2701,7 @@ function dropRequest(bucket, { force = false, confirmed = false }) {
     return { type: "confirmedDropBucket", bucket, isForced: force === true };
   return { type: force === true ? "forceDropBucket" : "dropBucket", bucket };
 }
-var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE, SCAN, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
+var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
 var init_binary_request_format = __esm(() => {
   init_errors();
   init_binary_format();
@@ -1488,8 +2728,8 @@ var init_binary_request_format = __esm(() => {
   settingText = text3(SETTING_BYTES_MAX);
   bound = struct({ key: bytes2, isInclusive: bool });
   point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
-  RANGE = { prefix: bytes2, lower: orNil(bound), upper: orNil(bound) };
-  SCAN = { ...RANGE, isReverse: bool, keysOnly: bool, limit: count };
+  RANGE2 = { prefix: bytes2, lower: orNil(bound), upper: orNil(bound) };
+  SCAN2 = { ...RANGE2, isReverse: bool, keysOnly: bool, limit: count };
   PAGES = { pageEntries: count32, credits };
   requiredOnce = {
     write: encodeOnce,
@@ -1504,7 +2744,7 @@ var init_binary_request_format = __esm(() => {
     write(into, value) {
       const texts = value.kind === "password" ? [value.user, value.password] : [value.token];
       packArray(into, 1 + texts.length);
-      packInteger(into, value.kind === "password" ? 1 : 2);
+      packInteger2(into, value.kind === "password" ? 1 : 2);
       for (const one of texts)
         packText(into, one);
     },
@@ -1576,7 +2816,7 @@ var init_binary_request_format = __esm(() => {
   TRANSACTION_REQUESTS = {
     begin: [17, { deadlineMs: deadlineMs2, transaction, timeoutMs: count }],
     step: [18, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
-    range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN }],
+    range: [19, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, ...SCAN2 }],
     lock: [20, { deadlineMs: deadlineMs2, transaction, bucket: bucket2, isShared: bool, keys: listOf(bytes2) }],
     commit: [21, { deadlineMs: deadlineMs2, transaction, once }],
     rollback: [22, { deadlineMs: deadlineMs2, transaction }],
@@ -1586,7 +2826,7 @@ var init_binary_request_format = __esm(() => {
     takeSnapshot: [26, { deadlineMs: deadlineMs2, leaseMs: count }],
     renewSnapshot: [27, { deadlineMs: deadlineMs2, version: unsigned64, id: count, leaseMs: count }],
     releaseSnapshot: [28, { deadlineMs: deadlineMs2, version: unsigned64, id: count }],
-    countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE }],
+    countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE2 }],
     versions: [32, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, before: unsigned64, limit: count }]
   };
   BUCKET_REQUESTS = {
@@ -1634,8 +2874,8 @@ var init_binary_request_format = __esm(() => {
     ping: [2, { deadlineMs: deadlineMs2 }],
     operation: [3, OPERATION],
     batch: [4, BATCH2],
-    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN, ...PAGES, level, partition: optional(count) }],
-    count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE, level }],
+    scan: [5, { deadlineMs: deadlineMs2, bucket: bucket2, ...SCAN2, ...PAGES, level, partition: optional(count) }],
+    count: [56, { deadlineMs: deadlineMs2, bucket: bucket2, ...RANGE2, level }],
     credit: [6, { target, credits }],
     cancel: [7, { target }],
     openSession: [13, { deadlineMs: deadlineMs2, ttlMs: count32 }],
@@ -1643,7 +2883,7 @@ var init_binary_request_format = __esm(() => {
     topology: [15, { deadlineMs: deadlineMs2 }],
     status: [16, { deadlineMs: deadlineMs2 }],
     readAt: [29, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, operations }],
-    scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN, ...PAGES, since: orNil(point) }],
+    scanAt: [30, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
     watch: [
       33,
       {
@@ -1676,114 +2916,6 @@ var init_key_types = __esm(() => {
   COLLECTION_TYPES = ["hash", "list", "set", "zset", "stream"];
 });
 
-// src/core/bytes/byte-writer.ts
-class ByteWriter {
-  bytes;
-  length = 0;
-  view;
-  constructor(initialBytes = 256) {
-    assert(initialBytes > 0, "a writer starts with room");
-    this.bytes = new Uint8Array(initialBytes);
-    this.view = new DataView(this.bytes.buffer);
-  }
-  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
-    this.length = 0;
-    if (this.bytes.length > keepBytesMax)
-      this.#replace(new Uint8Array(keepBytesMax));
-  }
-  expect(byteCount) {
-    if (this.length + byteCount > this.bytes.length)
-      this.#grow(this.length + byteCount + (byteCount >>> 4));
-  }
-  reserve(byteCount) {
-    const start = this.length;
-    const end = start + byteCount;
-    if (end > this.bytes.length)
-      this.#grow(end);
-    this.length = end;
-    return start;
-  }
-  u8(value) {
-    const offset = this.reserve(1);
-    this.bytes[offset] = value;
-  }
-  u16(value) {
-    const offset = this.reserve(2);
-    this.view.setUint16(offset, value, true);
-  }
-  u32(value) {
-    const offset = this.reserve(4);
-    this.view.setUint32(offset, value, true);
-  }
-  u64(value) {
-    const offset = this.reserve(8);
-    setU64(this.view, offset, value);
-  }
-  i64(value) {
-    const offset = this.reserve(8);
-    this.view.setBigInt64(offset, value, true);
-  }
-  raw(bytes) {
-    const offset = this.reserve(bytes.length);
-    this.bytes.set(bytes, offset);
-  }
-  ascii(value) {
-    const offset = this.reserve(value.length);
-    for (let i = 0;i < value.length; i++)
-      this.bytes[offset + i] = value.charCodeAt(i);
-  }
-  blob(bytes) {
-    const offset = this.reserve(4 + bytes.length);
-    this.view.setUint32(offset, bytes.length, true);
-    this.bytes.set(bytes, offset + 4);
-  }
-  latin1(value) {
-    const offset = this.reserve(4 + value.length);
-    this.view.setUint32(offset, value.length, true);
-    writeLatin1(value, this.bytes, offset + 4);
-  }
-  blobs(items) {
-    this.u32(items.length);
-    for (const item of items)
-      this.blob(item);
-  }
-  optionalBlob(bytes) {
-    this.u8(bytes === null ? 0 : 1);
-    if (bytes !== null)
-      this.blob(bytes);
-  }
-  text(value) {
-    this.blob(utf8(value));
-  }
-  patchU32(offset, value) {
-    assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.view.setUint32(offset, value, true);
-  }
-  written() {
-    return this.bytes.subarray(0, this.length);
-  }
-  copy() {
-    noteAllocated(this.length);
-    return this.bytes.slice(0, this.length);
-  }
-  #grow(needed) {
-    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
-  }
-  #replace(bytes) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer);
-  }
-}
-var init_byte_writer = __esm(() => {
-  init_assert();
-  init_allocation();
-  init_bytes();
-});
-
-// src/core/reports/trace-context.ts
-var TRACE_TEXT_LENGTH_MAX = 512;
-var init_trace_context = () => {};
-
 // src/wire/binary-reply-format.ts
 function closeVersioned(from, extra, reply) {
   const version = extra > 0 ? from.optionalUnsigned() : null;
@@ -1808,7 +2940,7 @@ function resultAt(depth) {
   return {
     write(into, reply) {
       packArray(into, 2);
-      packInteger(into, ReplyType[reply.type]);
+      packInteger2(into, ReplyType[reply.type]);
       encodeReply(reply, into);
     },
     read(from) {
@@ -1841,7 +2973,7 @@ function decodeReply(type, from) {
 function isLastReply(reply) {
   return reply.type === "page" ? reply.isLast : reply.type !== "changes";
 }
-var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES2, CODEC2, ReplyType;
+var SHARDS_MAX = 65535, TEXT_BYTES_MAX, LIST_DEPTH_MAX = 8, CHANGES, CODE_FOR, words, durability, collectionType, retries, DONE, INTEGER, VALUE, errorFields, ERROR, TOO_DEEP, results, entries, bucket3, figureFields, figure, compression, shardCount, member, topology, TOPOLOGY, limits, change, record, block, INTEGRITY_REPLIES, violation, index, FIND_REPLIES, REPLIES, CODEC2, ReplyType;
 var init_binary_reply_format = __esm(() => {
   init_errors();
   init_binary_request_format();
@@ -1877,7 +3009,7 @@ var init_binary_reply_format = __esm(() => {
     write(into, reply) {
       packArray(into, 3);
       packBytes(into, reply.value);
-      packInteger(into, reply.expiryMs);
+      packInteger2(into, reply.expiryMs);
       packWide(into, reply.version);
     },
     read(from) {
@@ -1920,12 +3052,12 @@ var init_binary_reply_format = __esm(() => {
     write(into, { key, expiryMs, value, version, change = null, keyType }) {
       packArray(into, keyType !== undefined ? 6 : version === undefined ? 3 : 5);
       packBytes(into, key);
-      packInteger(into, expiryMs);
+      packInteger2(into, expiryMs);
       packBytes(into, value);
       if (version === undefined && keyType === undefined)
         return;
       packWide(into, version ?? 0n);
-      packInteger(into, CHANGES.indexOf(change));
+      packInteger2(into, CHANGES.indexOf(change));
       if (keyType !== undefined)
         collectionType.write(into, keyType);
     },
@@ -1943,16 +3075,16 @@ var init_binary_reply_format = __esm(() => {
       const times = historyMs === undefined && more === undefined ? [] : [historyMs ?? 0, changesMs];
       packArray(into, more === undefined ? 5 + times.length : shard === undefined ? 8 : 9);
       packText(into, name);
-      packInteger(into, id);
-      packInteger(into, seed);
+      packInteger2(into, id);
+      packInteger2(into, seed);
       packText(into, durability);
       for (const number of [keyCount, ...times])
-        packInteger(into, number);
+        packInteger2(into, number);
       if (more === undefined)
         return;
       settingTexts2.write(into, more);
       if (shard !== undefined)
-        packInteger(into, shard);
+        packInteger2(into, shard);
     },
     read(from) {
       const extra = openFields(from, 5);
@@ -1985,7 +3117,7 @@ var init_binary_reply_format = __esm(() => {
     }
   };
   shardCount = {
-    write: packInteger,
+    write: packInteger2,
     read(from) {
       const value = from.count(SHARDS_MAX);
       if (value === 0)
@@ -1999,7 +3131,7 @@ var init_binary_reply_format = __esm(() => {
     shardCount,
     pointsPerShard: count32,
     members: listOf(member),
-    leaders: listOf(integer),
+    leaders: listOf(integer2),
     ring: optional(struct({
       epoch: count,
       buckets: listOf(words),
@@ -2066,7 +3198,7 @@ var init_binary_reply_format = __esm(() => {
       { hits: listOf(struct({ key: bytes2, expiryMs: count, value: bytes2, distance: float })), index: words }
     ]
   };
-  REPLIES2 = {
+  REPLIES = {
     welcome: [
       129,
       { version: count, serverVersion: words, node: words, compression: orNil(compression), limits, topology }
@@ -2088,7 +3220,7 @@ var init_binary_reply_format = __esm(() => {
     ...FIND_REPLIES,
     ...operationReplies(0)
   };
-  CODEC2 = messages(REPLIES2);
+  CODEC2 = messages(REPLIES);
   ReplyType = CODEC2.numbers;
 });
 
@@ -2127,6 +3259,59 @@ var init_body_compression = __esm(() => {
   init_errors();
   init_binary_format();
   COMPRESSIONS = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
+});
+
+// src/client/transport/retry-policy.ts
+function judge(outcome, isRepeatable) {
+  if (outcome.kind === "lost")
+    return judgeLoss(outcome.reason, outcome.wasSent, isRepeatable);
+  const { reply } = outcome;
+  if (reply.type !== "error")
+    return { kind: "done", reply };
+  const error = errorFrom(reply);
+  const { code, retry } = error;
+  if (FINAL.has(code) || TOO_LATE.has(code) || retry === "never")
+    return { kind: "failed", error };
+  if (retry === "safe")
+    return { kind: "again", inDoubt: false, error };
+  return isRepeatable && code !== "SESSION_GONE" ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+function judgeLoss(reason, wasSent, isRepeatable) {
+  if (!wasSent)
+    return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
+  const error = lostError(reason);
+  return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+function lostError(reason) {
+  return new UnknownOutcomeError(`${reason}; it may have been executed`);
+}
+function errorFrom({ code, message, retry }) {
+  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
+  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
+}
+function lastError(error, doubt) {
+  if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))
+    return error;
+  return errorOf(error.code, `${error.message}; before that ${doubt.code} ${doubt.message}`, "unknown", error);
+}
+function impatienceError(patience, inDoubt, last) {
+  const fate = inDoubt ? "it may have been executed" : "it was not executed";
+  const retry = inDoubt ? "unknown" : "safe";
+  if (patience.over === "abort") {
+    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
+  }
+  const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
+  return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
+}
+var FINAL, OF_COMMAND, TOO_LATE;
+var init_retry_policy = __esm(() => {
+  init_errors2();
+  FINAL = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
+  OF_COMMAND = new Set([
+    ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
+    ...["INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"]
+  ]);
+  TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
 });
 
 // src/client/transport/socket-channel.ts
@@ -2411,6 +3596,10 @@ var init_target = __esm(() => {
 });
 
 // src/client/transport/open-socket.ts
+var exports_open_socket = {};
+__export(exports_open_socket, {
+  openSocketChannel: () => openSocketChannel
+});
 import { connect as connectPlain, isIP } from "node:net";
 import { connect as connectTls } from "node:tls";
 async function openSocketChannel(settings, address, events) {
@@ -2486,177 +3675,7 @@ var init_open_socket = __esm(() => {
   init_target();
 });
 
-// src/client/codec.ts
-init_bytes();
-init_errors2();
-
-// src/client/lost-values.ts
-function findLoss(value, loss) {
-  above.length = 0;
-  const found = searched(value, loss);
-  return found === null ? null : `${found.what} at $${found.path}`;
-}
-var above = [];
-function searched(value, loss) {
-  if (typeof value === "string" || typeof value === "boolean" || value === null)
-    return null;
-  if (typeof value !== "object")
-    return lost(loss(value));
-  const isArray = Array.isArray(value);
-  if (!isArray && Object.getPrototypeOf(value) !== Object.prototype) {
-    const what = loss(value);
-    if (what !== null || "toJSON" in value)
-      return lost(what);
-  }
-  if (above.includes(value))
-    return lost("a value that contains itself");
-  above.push(value);
-  const found = isArray ? searchedItems(value, loss) : searchedFields(value, loss);
-  above.pop();
-  return found;
-}
-function searchedItems(items, loss) {
-  for (let i = 0;i < items.length; i++) {
-    const found = searched(items[i], loss);
-    if (found !== null)
-      return { what: found.what, path: `[${i}]${found.path}` };
-  }
-  return null;
-}
-function searchedFields(fields, loss) {
-  for (const name of Object.keys(fields)) {
-    const found = searched(fields[name], loss);
-    if (found !== null)
-      return { what: found.what, path: `${stepOf(name)}${found.path}` };
-  }
-  return null;
-}
-function lost(what) {
-  return what === null ? null : { what, path: "" };
-}
-function stepOf(name) {
-  return /^[^.[\]"]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
-}
-
-// src/client/codec.ts
-var DECODER2 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-var SHORT_BYTES_MAX = 4096;
-var SHORT_TEXT_MAX = 32;
-var bytes = {
-  name: "bytes",
-  encode: checkedBytes,
-  decode: (stored) => isWholeBuffer(stored) ? stored : stored.slice()
-};
-function isWholeBuffer(stored) {
-  return stored.length > SHORT_BYTES_MAX && stored.length === stored.buffer.byteLength;
-}
-var text2 = {
-  name: "text",
-  encode: encodeText,
-  decode: (stored) => {
-    const value = decodeText(stored);
-    if (value === null)
-      throw new InvalidArgumentError("the value is not UTF-8; read it with the codec `bytes`");
-    return value;
-  }
-};
-function json() {
-  return { name: "json", encode: encodeJson, decode: (stored) => decodeJson(stored) };
-}
-function encodeText(value) {
-  if (typeof value !== "string" || value.length > SHORT_TEXT_MAX)
-    return utf8(checkedText(value));
-  const ascii = new Uint8Array(value.length);
-  return writeAscii(value, ascii) ? ascii : utf8(checkedText(value));
-}
-function writeAscii(value, target) {
-  let allBits = 0;
-  for (let i = 0;i < value.length; i++) {
-    const code = value.charCodeAt(i);
-    target[i] = code;
-    allBits |= code;
-  }
-  return allBits < 128;
-}
-function checkedText(value) {
-  if (typeof value !== "string")
-    throw new InvalidArgumentError(`text is needed, not ${typeof value}`);
-  if (!value.isWellFormed())
-    throw new InvalidArgumentError("the text has half a surrogate pair, which UTF-8 cannot hold");
-  return value;
-}
-function checkedBytes(value) {
-  if (!(value instanceof Uint8Array))
-    throw new InvalidArgumentError(`bytes are needed, not ${typeof value}`);
-  return value;
-}
-function decodeText(stored) {
-  try {
-    return DECODER2.decode(stored);
-  } catch (cause) {
-    if (cause instanceof TypeError)
-      return null;
-    throw cause;
-  }
-}
-function encodeJson(value) {
-  const lost = findLoss(value, jsonLoss);
-  if (lost !== null)
-    throw new InvalidArgumentError(`JSON would lose ${lost}; the codec \`structured\` keeps more`);
-  const written = toJson(value);
-  if (written === undefined)
-    throw new InvalidArgumentError(`JSON has no ${typeof value}`);
-  return utf8(written);
-}
-function jsonLoss(value) {
-  if (typeof value === "number")
-    return Number.isFinite(value) ? null : String(value);
-  if (typeof value === "function" || typeof value === "symbol")
-    return `a ${typeof value}`;
-  if (typeof value !== "object" || value === null)
-    return null;
-  if (value instanceof Map || value instanceof Set)
-    return `a ${value.constructor.name}`;
-  return ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? "bytes" : null;
-}
-function toJson(value) {
-  try {
-    return JSON.stringify(value);
-  } catch (cause) {
-    if (cause instanceof TypeError)
-      throw new InvalidArgumentError(`JSON has no such value: ${cause.message}`);
-    throw cause;
-  }
-}
-function decodeJson(stored) {
-  const written = decodeText(stored);
-  if (written === null)
-    throw new NotJsonError("the value is not JSON");
-  try {
-    return JSON.parse(written);
-  } catch (cause) {
-    if (cause instanceof SyntaxError)
-      throw new NotJsonError("the value is not JSON");
-    throw cause;
-  }
-}
-// src/core/address.ts
-init_errors();
-var ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/;
-var PORT_MAX = 65535;
-function isAddress(text) {
-  const match = ADDRESS.exec(text);
-  return match !== null && Number(match[1]) <= PORT_MAX;
-}
-
-// src/client/transport/retrying-caller.ts
-init_errors();
-
 // src/client/transport/call-limiter.ts
-init_errors2();
-var CALL_BYTES = 256;
-var WAITING_BYTES_FACTOR = 16;
-
 class CallLimiter {
   #settings;
   #waiters = new Set;
@@ -2745,13 +3764,12 @@ class CallLimiter {
       this.#idle?.();
   }
 }
-
-// src/client/transport/retrying-caller.ts
-init_errors2();
+var CALL_BYTES = 256, WAITING_BYTES_FACTOR = 16;
+var init_call_limiter = __esm(() => {
+  init_errors2();
+});
 
 // src/core/random.ts
-init_assert();
-
 class Random {
   #a;
   #b;
@@ -2815,15 +3833,11 @@ class Random {
 function rotateLeft(value, bits) {
   return value << bits | value >>> 32 - bits;
 }
-
-// src/client/transport/nodes.ts
-init_errors2();
+var init_random = __esm(() => {
+  init_assert();
+});
 
 // src/client/transport/node-pool.ts
-init_errors2();
-var BACKOFF_MS_MIN = 25;
-var BACKOFF_MS_MAX = 2000;
-
 class NodePool {
   address;
   name;
@@ -2922,11 +3936,12 @@ class NodePool {
     this.retryAt = performance.now() + most * this.#random.fraction();
   }
 }
+var BACKOFF_MS_MIN = 25, BACKOFF_MS_MAX = 2000;
+var init_node_pool = __esm(() => {
+  init_errors2();
+});
 
 // src/client/transport/nodes.ts
-var OPENING_WAIT_MS = 250;
-var OPENING_LOOK_MS = 10;
-
 class Nodes {
   #settings;
   #open;
@@ -3083,9 +4098,14 @@ class Nodes {
     }
   }
 }
+var OPENING_WAIT_MS = 250, OPENING_LOOK_MS = 10;
+var init_nodes = __esm(() => {
+  init_random();
+  init_errors2();
+  init_node_pool();
+});
 
 // src/client/transport/patience.ts
-var known = new WeakMap;
 function onAbort(signal, run) {
   const listeners = known.get(signal) ?? listenTo(signal);
   listeners.runs.add(run);
@@ -3107,9 +4127,6 @@ function listenTo(signal) {
   known.set(signal, listeners);
   return listeners;
 }
-var NOTHING = () => {
-  return;
-};
 
 class Patience {
   over = null;
@@ -3167,47 +4184,14 @@ class Patience {
     run?.();
   }
 }
-
-// src/client/transport/retrying-caller.ts
-init_retry_policy();
-
-// src/core/levels.ts
-var LEVELS = ["quorum", "one", "local_quorum", "all"];
-var QUORUM_FEATURE = 26;
-var DEFAULT_REPLICAS = 3;
-var REPLICAS_MAX = 9;
-var PARTITION_COUNT = 64;
-var QUORUM_LIMITS = {
-  sweepBytesPerSecond: 16 * 1024 * 1024,
-  sweepIntervalMs: 3600000,
-  moveBytesPerSecond: 64 * 1024 * 1024,
-  hintBytes: 256 * 1024 * 1024
+var known, NOTHING = () => {
+  return;
 };
-function parseLevel(text) {
-  const word = text.toLowerCase().replace("-", "_");
-  return LEVELS.find((level) => level === word) ?? null;
-}
-function unknownLevel(text) {
-  return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
-}
-function termsProblem({
-  level,
-  partition
-}) {
-  if (level !== undefined && (typeof level !== "string" || parseLevel(level) === null))
-    return unknownLevel(String(level));
-  const isPartition = Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < PARTITION_COUNT;
-  return partition === undefined || isPartition ? null : `a partition is a whole number from 0 to ${PARTITION_COUNT - 1}`;
-}
-var NO_PARTITIONS = "only a quorum bucket has partitions; divide the scan by ranges of keys";
-
-// src/core/token-table.ts
-init_assert();
-init_bytes();
+var init_patience = __esm(() => {
+  known = new WeakMap;
+});
 
 // src/core/bytes/murmur3.ts
-var C1 = 3432918353 | 0;
-var C2 = 461845907;
 function murmur3(bytes, start, end, seed) {
   let hash = seed | 0;
   const blockEnd = start + (end - start & ~3);
@@ -3237,13 +4221,12 @@ function murmur3(bytes, start, end, seed) {
   hash = Math.imul(hash, 3266489909);
   return (hash ^ hash >>> 16) >>> 0;
 }
+var C1, C2 = 461845907;
+var init_murmur3 = __esm(() => {
+  C1 = 3432918353 | 0;
+});
 
 // src/core/token-table.ts
-var POINTS_PER_SHARD = 64;
-var SECTOR_BITS = 12;
-var OPEN_BRACE = 123;
-var CLOSE_BRACE = 125;
-
 class TokenTable {
   shardCount;
   pointsPerShard;
@@ -3296,11 +4279,14 @@ class TokenTable {
     return this.ownerOf(murmur3(bytes, start, end, seed));
   }
 }
+var POINTS_PER_SHARD = 64, SECTOR_BITS = 12, OPEN_BRACE = 123, CLOSE_BRACE = 125;
+var init_token_table = __esm(() => {
+  init_assert();
+  init_bytes();
+  init_murmur3();
+});
 
 // src/client/transport/routes.ts
-var PLACE_AGE_MS_MAX = 60000;
-var POINTS_DRAWN_MAX = 256 * 1024;
-
 class Routes {
   #ask;
   #places = new Map;
@@ -3371,13 +4357,17 @@ class Routes {
     return entry.place;
   }
 }
+var PLACE_AGE_MS_MAX = 60000, POINTS_DRAWN_MAX;
+var init_routes = __esm(() => {
+  init_levels();
+  init_token_table();
+  POINTS_DRAWN_MAX = 256 * 1024;
+});
 
 // src/core/sessions.ts
 var SESSION_WINDOW = 128;
 
 // src/client/transport/sessions.ts
-var SESSIONS_MAX = 16;
-
 class Sessions {
   #calls;
   #ttlMs;
@@ -3481,236 +4471,16 @@ class Sessions {
     });
   }
 }
-
-// src/core/text/units.ts
-var UNIT_MS = {
-  ms: 1,
-  s: 1000,
-  m: 60000,
-  h: 3600000,
-  d: 86400000,
-  w: 604800000
-};
-function parseDuration(text) {
-  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
-  if (match === null)
-    return null;
-  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
-  return Number.isSafeInteger(ms) ? ms : null;
-}
-var KIB = 1024;
-var BYTES_OF_SUFFIX = {
-  "": 1,
-  kib: KIB,
-  mib: KIB * KIB,
-  gib: KIB * KIB * KIB,
-  tib: KIB * KIB * KIB * KIB
-};
-function parseByteSize(text) {
-  const match = /^(\d{1,16})\s*([a-z]*)$/i.exec(text);
-  const unit = BYTES_OF_SUFFIX[match?.[2]?.toLowerCase() ?? "none"];
-  if (match === null || unit === undefined)
-    return null;
-  const byteCount = Number(match[1]) * unit;
-  return Number.isSafeInteger(byteCount) ? byteCount : null;
-}
-var TIMER_MS_MAX = 2 ** 31 - 1;
-
-// src/client/settings.ts
-init_errors2();
-
-// src/proofs/note-format.ts
-init_proof();
-var NOTE_CHARS_MAX = 256 * 1024;
-var NONCE_BYTES = 16;
-var ED25519 = 1;
-var HEAD = /^([^\s/]+\/([^\s/]+)\/[^\s/]+)\n(?:(0|[1-9]\d{0,14})\n(\S{44})|state (0|[1-9]\d{0,19})\n(\S{44})\n(\S{44}))\n$/;
-var KEY_LIST = /^(\S+)\nkeys ([1-9]\d{0,8}) ([1-9]\d{0,8})\n(.+)\n$/s;
-function check(holds, reason) {
-  if (!holds)
-    throw new ProofError(reason);
-}
-function toBase64(bytes) {
-  let binary = "";
-  for (let at = 0;at < bytes.length; at += 4096)
-    binary += String.fromCharCode(...bytes.subarray(at, at + 4096));
-  return btoa(binary);
-}
-function fromBase64(text, what, length) {
-  const reason = `${what} is not ${length === undefined ? "" : `${length} bytes in `}base64`;
-  check(typeof text === "string" && text.length % 4 === 0 && !/[^A-Za-z0-9+/=]|=[^=]|===/.test(text), reason);
-  const binary = atob(text);
-  check(btoa(binary) === text && binary.length === (length ?? binary.length), reason);
-  const bytes = new Uint8Array(binary.length);
-  for (let at = 0;at < bytes.length; at++)
-    bytes[at] = binary.charCodeAt(at);
-  return bytes;
-}
-function parseNote(note) {
-  check(typeof note === "string", "a note is missing");
-  check(note.length <= NOTE_CHARS_MAX, "a note is too large");
-  const end = note.lastIndexOf(`
-
-`) + 1;
-  const lines = note.slice(end + 1).split(`
-`);
-  check(end > 0 && lines.pop() === "", "a note is cut or malformed");
-  const signatures = lines.map((line) => {
-    const [, name, signed] = /^\u2014 ([^\s+]+) (\S+)$/.exec(line) ?? [];
-    check(name, "a note has a malformed signature");
-    return { name, signed: fromBase64(signed, "a signature") };
-  });
-  return { text: note.slice(0, end), signatures };
-}
-function parseHeadText(text) {
-  const [, origin, escaped = "", size, ledgerRoot, stamp = "0", stateRoot, noncesHash] = HEAD.exec(text) ?? [];
-  check(origin, "the note is neither a checkpoint nor a state");
-  const root = toBase64(fromBase64(ledgerRoot ?? stateRoot, "the root", 32));
-  const integrity = size === undefined ? "state" : "ledger";
-  const timeMs = Number(BigInt(stamp) >> 16n);
-  return { head: { integrity, bucket: unescaped(escaped), origin, root, size: Number(size ?? 0), timeMs }, noncesHash };
-}
-function unescaped(bucket) {
-  try {
-    return decodeURIComponent(bucket);
-  } catch (cause) {
-    throw new ProofError("the origin is malformed", { cause });
-  }
-}
-function parseKeyList(text) {
-  const [, cluster, number, threshold, keys = ""] = KEY_LIST.exec(text) ?? [];
-  check(cluster, "a list of keys is malformed");
-  return { version: 1, cluster, number: Number(number), threshold: Number(threshold), keys: keys.split(`
-`) };
-}
-function parseKey(key) {
-  const [, name, hash, encoded] = typeof key === "string" && /^([^\s+]+)\+([0-9a-f]{8})\+(\S+)$/.exec(key) || [];
-  check(name && hash, "a trusted key is malformed");
-  const bytes = fromBase64(encoded, "a trusted key", 33);
-  check(bytes[0] === ED25519, "a trusted key is not an Ed25519 key");
-  return { name, hash, publicKey: bytes.subarray(1) };
-}
-function keyHashOf(bytes) {
-  return Array.from(bytes.subarray(0, 4), (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
-// src/client/integrity/trust.ts
-init_proof();
-
-// src/proofs/trust-file.ts
-init_proof();
-function readTrust(given) {
-  const text = given instanceof Uint8Array ? decoded(given) : given;
-  const trust = typeof text === "string" ? parsed(text) : text;
-  check(trust?.version === 1, "it is no document of version 1");
-  const { cluster, number, threshold, keys } = trust;
-  const isWhole = typeof cluster === "string" && Number.isSafeInteger(number) && Array.isArray(keys);
-  check(isWhole, "it lacks its cluster, number or keys");
-  const isReachable = Number.isInteger(threshold) && threshold >= 1 && threshold <= keys.length;
-  check(isReachable, "its threshold is not between 1 and the number of its keys");
-  for (const key of keys)
-    parseKey(key);
-  return { version: 1, cluster, number, threshold, keys: [...keys] };
-}
-function decoded(bytes) {
-  if (bytes[0] !== 255 && bytes[0] !== 254)
-    return new TextDecoder().decode(bytes);
-  return new TextDecoder(bytes[0] === 255 ? "utf-16le" : "utf-16be").decode(bytes);
-}
-function parsed(text) {
-  try {
-    return JSON.parse(text.trim());
-  } catch (cause) {
-    throw new ProofError("it is not JSON", { cause });
-  }
-}
-
-// src/client/integrity/trust.ts
-init_errors2();
-function trustStateOf({ trust, heads = [] }) {
-  return {
-    keys: trust === undefined ? null : checkedTrust(trust),
-    keyLists: null,
-    heads: checkedHeads(heads),
-    advancing: new Map
-  };
-}
-function savedKeyLists(heads, { cluster }) {
-  const own = [...heads].filter(({ origin }) => origin.startsWith(`${cluster}/`));
-  return own.map(({ keyLists = [] }) => keyLists).reduce((a, b) => lastListNumber(b) > lastListNumber(a) ? b : a, []);
-}
-function lastListNumber(keyLists) {
-  return Array.isArray(keyLists) && keyLists.length > 0 ? parseKeyList(parseNote(keyLists.at(-1)).text).number : 0;
-}
-function checkedTrust(given) {
-  try {
-    return readTrust(given);
-  } catch (cause) {
-    if (!(cause instanceof ProofError))
-      throw cause;
-    throw new InvalidArgumentError(`trust must be the content of the file that "envelopedb trust" prints, but ${cause.message}`);
-  }
-}
-function checkedHeads(given) {
-  const isEntry = (entry) => {
-    const { bucket, origin, root, size, timeMs, integrity, keyLists = [] } = entry?.[1] ?? {};
-    const hasTexts = [bucket, origin, root, integrity].every((text) => typeof text === "string");
-    return hasTexts && Array.isArray(keyLists) && bucket === entry[0] && Number.isSafeInteger(size) && Number.isFinite(timeMs);
-  };
-  const entries = typeof given?.[Symbol.iterator] === "function" ? [...given] : null;
-  if (entries?.every(isEntry))
-    return new Map(entries);
-  throw new InvalidArgumentError("heads must be the entries of an earlier db.heads: [[bucket, head], …]");
-}
-
-// src/client/settings.ts
-var DEFAULTS = {
-  clientName: "envelopedb-client",
-  timeoutMs: 1e4,
-  connectTimeoutMs: 5000,
-  silenceMs: 3000,
-  connectionsPerNode: 1,
-  compress: false,
-  read: "linearizable",
-  exactlyOnce: true,
-  sessionTtlMs: 120000,
-  pendingMax: 16384,
-  pendingBytesMax: 64 * 1024 * 1024,
-  waitingMax: 131072
-};
-function settingsOf(options) {
-  const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
-  const trust = trustStateOf(options);
-  const settings = { ...DEFAULTS, ...hasOwnLimit ? { waitingMax: 0 } : {}, ...options, trust };
-  if (settings.nodes.length === 0)
-    throw new InvalidArgumentError("at least one node is needed");
-  if (settings.token !== undefined && settings.user !== undefined) {
-    throw new InvalidArgumentError("either a token or a user, not both");
-  }
-  if (settings.user === undefined !== (settings.password === undefined)) {
-    throw new InvalidArgumentError("a user needs a password, and a password a user");
-  }
-  const counts = ["timeoutMs", "connectTimeoutMs", "silenceMs", "connectionsPerNode", "sessionTtlMs"];
-  for (const name of [...counts, "pendingMax", "pendingBytesMax"]) {
-    const value = settings[name];
-    if (!Number.isSafeInteger(value) || value < 1)
-      throw new InvalidArgumentError(`${name} is a whole number from 1`);
-  }
-  if (!Number.isSafeInteger(settings.waitingMax) || settings.waitingMax < 0) {
-    throw new InvalidArgumentError("waitingMax is a whole number from 0");
-  }
-  for (const name of ["timeoutMs", "connectTimeoutMs", "silenceMs"])
-    refuseEndless(name, settings[name]);
-  return settings;
-}
-function refuseEndless(name, ms) {
-  if (typeof ms === "number" && ms >= 0 && ms <= TIMER_MS_MAX)
-    return;
-  throw new InvalidArgumentError(`${name} is ${ms}; it must be from 0 to ${TIMER_MS_MAX} (24 days)`);
-}
+var SESSIONS_MAX = 16;
+var init_sessions = () => {};
 
 // src/client/transport/retrying-caller.ts
-var SESSION_CLOSE_MS = 1000;
+var exports_retrying_caller = {};
+__export(exports_retrying_caller, {
+  RetryingCaller: () => RetryingCaller,
+  expected: () => expected,
+  plainCall: () => plainCall
+});
 function plainCall(kind, request, node = null) {
   return { kind, byteCount: 0, leader: () => node, request: (deadlineMs) => ({ ...request, deadlineMs }) };
 }
@@ -3899,9 +4669,6 @@ function asWhole(outcome) {
   const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE" && one.version === undefined);
   return reply === undefined ? outcome : { kind: "reply", reply };
 }
-
-class SessionLost extends Error {
-}
 async function exchange(channel, request, patience) {
   if (patience.over !== null)
     return { kind: "impatient", wasSent: false };
@@ -3920,762 +4687,22 @@ function expected(reply, types) {
     return reply;
   throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
 }
-
-// src/core/bucket-kinds.ts
-var RAFT_BUCKET = "a bucket with the consistency raft";
-var orRaft = (other) => `${other}, or ${RAFT_BUCKET}`;
-var CAPABILITIES = {
-  computedWrites: {
-    refusedBy: ["quorum"],
-    what: "a write that depends on the old value",
-    instead: orRaft("GET, SET and DEL if a concurrent write may be lost")
-  },
-  transactions: { refusedBy: ["quorum"], what: "a transaction", instead: orRaft("single commands or a pipeline") },
-  scripts: { refusedBy: ["quorum"], what: "a script", instead: orRaft("single commands") },
-  past: { refusedBy: ["quorum"], what: "a snapshot or history", instead: orRaft("GET and scans of the present") },
-  watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
-  notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
-  tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
-  indexes: { refusedBy: ["quorum"], what: "an index, a query or a vector search" },
-  schemas: { refusedBy: ["quorum"], what: "a schema" },
-  orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
-  syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
-  collections: {
-    refusedBy: ["quorum", "ledger", "state"],
-    what: "a collection",
-    because: "holds only strings",
-    instead: orRaft("strings only")
-  },
-  removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
-  proofs: {
-    refusedBy: ["plain", "single", "quorum"],
-    what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
-    because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
-    instead: "a bucket with the setting integrity"
-  }
-};
-function isQuorum(settings) {
-  return settings?.consistency === "quorum";
-}
-function isLedger(settings) {
-  return settings?.integrity === "ledger";
-}
-function isState(settings) {
-  return settings?.integrity === "state";
-}
-function kindOf(settings) {
-  if (isQuorum(settings))
-    return "quorum";
-  if (isLedger(settings))
-    return "ledger";
-  if (isState(settings))
-    return "state";
-  return settings.placement === "single" ? "single" : "plain";
-}
-function supports(settings, capability) {
-  const row = CAPABILITIES[capability];
-  return !row.refusedBy.includes(kindOf(settings));
-}
-
-// src/core/durability.ts
-var SYNC = 0;
-var OS_DECIDES = 65535;
-var INTERVAL_MS_MAX = 60000;
-function durabilityLevel(durability) {
-  if (durability === SYNC)
-    return "sync";
-  return durability === OS_DECIDES ? "os" : "interval";
-}
-function durabilityText(durability) {
-  const level = durabilityLevel(durability);
-  return level === "interval" ? `interval:${durability}` : level;
-}
-function parseDurability(text) {
-  if (text === "sync")
-    return SYNC;
-  if (text === "os")
-    return OS_DECIDES;
-  const digits = /^interval:([1-9][0-9]{0,4})$/.exec(text)?.[1];
-  const ms = Number(digits ?? Number.NaN);
-  return ms <= INTERVAL_MS_MAX ? ms : null;
-}
-
-// src/core/text/quantities.ts
-var UNKNOWN = "–";
-var BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
-var COUNTS = ["", "k", "M", "G"].map((unit, power) => [1000 ** power, unit]);
-var TIMES = [
-  [0.001, " µs"],
-  [1, " ms"],
-  [1000, " s"],
-  [60000, " min"],
-  [3600000, " h"],
-  [86400000, " d"]
-];
-function scaled(value, scale) {
-  if (value === null || !Number.isFinite(value))
-    return UNKNOWN;
-  const [size, unit] = scale.findLast(([least]) => Math.abs(value) >= least * 0.9995) ?? scale[0];
-  const shown = value / size;
-  return `${Number(shown.toFixed(Math.abs(shown) >= 100 ? 0 : Math.abs(shown) >= 10 ? 1 : 2))}${unit}`;
-}
-function showBytes(byteCount) {
-  return scaled(byteCount, BYTES);
-}
-function showMs(ms) {
-  return ms === 0 ? "0 ms" : scaled(ms, TIMES);
-}
-function showRate(perSecond, unit = "ops") {
-  return perSecond === null ? UNKNOWN : `${scaled(perSecond, COUNTS)} ${unit}/s`;
-}
-function showCount(count, one, many = `${one}s`) {
-  return count === null ? UNKNOWN : `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
-}
-
-// src/core/bucket-settings.ts
-var HISTORY_FEATURE = 11;
-var PLACEMENT_FEATURE = 22;
-var INTEGRITY_FEATURE = 24;
-var DEFAULT_BATCH = 1000;
-var DAY_MS = 86400000;
-var RETENTION_MS_MAX = 36500 * DAY_MS;
-var COUNT_MAX = 10 ** 15 - 1;
-function limit(max, display) {
-  const parse = (text) => /^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null;
-  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
-  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
-}
-var BYTE_LIMIT = {
-  ...limit(COUNT_MAX, showBytes),
-  form: "size",
-  syntax: "a size like 4096 or 100MiB; 0 is no limit",
-  parse: parseByteSize
-};
-var RETENTION = {
-  form: "duration",
-  unset: 0,
-  unsetText: "off",
-  syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
-  parse(text) {
-    if (/^(on|true|yes)$/i.test(text))
-      return DAY_MS;
-    const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
-    return ms === null || ms > RETENTION_MS_MAX ? null : ms;
-  },
-  show: Number,
-  display: showMs
-};
-var DURABILITY = {
-  form: "text",
-  unset: -1,
-  unsetText: "as the node has it",
-  syntax: "sync, os or interval:<milliseconds up to 60000>",
-  parse: (text) => parseDurability(text.toLowerCase()),
-  show: durabilityText,
-  display: String
-};
-var BATCH = {
-  ...limit(1e6, (count) => showCount(count, "record")),
-  syntax: `a whole number up to 1000000; 0 is the default, ${DEFAULT_BATCH}`
-};
-var REPLICAS = {
-  ...limit(REPLICAS_MAX, String),
-  unsetText: String(DEFAULT_REPLICAS),
-  syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
-};
-var LEVEL = { ...choice(LEVELS), parse: parseLevel };
-function choice(words) {
-  return {
-    form: "text",
-    unset: words[0],
-    unsetText: words[0],
-    syntax: `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`,
-    parse: (text) => words.find((word) => word === text.toLowerCase()) ?? null,
-    show: (value) => value,
-    display: String
+var SESSION_CLOSE_MS = 1000, SessionLost;
+var init_retrying_caller = __esm(() => {
+  init_errors();
+  init_call_limiter();
+  init_errors2();
+  init_nodes();
+  init_patience();
+  init_retry_policy();
+  init_routes();
+  init_sessions();
+  init_settings();
+  SessionLost = class SessionLost extends Error {
   };
-}
-var TABLE = [
-  {
-    field: "durability",
-    name: "durability",
-    word: "durability",
-    label: "Durability",
-    description: "When a write is acknowledged.",
-    type: DURABILITY,
-    right: "admin",
-    feature: null,
-    isChangeable: false,
-    isCopiedToShards: false
-  },
-  {
-    field: "quotaBytes",
-    name: "quotaBytes",
-    word: "quota",
-    label: "Size limit",
-    description: "The bytes of all keys and values.",
-    type: BYTE_LIMIT,
-    right: "cluster",
-    feature: null,
-    isChangeable: true,
-    isCopiedToShards: false
-  },
-  {
-    field: "quotaKeys",
-    name: "quotaKeys",
-    word: "keys",
-    label: "Key limit",
-    description: "The number of keys.",
-    type: limit(COUNT_MAX, (count) => showCount(count, "key")),
-    right: "cluster",
-    feature: null,
-    isChangeable: true,
-    isCopiedToShards: false
-  },
-  {
-    field: "rate",
-    name: "rate",
-    word: "rate",
-    label: "Rate limit",
-    description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
-    type: limit(1e7, showRate),
-    right: "cluster",
-    feature: null,
-    isChangeable: true,
-    isCopiedToShards: false
-  },
-  {
-    field: "historyMs",
-    name: "history",
-    word: "history",
-    label: "History",
-    description: "How long replaced and deleted values stay readable.",
-    type: RETENTION,
-    right: "admin",
-    feature: HISTORY_FEATURE,
-    isChangeable: true,
-    isCopiedToShards: true
-  },
-  {
-    field: "changesMs",
-    name: "changes",
-    word: "changes",
-    label: "Changes",
-    description: "How long changes are kept for watches.",
-    type: RETENTION,
-    right: "admin",
-    feature: HISTORY_FEATURE,
-    isChangeable: true,
-    isCopiedToShards: true
-  },
-  {
-    field: "placement",
-    name: "placement",
-    word: "placement",
-    label: "Placement",
-    description: "Whether the keys are spread over all shards, or lie in a single one.",
-    type: choice(["spread", "single"]),
-    right: "admin",
-    feature: PLACEMENT_FEATURE,
-    isChangeable: false,
-    isCopiedToShards: false
-  },
-  {
-    field: "integrity",
-    name: "integrity",
-    word: "integrity",
-    label: "Integrity",
-    description: "A ledger only takes new keys and chains their hashes. A state keeps a Merkle root of its keys.",
-    type: choice(["none", "ledger", "state"]),
-    right: "admin",
-    feature: INTEGRITY_FEATURE,
-    isChangeable: false,
-    isCopiedToShards: true
-  },
-  {
-    field: "batch",
-    name: "batch",
-    word: "batch",
-    label: "Batch",
-    description: "The number of records in each block of a ledger.",
-    type: BATCH,
-    right: "admin",
-    feature: INTEGRITY_FEATURE,
-    isChangeable: false,
-    isCopiedToShards: true
-  },
-  {
-    field: "consistency",
-    name: "consistency",
-    word: "consistency",
-    label: "Consistency",
-    description: "Raft gives all writes one order. A quorum bucket takes writes on any node, also without a majority.",
-    type: choice(["raft", "quorum"]),
-    right: "admin",
-    feature: QUORUM_FEATURE,
-    isChangeable: false,
-    isCopiedToShards: false
-  },
-  {
-    field: "replicas",
-    name: "replicas",
-    word: "replicas",
-    label: "Replicas",
-    description: "The number of nodes that store each key of a quorum bucket.",
-    type: REPLICAS,
-    right: "admin",
-    feature: QUORUM_FEATURE,
-    isChangeable: false,
-    isCopiedToShards: false
-  },
-  {
-    field: "readLevel",
-    name: "readLevel",
-    word: "read",
-    label: "Read level",
-    description: "How many replicas of a quorum bucket answer a read that names no level.",
-    type: LEVEL,
-    right: "admin",
-    feature: QUORUM_FEATURE,
-    isChangeable: true,
-    isCopiedToShards: false
-  },
-  {
-    field: "writeLevel",
-    name: "writeLevel",
-    word: "write",
-    label: "Write level",
-    description: "How many replicas of a quorum bucket confirm a write that names no level.",
-    type: LEVEL,
-    right: "admin",
-    feature: QUORUM_FEATURE,
-    isChangeable: true,
-    isCopiedToShards: false
-  }
-];
-var BUCKET_SETTINGS = TABLE;
-var CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
-var UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
-function isLimit({ right }) {
-  return right === "cluster";
-}
-function whyFixed({ name }) {
-  return `${name} cannot be changed after the bucket is created`;
-}
-function parseSettings(given) {
-  const settings = {};
-  for (const [name, text] of Object.entries(given)) {
-    if (text === undefined)
-      continue;
-    const row = BUCKET_SETTINGS.find((known) => known.name === name);
-    if (row === undefined)
-      return `this build has no bucket setting ${JSON.stringify(name)}`;
-    const value = typeof text === "object" ? null : row.type.parse(String(text));
-    if (value === null)
-      return `${name} is ${row.type.syntax}`;
-    settings[row.field] = value;
-  }
-  return settings;
-}
-function settingsWhere(settings, test) {
-  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]));
-  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
-}
-function isSet({ type }, value) {
-  return value !== type.unset;
-}
-function showSettings(settings, key) {
-  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
-  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field])]));
-}
-function settingTexts(settings) {
-  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
-}
-
-// src/client/channel-database.ts
-init_binary_request_format();
-
-// src/client/batch.ts
-init_bytes();
-init_errors();
+});
 
 // src/client/conflicts.ts
-init_bytes();
-init_errors();
-init_errors2();
-
-// src/client/keys.ts
-init_bytes();
-
-// src/wire/tuple-format.ts
-init_bytes();
-var Code = { bytes: 1, string: 2, zero: 20, number: 33, false: 38, true: 39 };
-var TUPLE_ESCAPE = 255;
-var SHORT_INTEGER_BYTES_MAX = 8;
-var INTEGER_BYTES_MAX = 255;
-var DOUBLE = new DataView(new ArrayBuffer(8));
-var DECODER4 = new TextDecoder("utf-8", { ignoreBOM: true });
-function packTuple(tuple) {
-  const out = [];
-  for (let i = 0;i < tuple.length; i++) {
-    const problem = packPart(out, tuple[i]);
-    if (problem !== null)
-      return `part ${i} of the key ${problem}`;
-  }
-  return new Uint8Array(out);
-}
-function packPart(out, part) {
-  if (typeof part === "string") {
-    if (!part.isWellFormed())
-      return "has half a surrogate pair, which UTF-8 cannot hold";
-    packEscaped(out, Code.string, utf8(part));
-  } else if (typeof part === "number") {
-    if (Number.isNaN(part))
-      return "is NaN, which has no place in an order";
-    DOUBLE.setFloat64(0, part + 0);
-    out.push(Code.number);
-    for (let i = 0;i < 8; i++)
-      out.push(DOUBLE.getUint8(i) ^ flippedBits(part < 0, i));
-  } else if (typeof part === "bigint")
-    return packInteger2(out, part);
-  else if (typeof part === "boolean")
-    out.push(part ? Code.true : Code.false);
-  else if (part instanceof Uint8Array)
-    packEscaped(out, Code.bytes, part);
-  else
-    return `is a string, a number, a bigint, a boolean or bytes, not ${part === null ? "null" : typeof part}`;
-  return null;
-}
-function flippedBits(isNegative, place) {
-  return isNegative ? 255 : place === 0 ? 128 : 0;
-}
-function packEscaped(out, code, bytes) {
-  out.push(code);
-  for (const byte of bytes) {
-    out.push(byte);
-    if (byte === 0)
-      out.push(TUPLE_ESCAPE);
-  }
-  out.push(0);
-}
-function packInteger2(out, value) {
-  const [sign, mask] = value < 0n ? [-1, 255] : [1, 0];
-  const digits = [];
-  for (let rest = value * BigInt(sign);rest > 0n; rest >>= 8n) {
-    if (digits.push(Number(rest & 0xffn) ^ mask) > INTEGER_BYTES_MAX)
-      return `has more than ${INTEGER_BYTES_MAX} bytes`;
-  }
-  out.push(Code.zero + sign * Math.min(digits.length, SHORT_INTEGER_BYTES_MAX + 1));
-  if (digits.length > SHORT_INTEGER_BYTES_MAX)
-    out.push(digits.length ^ mask);
-  out.push(...digits.reverse());
-  return null;
-}
-function unpackTuple(bytes) {
-  const parts = [];
-  for (let at = 0;at < bytes.length; ) {
-    const code = bytes[at++];
-    if (code === Code.bytes || code === Code.string) {
-      const plain = [];
-      for (;at < bytes.length && (bytes[at] !== 0 || bytes[at + 1] === TUPLE_ESCAPE); at += bytes[at] === 0 ? 2 : 1)
-        plain.push(bytes[at]);
-      at += 1;
-      parts.push(code === Code.bytes ? new Uint8Array(plain) : DECODER4.decode(new Uint8Array(plain)));
-    } else if (code === Code.number) {
-      const isNegative = (bytes[at] ?? 0) < 128;
-      for (let i = 0;i < 8; i++)
-        DOUBLE.setUint8(i, (bytes[at++] ?? 0) ^ flippedBits(isNegative, i));
-      parts.push(DOUBLE.getFloat64(0));
-    } else if (Math.abs(code - Code.zero) <= SHORT_INTEGER_BYTES_MAX + 1) {
-      const mask = code < Code.zero ? 255 : 0;
-      let length = Math.abs(code - Code.zero);
-      if (length > SHORT_INTEGER_BYTES_MAX)
-        length = (bytes[at++] ?? 0) ^ mask;
-      let magnitude = 0n;
-      for (;length > 0; length--)
-        magnitude = magnitude << 8n | BigInt((bytes[at++] ?? 0) ^ mask);
-      parts.push(mask === 0 ? magnitude : -magnitude);
-    } else if (code === Code.false || code === Code.true)
-      parts.push(code === Code.true);
-    else
-      return null;
-  }
-  const again = packTuple(parts);
-  return typeof again !== "string" && equalBytes(again, bytes) ? parts : null;
-}
-
-// src/client/keys.ts
-init_errors2();
-
-// src/client/known-options.ts
-init_errors2();
-var CALL = { timeoutMs: true, signal: true, traceparent: true };
-var KEY = { ...CALL, level: true };
-var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
-var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
-var READ = { ...KEY, read: true };
-var PUT = { ...KEY, ...CONDITION, ...EXPIRY };
-var RANGE2 = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
-var SCAN2 = { ...KEY, ...RANGE2, versions: true, partition: true };
-var namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
-  [name, true],
-  [field, true]
-]));
-var TLS = { ca: true, cert: true, key: true, serverName: true };
-var CONNECT = {
-  nodes: true,
-  user: true,
-  password: true,
-  token: true,
-  tls: true,
-  clientName: true,
-  timeoutMs: true,
-  connectTimeoutMs: true,
-  silenceMs: true,
-  connectionsPerNode: true,
-  compress: true,
-  read: true,
-  exactlyOnce: true,
-  sessionTtlMs: true,
-  pendingMax: true,
-  pendingBytesMax: true,
-  waitingMax: true,
-  trust: true,
-  heads: true
-};
-var OPTIONS2 = {
-  call: CALL,
-  key: KEY,
-  read: READ,
-  get: { ...READ, verify: true },
-  prove: { ...CALL, verify: true },
-  ledger: { ...CALL, from: true, limit: true, follow: true },
-  put: PUT,
-  putMany: { ...KEY, ...EXPIRY },
-  update: { ...KEY, ...EXPIRY },
-  delete: { ...KEY, ...CONDITION },
-  scan: SCAN2,
-  scanPage: { ...KEY, ...RANGE2, partition: true, after: true },
-  count: { ...KEY, prefix: true, start: true, end: true },
-  changes: {
-    ...CALL,
-    prefix: true,
-    start: true,
-    end: true,
-    reverse: true,
-    limit: true
-  },
-  versions: { ...CALL, limit: true, before: true },
-  scanSync: RANGE2,
-  watch: { ...CALL, since: true, previous: true },
-  "the target of a watch": { prefix: true },
-  migrate: { ...CALL, prefix: true, after: true, onProgress: true },
-  "schemas.check": { ...CALL, version: true, schema: true },
-  "batch.put": { ...CONDITION, ...EXPIRY },
-  "batch.delete": CONDITION,
-  "batch.check": CONDITION,
-  lock: { bucket: true, shared: true },
-  commit: { ...KEY, atomic: true },
-  bucket: { codec: true, schema: true, read: true, level: true, keys: true },
-  "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
-  "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
-  "buckets.drop": { ...CALL, force: true, confirmed: true },
-  backup: {
-    buckets: true,
-    full: true,
-    signal: true,
-    onProgress: true,
-    s3Endpoint: true,
-    s3Region: true,
-    encryptionKey: true
-  },
-  connect: CONNECT,
-  tls: TLS
-};
-var WARNINGS_MAX = 100;
-var warned = new Set;
-var STRICT = new Set(["count", "scanPage", "migrate"]);
-function checkOptions(of, options) {
-  if (typeof options !== "object" || options === null) {
-    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
-  }
-  const known = OPTIONS2[of];
-  for (const name in options) {
-    if (Object.hasOwn(known, name))
-      continue;
-    if (name === "verify")
-      refuseVerify(options);
-    else if (STRICT.has(of))
-      throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
-    else
-      warnOfUnknown(of, name);
-  }
-}
-function refuseVerify(options) {
-  if (options?.verify)
-    throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
-}
-function warnIfUndefined(condition) {
-  if (condition.ifVersion === undefined && "ifVersion" in condition) {
-    warnOnce("ifVersion", "EnvelopeDB writes without a condition when ifVersion is undefined; for a key that must be absent write `ifVersion: seen?.version ?? null`");
-  }
-  if (condition.ifValue === undefined && "ifValue" in condition) {
-    warnOnce("ifValue", "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`");
-  }
-}
-function warnOfUnknown(of, name) {
-  const fixed = of === "buckets.alter" ? BUCKET_SETTINGS.find((row) => row.name === name) : undefined;
-  let hint = fixed === undefined ? `known here are ${Object.keys(OPTIONS2[of]).join(", ")}` : whyFixed(fixed);
-  if (of === "the target of a watch")
-    hint = "the options of a watch are its second argument";
-  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; ${hint}`);
-}
-function warnOnce(subject, text) {
-  if (warned.has(subject) || warned.size >= WARNINGS_MAX)
-    return;
-  warned.add(subject);
-  if (typeof globalThis.process?.emitWarning === "function")
-    globalThis.process.emitWarning(text);
-  else
-    console.warn(text);
-}
-
-// src/client/keys.ts
-function keyBytes(key) {
-  if (typeof key === "string")
-    return encodeText(key);
-  if (key instanceof Uint8Array)
-    return key;
-  if (!Array.isArray(key))
-    throw new InvalidArgumentError(`a key is a string, bytes or a tuple, not ${typeof key}`);
-  if (key.length === 0)
-    throw new InvalidArgumentError("a tuple that is a key has at least one part");
-  return encodeTuple(key);
-}
-function copiedKey(key) {
-  return key instanceof Uint8Array ? new Uint8Array(key) : keyBytes(key);
-}
-function rangeKey(key) {
-  return Array.isArray(key) ? encodeTuple(key) : copiedKey(key);
-}
-function encodeTuple(tuple) {
-  const packed = packTuple(checkedList(tuple, "the parts of a tuple"));
-  if (typeof packed === "string")
-    throw new InvalidArgumentError(packed);
-  return packed;
-}
-function decodeTuple(key) {
-  const tuple = unpackTuple(checkedBytes(key));
-  if (tuple === null)
-    throw new InvalidArgumentError(`the key ${shownKey(key)} is not a tuple`);
-  return tuple;
-}
-function pieceBytes(piece) {
-  return typeof piece === "string" ? encodeText(piece) : checkedBytes(piece);
-}
-function keyText(key) {
-  return text(key);
-}
-var SHOWN_LENGTH_MAX = 100;
-function shownKey(key) {
-  const cut = (whole) => whole.length > SHOWN_LENGTH_MAX ? `${whole.slice(0, SHOWN_LENGTH_MAX)}…` : whole;
-  const tuple = /[\p{Cc}\ufffd]/u.test(text(key)) ? unpackTuple(key) : null;
-  return tuple === null ? JSON.stringify(cut(text(key))) : cut(`[${tuple.map(shownPart).join(", ")}]`);
-}
-function shownPart(part) {
-  if (part instanceof Uint8Array)
-    return `bytes(${part.join(" ")})`;
-  return typeof part === "string" ? JSON.stringify(part) : `${part}${typeof part === "bigint" ? "n" : ""}`;
-}
-var MODES = new Set(["linearizable", "lease", "follower"]);
-function wireMode(mode) {
-  if (typeof mode !== "object" || mode === null) {
-    if (MODES.has(mode))
-      return { mode, staleMs: 0 };
-    throw new InvalidArgumentError(`read is linearizable, lease, follower or { stale: ms }, not ${String(mode)}`);
-  }
-  return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
-}
-var NO_EXPIRY2 = { kind: "none" };
-var ALWAYS2 = { kind: "always" };
-function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
-  const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
-  if (count > 1)
-    throw new InvalidArgumentError("one of ttlMs, expiresAt and keepTtl, not several");
-  if (ttlMs !== undefined)
-    return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
-  if (expiresAt !== undefined)
-    return { kind: "at", ms: instant(expiresAt) };
-  return keepTtl === undefined ? NO_EXPIRY2 : { kind: "keep" };
-}
-function wireEnd(when) {
-  return typeof when === "object" ? { kind: "at", ms: instant(when) } : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
-}
-function wireCondition(condition, values) {
-  const { ifAbsent, ifPresent, ifVersion } = condition;
-  const isValue = condition.ifValue !== undefined;
-  const count = Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
-  if (count > 1)
-    throw new InvalidArgumentError("one of ifAbsent, ifPresent, ifVersion and ifValue, not several");
-  if (count === 0)
-    warnIfUndefined(condition);
-  if (ifAbsent === true || ifVersion === null)
-    return { kind: "absent" };
-  if (ifPresent === true)
-    return { kind: "present" };
-  if (ifVersion !== undefined)
-    return { kind: "version", version: checkedVersion(ifVersion) };
-  return condition.ifValue === undefined ? ALWAYS2 : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
-}
-function integer2(value) {
-  if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
-    throw new InvalidArgumentError("what is added is a whole number, a bigint if it is large");
-  }
-  const whole = BigInt(value);
-  if (BigInt.asIntN(64, whole) === whole)
-    return whole;
-  throw new InvalidArgumentError(`${whole} does not fit into 64 bits`);
-}
-function checkedVersion(version) {
-  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version)
-    return version;
-  throw new InvalidArgumentError("ifVersion is a version as `getVersioned` gives it, a bigint");
-}
-function checkedList(list, what) {
-  if (Array.isArray(list))
-    return list;
-  throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
-}
-function checkedEntries(entries) {
-  if (typeof entries?.[Symbol.iterator] === "function")
-    return entries;
-  throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
-}
-function checkedEntry(entry) {
-  if (Array.isArray(entry))
-    return entry;
-  throw new InvalidArgumentError("an entry is [key, value]");
-}
-function sumLike(by, sum) {
-  return typeof by === "bigint" ? sum : Number(sum);
-}
-function dateOf(expiryMs) {
-  return expiryMs === 0 ? null : new Date(expiryMs);
-}
-function milliseconds(value, name) {
-  if (!Number.isSafeInteger(value) || value < 1)
-    throw new InvalidArgumentError(`${name} is a whole number from 1`);
-  return value;
-}
-function instant(date) {
-  const ms = typeof date?.getTime === "function" ? date.getTime() : Number.NaN;
-  if (!Number.isSafeInteger(ms) || ms < 1)
-    throw new InvalidArgumentError("a Date after 1970 is needed");
-  return ms;
-}
-
-// src/client/conflicts.ts
-var LOOKED_AT_MAX = 64;
 function locatedConflict(cause, key, step) {
   if (!(cause instanceof ConflictError))
     return cause;
@@ -4719,12 +4746,15 @@ function holds(condition, found) {
       return found.type === "value" && compareBytes(found.value, condition.value) === 0;
   }
 }
-
-// src/client/batch.ts
-init_errors2();
+var LOOKED_AT_MAX = 64;
+var init_conflicts = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_errors2();
+  init_keys();
+});
 
 // src/client/in-parallel.ts
-var PARALLEL_MAX = 256;
 async function inParallel(items, run) {
   const iterator = items[Symbol.iterator]();
   const failures = [];
@@ -4749,10 +4779,9 @@ async function inParallel(items, run) {
   if (failures.length > 0)
     throw failures[0];
 }
+var PARALLEL_MAX = 256;
 
 // src/client/batch.ts
-init_retry_policy();
-
 class WriteBatch {
   #calls;
   #values;
@@ -4778,7 +4807,7 @@ class WriteBatch {
     return this.#add(operation);
   }
   increment(key, by = 1) {
-    const operation = { type: "increment", key: keyBytes(key), by: integer2(by) };
+    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
     return this.#add(operation, by);
   }
   append(key, piece) {
@@ -4904,6 +4933,16 @@ function byKey(operations) {
   }
   return keys;
 }
+var init_batch = __esm(() => {
+  init_bytes();
+  init_murmur3();
+  init_errors();
+  init_conflicts();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  init_retry_policy();
+});
 
 // src/core/pairs.ts
 function pairsIn(items) {
@@ -4915,20 +4954,7 @@ function scoreOfText(text) {
   return text.trim() === "" ? Number.NaN : Number(text.replace(/^([+-]?)inf$/, "$1Infinity"));
 }
 
-// src/client/collections/collections.ts
-init_errors2();
-
-// src/client/key-calls.ts
-init_bytes();
-init_retry_policy();
-init_errors2();
-
 // src/client/scan.ts
-init_bytes();
-init_binary_format();
-init_errors2();
-init_retry_policy();
-var PAGES_AHEAD = 2;
 async function* scanPages(caller, request, options) {
   const walk = new Walk(caller, request, options);
   try {
@@ -5036,40 +5062,10 @@ function restOfScan(scan, lastKey, count) {
   const limit = scan.limit === 0 ? 0 : scan.limit - count;
   return scan.isReverse ? { ...scan, limit, upper: bound } : { ...scan, limit, lower: bound };
 }
-
-class ScanQueue {
-  static #ofOwner = new WeakMap;
-  #waiters = new Set;
-  static of(owner) {
-    const queue = ScanQueue.#ofOwner.get(owner) ?? new ScanQueue;
-    ScanQueue.#ofOwner.set(owner, queue);
-    return queue;
-  }
-  async wait(patience, waitingMax) {
-    if (this.#waiters.size >= waitingMax)
-      throw tooManyScans();
-    let waiter = null;
-    const isWoken = await patience.until((finish) => {
-      waiter = finish;
-      this.#waiters.add(finish);
-    });
-    if (isWoken !== null)
-      return;
-    if (waiter === null || !this.#waiters.delete(waiter))
-      this.wakeOne();
-    throw patience.over === "abort" ? impatienceError(patience, false, null) : tooManyScans();
-  }
-  wakeOne() {
-    const [first] = this.#waiters;
-    if (first !== undefined && this.#waiters.delete(first))
-      first(true);
-  }
-}
 function tooManyScans() {
   const limit = `${SCANS_OF_CONNECTION_MAX} scans are open, as many as a connection may have`;
   return new OverloadedError(`${limit}; leave a loop, or call \`return()\` of an iterator, before the next one`);
 }
-var openScans = new WeakMap;
 function hasRoom(channel) {
   return (openScans.get(channel) ?? 0) < SCANS_OF_CONNECTION_MAX;
 }
@@ -5158,6 +5154,45 @@ function wireScan(bucket, options) {
     credits: PAGES_AHEAD
   };
 }
+var PAGES_AHEAD = 2, ScanQueue, openScans;
+var init_scan = __esm(() => {
+  init_bytes();
+  init_levels();
+  init_binary_format();
+  init_tuple_format();
+  init_errors2();
+  init_keys();
+  init_retry_policy();
+  ScanQueue = class ScanQueue {
+    static #ofOwner = new WeakMap;
+    #waiters = new Set;
+    static of(owner) {
+      const queue = ScanQueue.#ofOwner.get(owner) ?? new ScanQueue;
+      ScanQueue.#ofOwner.set(owner, queue);
+      return queue;
+    }
+    async wait(patience, waitingMax) {
+      if (this.#waiters.size >= waitingMax)
+        throw tooManyScans();
+      let waiter = null;
+      const isWoken = await patience.until((finish) => {
+        waiter = finish;
+        this.#waiters.add(finish);
+      });
+      if (isWoken !== null)
+        return;
+      if (waiter === null || !this.#waiters.delete(waiter))
+        this.wakeOne();
+      throw patience.over === "abort" ? impatienceError(patience, false, null) : tooManyScans();
+    }
+    wakeOne() {
+      const [first] = this.#waiters;
+      if (first !== undefined && this.#waiters.delete(first))
+        first(true);
+    }
+  };
+  openScans = new WeakMap;
+});
 
 // src/client/key-calls.ts
 class KeyCalls {
@@ -5300,11 +5335,21 @@ function bytesOf(operation) {
   const isLong = operation.type === "put" || operation.type === "append";
   return operation.key.length + (isLong ? operation.value.length : 0);
 }
+var init_key_calls = __esm(() => {
+  init_bytes();
+  init_murmur3();
+  init_levels();
+  init_retry_policy();
+  init_retrying_caller();
+  init_codec();
+  init_conflicts();
+  init_errors2();
+  init_keys();
+  init_scan();
+  init_known_options();
+});
 
 // src/client/collections/collections.ts
-var PAGE_MEMBERS = 256;
-var REPLIES = ["done", "absent", "integer", "value", "list"];
-
 class CollectionCalls {
   #calls;
   #values;
@@ -5318,10 +5363,10 @@ class CollectionCalls {
     this.#options = options;
   }
   async read(name, ...args) {
-    return callResult(await this.#calls.read(this.#operation(name, args), this.#options, ...REPLIES));
+    return callResult(await this.#calls.read(this.#operation(name, args), this.#options, ...REPLIES2));
   }
   async write(name, args = []) {
-    return callResult(await this.#calls.write(this.#operation(name, args), this.#options, ...REPLIES));
+    return callResult(await this.#calls.write(this.#operation(name, args), this.#options, ...REPLIES2));
   }
   async writeEach(name, members, ...before) {
     return members.length === 0 ? 0 : Number(await this.write(name, [...before, ...members.map(checkedText)]));
@@ -5496,13 +5541,17 @@ function numberOf(result) {
 function optional2(convert) {
   return (result) => result === null ? undefined : convert(result);
 }
-
-// src/client/find/bucket-indexes.ts
-init_errors2();
+var PAGE_MEMBERS = 256, REPLIES2;
+var init_collections = __esm(() => {
+  init_codec();
+  init_errors2();
+  init_key_calls();
+  init_keys();
+  init_known_options();
+  REPLIES2 = ["done", "absent", "integer", "value", "list"];
+});
 
 // src/client/find/query-json.ts
-init_errors2();
-var DEPTH_MAX = 100;
 function checkedObject(options) {
   if (typeof options === "object" && options !== null && !Array.isArray(options))
     return options;
@@ -5534,11 +5583,13 @@ function jsonOf(value, place, depth) {
   const fields = Object.entries(value).filter(([, field]) => hasConditions || field !== undefined);
   return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
 }
+var DEPTH_MAX = 100;
+var init_query_json = __esm(() => {
+  init_errors2();
+  init_keys();
+});
 
 // src/client/find/bucket-indexes.ts
-var POLL_MS_MAX = 500;
-var VERIFY_MS = 3600000;
-
 class BucketIndexes {
   #caller;
   #bucket;
@@ -5593,19 +5644,17 @@ class BucketIndexes {
 function infoOf({ name, definition, prefixes, ...progress }) {
   return { name, ...JSON.parse(definition), prefixes: prefixes.map((prefix) => prefix.slice()), ...progress };
 }
-
-// src/client/find/queries.ts
-init_find_request_format();
-init_errors2();
-
-// src/client/ranges.ts
-init_bytes();
-init_errors2();
+var POLL_MS_MAX = 500, VERIFY_MS = 3600000;
+var init_bucket_indexes = __esm(() => {
+  init_codec();
+  init_errors2();
+  init_known_options();
+  init_retrying_caller();
+  init_query_json();
+  init_key_calls();
+});
 
 // src/client/read-many.ts
-init_errors2();
-init_retry_policy();
-var KEYS_OF_REQUEST_MAX = 64;
 async function readMany(calls, keys, versioned, options, decode, skipsCollections = false) {
   const items = keys.map(() => {
     return;
@@ -5644,11 +5693,13 @@ function* byLeader(calls, keys) {
   }
   yield* groups.values();
 }
+var KEYS_OF_REQUEST_MAX = 64;
+var init_read_many = __esm(() => {
+  init_errors2();
+  init_retry_policy();
+});
 
 // src/client/ranges.ts
-init_key_types();
-var PAGE_ENTRIES = 100;
-var CHECKSUM_BYTES = 4;
 function keyEntry(values, { key, expiryMs, keyType }) {
   return withKeyType({ key: values.keyOf(key), keyBytes: key, expiresAt: dateOf(expiryMs) }, keyType);
 }
@@ -5794,72 +5845,25 @@ async function countByScan(pages, options) {
     count += page.length;
   return count;
 }
+var PAGE_ENTRIES = 100, CHECKSUM_BYTES = 4;
+var init_ranges = __esm(() => {
+  init_bytes();
+  init_murmur3();
+  init_note_format();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  init_read_many();
+  init_scan();
+  init_retrying_caller();
+  init_key_types();
+});
 
 // src/client/find/queries.ts
-var LOOP_ENTRIES_MIN = 128;
-var LOOP_ENTRIES_MAX = 2048;
 async function fetchFound(calls, options) {
   const call = plainCall("read", { type: "find", bucket: calls.bucket, ...wireOptions(options) });
   const { entries, cursor, index } = await calls.caller.perform(call, options, ["found"]);
   return { entries: entries.map((entry) => ({ ...entry, key: entry.key.slice() })), cursor, index };
-}
-
-class BucketQuery {
-  [Symbol.toStringTag] = "Query";
-  #calls;
-  #values;
-  #options;
-  #fetch;
-  #first = null;
-  constructor(calls, values, options, fetch) {
-    this.#calls = calls;
-    this.#values = values;
-    this.#options = options;
-    this.#fetch = fetch;
-  }
-  then(fulfilled, rejected) {
-    this.#first ??= this.#page();
-    return this.#first.then(fulfilled, rejected);
-  }
-  catch(rejected) {
-    return this.then(null, rejected);
-  }
-  finally(run) {
-    return this.then().finally(run);
-  }
-  async* [Symbol.asyncIterator]() {
-    const options = this.#checked();
-    let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
-    for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
-      const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
-      for (const entry of entries)
-        yield entryOf(this.#values, entry, options);
-      left -= entries.length;
-      if (cursor === null || left <= 0)
-        return;
-      after = cursor;
-    }
-  }
-  async count() {
-    const options = { ...this.#checked(), limit: undefined, after: undefined };
-    const call = plainCall("read", { type: "countFound", bucket: this.#calls.bucket, ...wireOptions(options) });
-    return (await this.#calls.caller.perform(call, options, ["counted"])).count;
-  }
-  async#page() {
-    const options = this.#checked();
-    const { entries: stored, cursor, index } = await this.#fetch(options);
-    const entries = [];
-    for (const one of stored) {
-      const entry = entryOf(this.#values, one, options);
-      entries.push(entry instanceof Promise ? await entry : entry);
-    }
-    return { entries, cursor, index };
-  }
-  #checked() {
-    this.#calls.requirePresent();
-    const options = checkedObject(this.#options);
-    return options.after === "" ? { ...options, after: null } : options;
-  }
 }
 async function nearest(calls, values, field, vector, options) {
   calls.requirePresent();
@@ -5879,6 +5883,72 @@ function entryOf(values, entry, options) {
   const value = values.decode(entry.value, entry.key, entry.isOwned);
   return value instanceof Promise ? value.then((valid) => valueEntry(values, entry, valid)) : valueEntry(values, entry, value);
 }
+var LOOP_ENTRIES_MIN = 128, LOOP_ENTRIES_MAX = 2048, BucketQuery;
+var init_queries = __esm(() => {
+  init_find_request_format();
+  init_codec();
+  init_errors2();
+  init_ranges();
+  init_retrying_caller();
+  init_query_json();
+  BucketQuery = class BucketQuery {
+    [Symbol.toStringTag] = "Query";
+    #calls;
+    #values;
+    #options;
+    #fetch;
+    #first = null;
+    constructor(calls, values, options, fetch) {
+      this.#calls = calls;
+      this.#values = values;
+      this.#options = options;
+      this.#fetch = fetch;
+    }
+    then(fulfilled, rejected) {
+      this.#first ??= this.#page();
+      return this.#first.then(fulfilled, rejected);
+    }
+    catch(rejected) {
+      return this.then(null, rejected);
+    }
+    finally(run) {
+      return this.then().finally(run);
+    }
+    async* [Symbol.asyncIterator]() {
+      const options = this.#checked();
+      let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
+      for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
+        const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
+        for (const entry of entries)
+          yield entryOf(this.#values, entry, options);
+        left -= entries.length;
+        if (cursor === null || left <= 0)
+          return;
+        after = cursor;
+      }
+    }
+    async count() {
+      const options = { ...this.#checked(), limit: undefined, after: undefined };
+      const call = plainCall("read", { type: "countFound", bucket: this.#calls.bucket, ...wireOptions(options) });
+      return (await this.#calls.caller.perform(call, options, ["counted"])).count;
+    }
+    async#page() {
+      const options = this.#checked();
+      const { entries: stored, cursor, index } = await this.#fetch(options);
+      const entries = [];
+      for (const one of stored) {
+        const entry = entryOf(this.#values, one, options);
+        entries.push(entry instanceof Promise ? await entry : entry);
+      }
+      return { entries, cursor, index };
+    }
+    #checked() {
+      this.#calls.requirePresent();
+      const options = checkedObject(this.#options);
+      return options.after === "" ? { ...options, after: null } : options;
+    }
+  };
+});
 
 // src/client/find/queried-bucket.ts
 class QueriedBucket {
@@ -5901,13 +5971,12 @@ class QueriedBucket {
     return nearest(this.calls, this.values, field, vector, options);
   }
 }
-
-// src/client/integrity/ledger.ts
-init_errors();
+var init_queried_bucket = __esm(() => {
+  init_bucket_indexes();
+  init_queries();
+});
 
 // src/wire/ledger-pages.ts
-init_errors();
-var LEDGER_WAIT_MS = 5000;
 async function* ledgerPages(walk, ask) {
   const common = { deadlineMs: 0, bucket: walk.bucket };
   const type = walk.type === "records" ? "ledgerRecords" : "ledgerBlocks";
@@ -5935,11 +6004,12 @@ async function* ledgerPages(walk, ask) {
       await ask({ type: "ledgerWait", ...common, size: wanted, waitMs: LEDGER_WAIT_MS });
   }
 }
+var LEDGER_WAIT_MS = 5000;
+var init_ledger_pages = __esm(() => {
+  init_errors();
+});
 
 // src/client/integrity/ledger.ts
-init_errors2();
-var PAUSE_MS = 200;
-
 class BucketLedger {
   #calls;
   #values;
@@ -6041,16 +6111,17 @@ function refuseAborted({ signal }) {
   if (signal?.aborted === true)
     throw new CancelledError("the walk through the ledger was aborted", "safe", signal.reason);
 }
-
-// src/client/integrity/proof-calls.ts
-init_errors();
-init_proof();
+var PAUSE_MS = 200;
+var init_ledger = __esm(() => {
+  init_errors();
+  init_note_format();
+  init_ledger_pages();
+  init_errors2();
+  init_known_options();
+  init_patience();
+});
 
 // src/proofs/paths.ts
-var LEAF = Uint8Array.of(0);
-var NODE = Uint8Array.of(1);
-var EMPTY = new Uint8Array(32);
-var PATH_LENGTH_MAX = 256;
 async function hashOf2(...parts) {
   const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
@@ -6126,14 +6197,15 @@ async function checkEntry(proof, key, value, head) {
   const sides = path.map((_, depth) => (keyHash[depth >> 3] << (depth & 7) & 128) !== 0).reverse();
   check(await leadsTo(head.root, leaf, path, sides), "the value and its path do not lead to the signed root");
 }
+var LEAF, NODE, EMPTY, PATH_LENGTH_MAX = 256;
+var init_paths = __esm(() => {
+  init_note_format();
+  LEAF = Uint8Array.of(0);
+  NODE = Uint8Array.of(1);
+  EMPTY = new Uint8Array(32);
+});
 
 // src/proofs/verifier.ts
-init_proof();
-var DOCUMENT_CHARS_MAX = 96 * 1024 * 1024;
-var KEYS_MAX = 1024;
-var KEY_LISTS_MAX = 256;
-var NONCES_MAX = 4096;
-var utf82 = (text) => new TextEncoder().encode(text);
 async function verifyHead(head, trust, expected = {}) {
   const document = parsed2(head, "the head");
   const first = parsed2(trust, "the trust file");
@@ -6248,11 +6320,15 @@ async function isSigned(text, key, signature) {
     throw new ProofError(`an Ed25519 signature cannot be checked: ${cause}`, { cause });
   }
 }
+var DOCUMENT_CHARS_MAX, KEYS_MAX = 1024, KEY_LISTS_MAX = 256, NONCES_MAX = 4096, utf82 = (text) => new TextEncoder().encode(text);
+var init_verifier = __esm(() => {
+  init_note_format();
+  init_paths();
+  init_proof();
+  DOCUMENT_CHARS_MAX = 96 * 1024 * 1024;
+});
 
 // src/client/integrity/proof-calls.ts
-init_errors2();
-init_retry_policy();
-var LOSSES_MAX = 2;
 function wantsVerification({ verify = false, read }) {
   if (typeof verify !== "boolean")
     throw new InvalidArgumentError(`verify is true or false, not ${String(verify)}`);
@@ -6369,54 +6445,20 @@ function parsed3(json) {
   }
   throw new ProofError("the node's answer is cut, or is no JSON document");
 }
-
-// src/client/past/history.ts
-init_errors2();
+var LOSSES_MAX = 2;
+var init_proof_calls = __esm(() => {
+  init_errors();
+  init_note_format();
+  init_proof();
+  init_verifier();
+  init_errors2();
+  init_known_options();
+  init_retry_policy();
+  init_retrying_caller();
+  init_trust();
+});
 
 // src/client/past/past-calls.ts
-init_errors2();
-init_retry_policy();
-class PastCalls extends KeyCalls {
-  #point;
-  constructor(caller, bucket, point) {
-    super(caller, bucket);
-    this.#point = point;
-  }
-  requirePresent() {
-    throw new InvalidArgumentError("a read of a snapshot or of history cannot be verified: proofs show the present");
-  }
-  async read(operation, options, ...types) {
-    const [reply] = await this.batch([operation], false, options);
-    if (reply === undefined)
-      throw new ProtocolError("the node answers a read with no result");
-    if (reply.type === "error")
-      throw errorFrom(reply);
-    return expected(reply, types);
-  }
-  write(operation, options, ...types) {
-    return this.read(operation, options, ...types);
-  }
-  async batch(operations, _isAtomic, options) {
-    const at = this.#point();
-    const call = {
-      kind: "read",
-      failsAsWhole: true,
-      byteCount: operations.reduce((sum, { key }) => sum + key.length, 0),
-      leader: () => this.leaderOf(operations[0].key),
-      request: (deadlineMs) => ({ type: "readAt", deadlineMs, bucket: this.bucket, at, operations })
-    };
-    return (await this.caller.perform(call, options, ["results"])).results;
-  }
-  pages(options, since) {
-    return scanPages(this.caller, { ...wireScan(this.bucket, options), type: "scanAt", at: this.#point(), since }, options);
-  }
-  async count(options = {}) {
-    checkOptions("count", options);
-    const { bucket, prefix, lower, upper } = wireScan(this.bucket, options);
-    const call = plainCall("read", { type: "countAt", bucket, at: this.#point(), prefix, lower, upper });
-    return Number((await this.caller.perform(call, options, ["integer"])).value);
-  }
-}
 function pointOf(time) {
   if (typeof time === "bigint")
     return { kind: "version", value: checkedVersion2(time) };
@@ -6434,9 +6476,58 @@ function checkedVersion2(version) {
 function timeOfVersion(version) {
   return new Date(Number(version >> 16n));
 }
+var PastCalls;
+var init_past_calls = __esm(() => {
+  init_retrying_caller();
+  init_errors2();
+  init_key_calls();
+  init_known_options();
+  init_retry_policy();
+  init_scan();
+  PastCalls = class PastCalls extends KeyCalls {
+    #point;
+    constructor(caller, bucket, point) {
+      super(caller, bucket);
+      this.#point = point;
+    }
+    requirePresent() {
+      throw new InvalidArgumentError("a read of a snapshot or of history cannot be verified: proofs show the present");
+    }
+    async read(operation, options, ...types) {
+      const [reply] = await this.batch([operation], false, options);
+      if (reply === undefined)
+        throw new ProtocolError("the node answers a read with no result");
+      if (reply.type === "error")
+        throw errorFrom(reply);
+      return expected(reply, types);
+    }
+    write(operation, options, ...types) {
+      return this.read(operation, options, ...types);
+    }
+    async batch(operations, _isAtomic, options) {
+      const at = this.#point();
+      const call = {
+        kind: "read",
+        failsAsWhole: true,
+        byteCount: operations.reduce((sum, { key }) => sum + key.length, 0),
+        leader: () => this.leaderOf(operations[0].key),
+        request: (deadlineMs) => ({ type: "readAt", deadlineMs, bucket: this.bucket, at, operations })
+      };
+      return (await this.caller.perform(call, options, ["results"])).results;
+    }
+    pages(options, since) {
+      return scanPages(this.caller, { ...wireScan(this.bucket, options), type: "scanAt", at: this.#point(), since }, options);
+    }
+    async count(options = {}) {
+      checkOptions("count", options);
+      const { bucket, prefix, lower, upper } = wireScan(this.bucket, options);
+      const call = plainCall("read", { type: "countAt", bucket, at: this.#point(), prefix, lower, upper });
+      return Number((await this.caller.perform(call, options, ["integer"])).value);
+    }
+  };
+});
 
 // src/client/past/history.ts
-init_key_types();
 async function* keyVersions(calls, values, given, options) {
   checkOptions("versions", options);
   const key = copiedKey(given);
@@ -6478,6 +6569,14 @@ async function* differences({ caller, bucket }, values, from, to, options) {
     }
   }
 }
+var init_history = __esm(() => {
+  init_errors2();
+  init_keys();
+  init_known_options();
+  init_read_many();
+  init_past_calls();
+  init_key_types();
+});
 
 // src/client/past/past-bucket.ts
 function pastBucket(reader, calls, values) {
@@ -6497,10 +6596,11 @@ function pastBucket(reader, calls, values) {
     count: (options) => calls.count(options)
   };
 }
+var init_past_bucket = __esm(() => {
+  init_ranges();
+});
 
 // src/client/schemas/bucket-schemas.ts
-init_bytes();
-init_errors2();
 class BucketSchemas {
   #calls;
   #values;
@@ -6553,14 +6653,16 @@ function wireVersion(version) {
     return version ?? 0;
   throw new InvalidArgumentError("a version is a whole number from 1 on");
 }
+var init_bucket_schemas = __esm(() => {
+  init_bytes();
+  init_codec();
+  init_errors2();
+  init_key_calls();
+  init_known_options();
+  init_retrying_caller();
+});
 
 // src/client/schemas/migrate.ts
-init_bytes();
-init_errors();
-init_errors2();
-var PAGE_KEYS = 256;
-var ATTEMPTS_MAX = 100;
-var STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 async function migrate(stored, values, change, options) {
   checkOptions("migrate", options);
   if (typeof change !== "function")
@@ -6624,15 +6726,17 @@ function withDigitsOf(stored, written, key) {
   });
   return utf8(restored);
 }
-
-// src/client/schemas/set-path.ts
-init_bytes();
-init_errors();
+var PAGE_KEYS = 256, ATTEMPTS_MAX = 100, STRING_OR_NUMBER;
+var init_migrate = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+});
 
 // src/core/text/json-path.ts
-init_exact_json();
-var DECODER5 = new TextDecoder("utf-8", { fatal: true });
-var STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;
 function parsePath(path) {
   const body = path === "$" || path === "." ? "" : path.replace(/^\$(?=[.[])\.?/, "");
   const steps = [];
@@ -6651,10 +6755,14 @@ function parsePath(path) {
   }
   return steps;
 }
+var DECODER5, STEP;
+var init_json_path = __esm(() => {
+  init_exact_json();
+  DECODER5 = new TextDecoder("utf-8", { fatal: true });
+  STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;
+});
 
 // src/client/schemas/set-path.ts
-init_errors2();
-var JSON_CODEC = json();
 async function setPath(calls, key, path, value, options) {
   checkOptions("key", options);
   const steps = parsePath(checkedText(path));
@@ -6671,13 +6779,19 @@ async function setPath(calls, key, path, value, options) {
     throw cause;
   }
 }
+var JSON_CODEC;
+var init_set_path = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_json_path();
+  init_codec();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  JSON_CODEC = json();
+});
 
 // src/client/update.ts
-init_errors();
-init_errors2();
-init_retry_policy();
-var PAUSE_DIVISOR = 10;
-var LAST_UPDATES = new WeakMap;
 async function update(bucket, caller, given, change, options) {
   checkOptions("update", options);
   if (typeof change !== "function")
@@ -6721,11 +6835,17 @@ async function update(bucket, caller, given, change, options) {
       lastUpdates.delete(name);
   }
 }
+var PAUSE_DIVISOR = 10, LAST_UPDATES;
+var init_update = __esm(() => {
+  init_errors();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  init_retry_policy();
+  LAST_UPDATES = new WeakMap;
+});
 
 // src/client/values.ts
-init_errors2();
-var ISSUES_SHOWN_MAX = 3;
-
 class Values {
   #codec;
   #schema;
@@ -6791,7 +6911,6 @@ class Values {
     throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
   }
 }
-var FIRST_MESSAGES = new WeakMap;
 function withKey(cause, key) {
   const isUsable = cause instanceof Error && Object.isExtensible(cause);
   const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
@@ -6817,16 +6936,16 @@ function issueText({ message, path }) {
   const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
   return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
 }
-
-// src/client/watcher.ts
-init_errors2();
+var ISSUES_SHOWN_MAX = 3, FIRST_MESSAGES;
+var init_values = __esm(() => {
+  init_codec();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  FIRST_MESSAGES = new WeakMap;
+});
 
 // src/client/watch-pages.ts
-init_errors2();
-init_retry_policy();
-var PAGES_AHEAD2 = 32;
-var KEEP_ALIVE_MS = 3600000;
-
 class WatchPages {
   #caller;
   #request;
@@ -6952,409 +7071,439 @@ class WatchPages {
     this.#stream = null;
   }
 }
+var PAGES_AHEAD2 = 32, KEEP_ALIVE_MS = 3600000;
+var init_watch_pages = __esm(() => {
+  init_errors2();
+  init_retry_policy();
+});
 
 // src/client/watcher.ts
-init_key_types();
-class BucketWatcher {
-  ready;
-  token;
-  #values;
-  #pages;
-  #events = this.#read();
-  #signal;
-  #tupleEnd;
-  #unlisten;
-  constructor({ caller, bucket }, values, target, options) {
-    checkOptions("watch", options);
-    const { since = null, signal = null, timeoutMs } = options;
-    if (since !== null && typeof since !== "string")
-      throw new InvalidArgumentError("since is the token of a watch");
-    caller.patience(options).release();
-    const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
-    if (isPrefix)
-      checkOptions("the target of a watch", target);
-    const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
-    this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
-    const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
-    this.token = since ?? undefined;
-    this.#values = values;
-    this.#signal = signal;
-    this.#pages = new WatchPages(caller, { type: "watch", deadlineMs: 0, bucket, ...query }, timeoutMs);
-    this.#unlisten = signal === null ? () => {
-      return;
-    } : onAbort(signal, () => this.close());
-    if (signal?.aborted === true)
-      this.close();
-    this.ready = this.#pages.begin().then(({ token }) => {
-      this.token = token;
-      return token;
-    });
-    this.ready.catch(this.#unlisten);
-  }
-  next() {
-    return this.#events.next();
-  }
-  return() {
-    this.close();
-    return this.#events.return();
-  }
-  [Symbol.asyncIterator]() {
-    return this;
-  }
-  close() {
-    this.#unlisten();
-    this.#pages.end();
-  }
-  async* #read() {
-    const pages = this.#pages;
-    try {
-      await this.ready;
-      for (let page = await pages.next();page !== null; page = await pages.next()) {
-        for (const change of page.changes) {
-          if (pages.isEnded)
-            break;
-          this.token = change.token;
-          if (this.#tupleEnd !== null && change.key[this.#tupleEnd] === TUPLE_ESCAPE)
-            continue;
-          yield await this.#eventOf(change);
-        }
-        if (page.changes.length === 0)
-          this.token = page.token;
-      }
-    } catch (cause) {
-      if (!pages.isEnded)
-        throw cause;
-    } finally {
-      this.close();
+var BucketWatcher;
+var init_watcher = __esm(() => {
+  init_tuple_format();
+  init_patience();
+  init_errors2();
+  init_keys();
+  init_known_options();
+  init_watch_pages();
+  init_key_types();
+  init_ranges();
+  BucketWatcher = class BucketWatcher {
+    ready;
+    token;
+    #values;
+    #pages;
+    #events = this.#read();
+    #signal;
+    #tupleEnd;
+    #unlisten;
+    constructor({ caller, bucket }, values, target, options) {
+      checkOptions("watch", options);
+      const { since = null, signal = null, timeoutMs } = options;
+      if (since !== null && typeof since !== "string")
+        throw new InvalidArgumentError("since is the token of a watch");
+      caller.patience(options).release();
+      const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
+      if (isPrefix)
+        checkOptions("the target of a watch", target);
+      const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
+      this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
+      const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
+      this.token = since ?? undefined;
+      this.#values = values;
+      this.#signal = signal;
+      this.#pages = new WatchPages(caller, { type: "watch", deadlineMs: 0, bucket, ...query }, timeoutMs);
+      this.#unlisten = signal === null ? () => {
+        return;
+      } : onAbort(signal, () => this.close());
+      if (signal?.aborted === true)
+        this.close();
+      this.ready = this.#pages.begin().then(({ token }) => {
+        this.token = token;
+        return token;
+      });
+      this.ready.catch(this.#unlisten);
     }
-    if (this.#signal?.aborted === true)
-      throw new CancelledError("the watch was aborted", "safe", this.#signal.reason);
-  }
-  async#eventOf(change) {
-    const { type, key, value, expiryMs, version, token, keyType } = change;
-    const previous = change.previous === null ? undefined : await this.#values.decode(change.previous, key);
-    const common = {
-      ...withKeyType({ key: this.#values.keyOf(key) }, keyType),
-      keyBytes: key.slice(),
-      expiresAt: dateOf(expiryMs),
-      previous,
-      version,
-      token
-    };
-    if (value !== null)
-      return { type: "put", ...common, value: await decodedValue(this.#values, { key, value, expiryMs, keyType }) };
-    return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
-  }
-}
+    next() {
+      return this.#events.next();
+    }
+    return() {
+      this.close();
+      return this.#events.return();
+    }
+    [Symbol.asyncIterator]() {
+      return this;
+    }
+    close() {
+      this.#unlisten();
+      this.#pages.end();
+    }
+    async* #read() {
+      const pages = this.#pages;
+      try {
+        await this.ready;
+        for (let page = await pages.next();page !== null; page = await pages.next()) {
+          for (const change of page.changes) {
+            if (pages.isEnded)
+              break;
+            this.token = change.token;
+            if (this.#tupleEnd !== null && change.key[this.#tupleEnd] === TUPLE_ESCAPE)
+              continue;
+            yield await this.#eventOf(change);
+          }
+          if (page.changes.length === 0)
+            this.token = page.token;
+        }
+      } catch (cause) {
+        if (!pages.isEnded)
+          throw cause;
+      } finally {
+        this.close();
+      }
+      if (this.#signal?.aborted === true)
+        throw new CancelledError("the watch was aborted", "safe", this.#signal.reason);
+    }
+    async#eventOf(change) {
+      const { type, key, value, expiryMs, version, token, keyType } = change;
+      const previous = change.previous === null ? undefined : await this.#values.decode(change.previous, key);
+      const common = {
+        ...withKeyType({ key: this.#values.keyOf(key) }, keyType),
+        keyBytes: key.slice(),
+        expiresAt: dateOf(expiryMs),
+        previous,
+        version,
+        token
+      };
+      if (value !== null)
+        return { type: "put", ...common, value: await decodedValue(this.#values, { key, value, expiryMs, keyType }) };
+      return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
+    }
+  };
+});
 
 // src/client/bucket.ts
-class TypedBucket extends QueriedBucket {
-  static valuesOf(bucket) {
-    return bucket.values;
-  }
-  get name() {
-    return this.calls.bucket;
-  }
-  async get(key, options = {}) {
-    checkOptions("get", options);
-    if (wantsVerification(options)) {
-      const { value } = await fetchVerified(this.calls, copiedKey(key), options);
-      return value === null ? undefined : this.values.decode(value, key, true);
+var TypedBucket;
+var init_bucket = __esm(() => {
+  init_batch();
+  init_codec();
+  init_collections();
+  init_queried_bucket();
+  init_ledger();
+  init_proof_calls();
+  init_key_calls();
+  init_keys();
+  init_known_options();
+  init_history();
+  init_past_bucket();
+  init_past_calls();
+  init_ranges();
+  init_read_many();
+  init_scan();
+  init_bucket_schemas();
+  init_migrate();
+  init_set_path();
+  init_update();
+  init_values();
+  init_watcher();
+  TypedBucket = class TypedBucket extends QueriedBucket {
+    static valuesOf(bucket) {
+      return bucket.values;
     }
-    const operation = { type: "get", key: keyBytes(key), versioned: false };
-    const reply = await this.calls.read(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
-  }
-  async getVersioned(key, options = {}) {
-    checkOptions("key", options);
-    const operation = { type: "get", key: keyBytes(key), versioned: true };
-    const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#versioned(reply, key);
-  }
-  async getMany(keys, options = {}) {
-    checkOptions("get", options);
-    if (!wantsVerification(options))
-      return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
-    const values = [];
-    await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
-      values[i] = await this.get(key, options);
-    });
-    return values;
-  }
-  getManyVersioned(keys, options = {}) {
-    return this.#getMany(keys, "key", options, (reply, key) => this.#versioned(reply, key));
-  }
-  async#getMany(keys, of, options, decode) {
-    checkOptions(of, options);
-    const isVersioned = of === "key";
-    const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
-    return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
-  }
-  async has(key, options = {}) {
-    checkOptions("read", options);
-    const operation = { type: "metadata", key: keyBytes(key), versioned: false };
-    return (await this.calls.read(operation, options, "metadata", "absent")).type === "metadata";
-  }
-  async metadata(key, options = {}) {
-    checkOptions("key", options);
-    const operation = { type: "metadata", key: keyBytes(key), versioned: true };
-    const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
-    if (reply.type === "absent")
-      return;
-    const { valueBytes, version, expiryMs } = reply;
-    return { valueBytes, version, expiresAt: dateOf(expiryMs) };
-  }
-  async ttl(key, options = {}) {
-    checkOptions("read", options);
-    const operation = { type: "metadata", key: keyBytes(key), versioned: false };
-    const reply = await this.calls.read(operation, options, "metadata", "absent");
-    if (reply.type === "absent")
-      return;
-    return reply.expiryMs === 0 ? null : Math.max(0, reply.expiryMs - Date.now());
-  }
-  async path(key, path, options = {}) {
-    checkOptions("read", options);
-    const operation = { type: "getField", key: keyBytes(key), path: checkedText(path) };
-    const reply = await this.calls.read(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : decodeJson(reply.value);
-  }
-  scan(options = {}) {
-    const plain = (range) => this.pages(range);
-    const versioned = (range) => versionedPages(this.calls, plain, range);
-    return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
-  }
-  scanPage(options = {}) {
-    return scanPage((range) => this.pages(range), this.values, options);
-  }
-  count(options = {}) {
-    return countKeys(this.calls, (range) => this.pages(range), options);
-  }
-  at(time) {
-    const point = pointOf(time);
-    const calls = new PastCalls(this.calls.caller, this.name, () => point);
-    return pastBucket(new TypedBucket(calls, this.values), calls, this.values);
-  }
-  versions(key, options = {}) {
-    return keyVersions(this.calls, this.values, key, options);
-  }
-  changes(from, to = Date.now(), options = {}) {
-    return differences(this.calls, this.values, from, to, options);
-  }
-  pages(options) {
-    return scanPages(this.calls.caller, this.calls.scanRequest(options), options);
-  }
-  get ledger() {
-    return new BucketLedger(this.calls, this.values);
-  }
-  root(options = {}) {
-    return documentOf(this.calls, null, options);
-  }
-  async prove(key, options = {}) {
-    return await documentOf(this.calls, copiedKey(key), options);
-  }
-  async acceptOrigin(options = {}) {
-    checkOptions("prove", options);
-    return (await fetchVerified(this.calls, null, options, true)).head;
-  }
-  async add(key, value, options = {}) {
-    checkOptions("key", options);
-    const call = { type: "call", key: keyBytes(key), name: "add" };
-    const encoded = this.values.encode(value);
-    const stored = encoded instanceof Uint8Array ? encoded : await encoded;
-    const reply = await this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
-    return reply.type === "integer" ? Number(reply.value) : undefined;
-  }
-  async put(key, value, options = {}) {
-    return (await this.#put(key, value, options, false, "done")).version;
-  }
-  update(key, change, options = {}) {
-    return update(this, this.calls.caller, key, change, options);
-  }
-  setPath(key, path, value, options = {}) {
-    return setPath(this.calls, key, path, value, options);
-  }
-  get schemas() {
-    return new BucketSchemas(this.calls, this.values);
-  }
-  migrate(change, options = {}) {
-    return migrate(new TypedBucket(this.calls, new Values({ codec: bytes })), this.values, change, options);
-  }
-  async swap(key, value, options = {}) {
-    const reply = await this.#put(key, value, options, true, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
-  }
-  async putMany(entries, options = {}) {
-    checkOptions("putMany", options);
-    await inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options));
-  }
-  async delete(key, options = {}) {
-    return (await this.calls.write(this.#delete(key, options, false), options, "flag")).value;
-  }
-  async take(key, options = {}) {
-    const reply = await this.calls.write(this.#delete(key, options, true), options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
-  }
-  async deleteMany(keys, options = {}) {
-    checkOptions("key", options);
-    let count = 0;
-    await inParallel(checkedList(keys, "keys"), async (key) => {
-      if (await this.delete(key, options))
-        count += 1;
-    });
-    return count;
-  }
-  async append(key, piece, options = {}) {
-    checkOptions("key", options);
-    const value = pieceBytes(piece);
-    return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
-  }
-  async increment(key, by = 1, options = {}) {
-    checkOptions("key", options);
-    const operation = { type: "increment", key: keyBytes(key), by: integer2(by) };
-    const { value } = await this.calls.write(operation, options, "integer");
-    return sumLike(by, value);
-  }
-  async expire(key, when, options = {}) {
-    checkOptions("key", options);
-    const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" };
-    return (await this.calls.write(operation, options, "flag")).value;
-  }
-  async persist(key, options = {}) {
-    checkOptions("key", options);
-    return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
-  }
-  async call(name, key, args = [], options = {}) {
-    checkOptions("key", options);
-    const list = checkedList(args, "args").map(argumentBytes);
-    const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
-    return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
-  }
-  watch(target, options = {}) {
-    return new BucketWatcher(this.calls, this.values, target, options);
-  }
-  asHash(key, options) {
-    return hashOf(new CollectionCalls(this.calls, this.values, key, options));
-  }
-  asList(key, options) {
-    return listOf2(new CollectionCalls(this.calls, this.values, key, options));
-  }
-  asSet(key, options) {
-    return setOf(new CollectionCalls(this.calls, this.values, key, options));
-  }
-  asSortedSet(key, options) {
-    return sortedSetOf(new CollectionCalls(this.calls, this.values, key, options));
-  }
-  asStream(key, options) {
-    return streamOf(new CollectionCalls(this.calls, this.values, key, options));
-  }
-  batch() {
-    return new WriteBatch(this.calls, this.values);
-  }
-  #put(key, value, options, returnOld, ...types) {
-    checkOptions("put", options);
-    const bytes = keyBytes(key);
-    const expiry = wireExpiry(options);
-    const condition = wireCondition(options, this.values);
-    const send = (stored) => {
-      const operation = { type: "put", key: bytes, value: stored, expiry, condition, returnOld };
-      return this.calls.send(operation, !returnOld, options, types);
-    };
-    const encoded = this.values.encode(value);
-    return encoded instanceof Uint8Array ? send(encoded) : encoded.then(send);
-  }
-  #delete(key, options, returnOld) {
-    checkOptions("delete", options);
-    const condition = wireCondition(options, this.values);
-    return { type: "delete", key: keyBytes(key), condition, returnOld };
-  }
-  async#versioned({ value, version, expiryMs }, key) {
-    return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
-  }
-}
-
-// src/client/channel-database.ts
-init_errors2();
+    get name() {
+      return this.calls.bucket;
+    }
+    async get(key, options = {}) {
+      checkOptions("get", options);
+      if (wantsVerification(options)) {
+        const { value } = await fetchVerified(this.calls, copiedKey(key), options);
+        return value === null ? undefined : this.values.decode(value, key, true);
+      }
+      const operation = { type: "get", key: keyBytes(key), versioned: false };
+      const reply = await this.calls.read(operation, options, "value", "absent");
+      return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
+    }
+    async getVersioned(key, options = {}) {
+      checkOptions("key", options);
+      const operation = { type: "get", key: keyBytes(key), versioned: true };
+      const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
+      return reply.type === "absent" ? undefined : this.#versioned(reply, key);
+    }
+    async getMany(keys, options = {}) {
+      checkOptions("get", options);
+      if (!wantsVerification(options))
+        return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
+      const values = [];
+      await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
+        values[i] = await this.get(key, options);
+      });
+      return values;
+    }
+    getManyVersioned(keys, options = {}) {
+      return this.#getMany(keys, "key", options, (reply, key) => this.#versioned(reply, key));
+    }
+    async#getMany(keys, of, options, decode) {
+      checkOptions(of, options);
+      const isVersioned = of === "key";
+      const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
+      return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
+    }
+    async has(key, options = {}) {
+      checkOptions("read", options);
+      const operation = { type: "metadata", key: keyBytes(key), versioned: false };
+      return (await this.calls.read(operation, options, "metadata", "absent")).type === "metadata";
+    }
+    async metadata(key, options = {}) {
+      checkOptions("key", options);
+      const operation = { type: "metadata", key: keyBytes(key), versioned: true };
+      const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
+      if (reply.type === "absent")
+        return;
+      const { valueBytes, version, expiryMs } = reply;
+      return { valueBytes, version, expiresAt: dateOf(expiryMs) };
+    }
+    async ttl(key, options = {}) {
+      checkOptions("read", options);
+      const operation = { type: "metadata", key: keyBytes(key), versioned: false };
+      const reply = await this.calls.read(operation, options, "metadata", "absent");
+      if (reply.type === "absent")
+        return;
+      return reply.expiryMs === 0 ? null : Math.max(0, reply.expiryMs - Date.now());
+    }
+    async path(key, path, options = {}) {
+      checkOptions("read", options);
+      const operation = { type: "getField", key: keyBytes(key), path: checkedText(path) };
+      const reply = await this.calls.read(operation, options, "value", "absent");
+      return reply.type === "absent" ? undefined : decodeJson(reply.value);
+    }
+    scan(options = {}) {
+      const plain = (range) => this.pages(range);
+      const versioned = (range) => versionedPages(this.calls, plain, range);
+      return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
+    }
+    scanPage(options = {}) {
+      return scanPage((range) => this.pages(range), this.values, options);
+    }
+    count(options = {}) {
+      return countKeys(this.calls, (range) => this.pages(range), options);
+    }
+    at(time) {
+      const point = pointOf(time);
+      const calls = new PastCalls(this.calls.caller, this.name, () => point);
+      return pastBucket(new TypedBucket(calls, this.values), calls, this.values);
+    }
+    versions(key, options = {}) {
+      return keyVersions(this.calls, this.values, key, options);
+    }
+    changes(from, to = Date.now(), options = {}) {
+      return differences(this.calls, this.values, from, to, options);
+    }
+    pages(options) {
+      return scanPages(this.calls.caller, this.calls.scanRequest(options), options);
+    }
+    get ledger() {
+      return new BucketLedger(this.calls, this.values);
+    }
+    root(options = {}) {
+      return documentOf(this.calls, null, options);
+    }
+    async prove(key, options = {}) {
+      return await documentOf(this.calls, copiedKey(key), options);
+    }
+    async acceptOrigin(options = {}) {
+      checkOptions("prove", options);
+      return (await fetchVerified(this.calls, null, options, true)).head;
+    }
+    async add(key, value, options = {}) {
+      checkOptions("key", options);
+      const call = { type: "call", key: keyBytes(key), name: "add" };
+      const encoded = this.values.encode(value);
+      const stored = encoded instanceof Uint8Array ? encoded : await encoded;
+      const reply = await this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+      return reply.type === "integer" ? Number(reply.value) : undefined;
+    }
+    async put(key, value, options = {}) {
+      return (await this.#put(key, value, options, false, "done")).version;
+    }
+    update(key, change, options = {}) {
+      return update(this, this.calls.caller, key, change, options);
+    }
+    setPath(key, path, value, options = {}) {
+      return setPath(this.calls, key, path, value, options);
+    }
+    get schemas() {
+      return new BucketSchemas(this.calls, this.values);
+    }
+    migrate(change, options = {}) {
+      return migrate(new TypedBucket(this.calls, new Values({ codec: bytes })), this.values, change, options);
+    }
+    async swap(key, value, options = {}) {
+      const reply = await this.#put(key, value, options, true, "value", "absent");
+      return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
+    }
+    async putMany(entries, options = {}) {
+      checkOptions("putMany", options);
+      await inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options));
+    }
+    async delete(key, options = {}) {
+      return (await this.calls.write(this.#delete(key, options, false), options, "flag")).value;
+    }
+    async take(key, options = {}) {
+      const reply = await this.calls.write(this.#delete(key, options, true), options, "value", "absent");
+      return reply.type === "absent" ? undefined : this.values.decode(reply.value, key);
+    }
+    async deleteMany(keys, options = {}) {
+      checkOptions("key", options);
+      let count = 0;
+      await inParallel(checkedList(keys, "keys"), async (key) => {
+        if (await this.delete(key, options))
+          count += 1;
+      });
+      return count;
+    }
+    async append(key, piece, options = {}) {
+      checkOptions("key", options);
+      const value = pieceBytes(piece);
+      return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
+    }
+    async increment(key, by = 1, options = {}) {
+      checkOptions("key", options);
+      const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
+      const { value } = await this.calls.write(operation, options, "integer");
+      return sumLike(by, value);
+    }
+    async expire(key, when, options = {}) {
+      checkOptions("key", options);
+      const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" };
+      return (await this.calls.write(operation, options, "flag")).value;
+    }
+    async persist(key, options = {}) {
+      checkOptions("key", options);
+      return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
+    }
+    async call(name, key, args = [], options = {}) {
+      checkOptions("key", options);
+      const list = checkedList(args, "args").map(argumentBytes);
+      const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
+      return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
+    }
+    watch(target, options = {}) {
+      return new BucketWatcher(this.calls, this.values, target, options);
+    }
+    asHash(key, options) {
+      return hashOf(new CollectionCalls(this.calls, this.values, key, options));
+    }
+    asList(key, options) {
+      return listOf2(new CollectionCalls(this.calls, this.values, key, options));
+    }
+    asSet(key, options) {
+      return setOf(new CollectionCalls(this.calls, this.values, key, options));
+    }
+    asSortedSet(key, options) {
+      return sortedSetOf(new CollectionCalls(this.calls, this.values, key, options));
+    }
+    asStream(key, options) {
+      return streamOf(new CollectionCalls(this.calls, this.values, key, options));
+    }
+    batch() {
+      return new WriteBatch(this.calls, this.values);
+    }
+    #put(key, value, options, returnOld, ...types) {
+      checkOptions("put", options);
+      const bytes = keyBytes(key);
+      const expiry = wireExpiry(options);
+      const condition = wireCondition(options, this.values);
+      const send = (stored) => {
+        const operation = { type: "put", key: bytes, value: stored, expiry, condition, returnOld };
+        return this.calls.send(operation, !returnOld, options, types);
+      };
+      const encoded = this.values.encode(value);
+      return encoded instanceof Uint8Array ? send(encoded) : encoded.then(send);
+    }
+    #delete(key, options, returnOld) {
+      checkOptions("delete", options);
+      const condition = wireCondition(options, this.values);
+      return { type: "delete", key: keyBytes(key), condition, returnOld };
+    }
+    async#versioned({ value, version, expiryMs }, key) {
+      return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
+    }
+  };
+});
 
 // src/client/past/held-snapshot.ts
-init_errors2();
-var LEASE_MS = 60000;
-var RENEW_MS = 1e4;
-var RELEASE_MS = 1000;
-
-class HeldSnapshot {
-  version;
-  time;
-  #caller;
-  #taken;
-  #open;
-  #timer;
-  #closed = null;
-  constructor(caller, taken, open) {
-    this.version = taken.version;
-    this.time = timeOfVersion(taken.version);
-    this.#caller = caller;
-    this.#taken = taken;
-    this.#open = open.add(this);
-    this.#timer = setInterval(() => this.#renew(), RENEW_MS);
-    this.#timer.unref?.();
-  }
-  static async take(caller, options, open) {
-    checkOptions("call", options);
-    const call = plainCall("read", { type: "takeSnapshot", leaseMs: LEASE_MS });
-    return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
-  }
-  bucket(name, options = {}) {
-    const values = new Values(options);
-    const calls = new PastCalls(this.#caller, name, () => this.#point());
-    return pastBucket(new TypedBucket(calls, values), calls, values);
-  }
-  close() {
-    clearInterval(this.#timer);
-    this.#open.delete(this);
-    const { version, id } = this.#taken;
-    this.#closed ??= this.#send({ type: "releaseSnapshot", version, id }, RELEASE_MS).then(() => {
-      return;
-    });
-    return this.#closed;
-  }
-  [Symbol.asyncDispose]() {
-    return this.close();
-  }
-  #point() {
-    if (this.#closed !== null)
-      throw new HistoryGoneError("the snapshot was closed or has expired");
-    return { kind: "snapshot", value: this.version };
-  }
-  async#renew() {
-    const { version, id } = this.#taken;
-    const error = await this.#send({ type: "renewSnapshot", version, id, leaseMs: LEASE_MS }, RENEW_MS);
-    if (error?.code === "HISTORY_GONE" || this.#caller.isClosed)
-      await this.close();
-  }
-  async#send(request, timeoutMs) {
-    try {
-      await this.#caller.perform(plainCall("read", request, this.#taken.node), { timeoutMs }, ["done"]);
-      return null;
-    } catch (cause) {
-      if (cause instanceof EnvelopeError)
-        return cause;
-      throw cause;
+var LEASE_MS = 60000, RENEW_MS = 1e4, RELEASE_MS = 1000, HeldSnapshot;
+var init_held_snapshot = __esm(() => {
+  init_bucket();
+  init_retrying_caller();
+  init_errors2();
+  init_known_options();
+  init_values();
+  init_past_bucket();
+  init_past_calls();
+  HeldSnapshot = class HeldSnapshot {
+    version;
+    time;
+    #caller;
+    #taken;
+    #open;
+    #timer;
+    #closed = null;
+    constructor(caller, taken, open) {
+      this.version = taken.version;
+      this.time = timeOfVersion(taken.version);
+      this.#caller = caller;
+      this.#taken = taken;
+      this.#open = open.add(this);
+      this.#timer = setInterval(() => this.#renew(), RENEW_MS);
+      this.#timer.unref?.();
     }
-  }
-}
-
-// src/client/transaction/transactions.ts
-init_binary_format();
-init_errors2();
+    static async take(caller, options, open) {
+      checkOptions("call", options);
+      const call = plainCall("read", { type: "takeSnapshot", leaseMs: LEASE_MS });
+      return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
+    }
+    bucket(name, options = {}) {
+      const values = new Values(options);
+      const calls = new PastCalls(this.#caller, name, () => this.#point());
+      return pastBucket(new TypedBucket(calls, values), calls, values);
+    }
+    close() {
+      clearInterval(this.#timer);
+      this.#open.delete(this);
+      const { version, id } = this.#taken;
+      this.#closed ??= this.#send({ type: "releaseSnapshot", version, id }, RELEASE_MS).then(() => {
+        return;
+      });
+      return this.#closed;
+    }
+    [Symbol.asyncDispose]() {
+      return this.close();
+    }
+    #point() {
+      if (this.#closed !== null)
+        throw new HistoryGoneError("the snapshot was closed or has expired");
+      return { kind: "snapshot", value: this.version };
+    }
+    async#renew() {
+      const { version, id } = this.#taken;
+      const error = await this.#send({ type: "renewSnapshot", version, id, leaseMs: LEASE_MS }, RENEW_MS);
+      if (error?.code === "HISTORY_GONE" || this.#caller.isClosed)
+        await this.close();
+    }
+    async#send(request, timeoutMs) {
+      try {
+        await this.#caller.perform(plainCall("read", request, this.#taken.node), { timeoutMs }, ["done"]);
+        return null;
+      } catch (cause) {
+        if (cause instanceof EnvelopeError)
+          return cause;
+        throw cause;
+      }
+    }
+  };
+});
 
 // src/client/transaction/attempt.ts
-init_errors();
-init_binary_format();
-init_errors2();
-init_retry_policy();
-var STEP_BYTES_MAX = 64 * 1024;
-var RATE_PAUSE_MS = 50;
-
 class TransactionAttempt {
   channel;
   head;
@@ -7443,11 +7592,18 @@ class TransactionAttempt {
 function nodeLost(reason) {
   return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
 }
+var STEP_BYTES_MAX, RATE_PAUSE_MS = 50;
+var init_attempt = __esm(() => {
+  init_errors();
+  init_binary_format();
+  init_retrying_caller();
+  init_errors2();
+  init_key_calls();
+  init_retry_policy();
+  STEP_BYTES_MAX = 64 * 1024;
+});
 
 // src/client/transaction/attempt-view.ts
-init_binary_format();
-init_errors2();
-init_retry_policy();
 class AttemptView {
   attempt;
   #caller;
@@ -7480,55 +7636,66 @@ class AttemptView {
 function nameOf(bucket) {
   return checkedText(typeof bucket === "object" ? bucket?.name : bucket);
 }
-
-class AttemptBucket extends TypedBucket {
-  async count(options = {}) {
-    checkOptions("count", options);
-    return countByScan((range) => this.pages(range), options);
-  }
-  async* pages(options) {
-    const { attempt } = this.calls;
-    for (let scan = wireScan(this.name, options);scan !== null; ) {
-      const { entries, isCut } = await attempt.ask({ ...scan, ...attempt.head, type: "range" }, "entries");
-      scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
-      yield entries.map(({ key, expiryMs, value, keyType }) => ({ key: key.slice(), expiryMs, value, keyType }));
+var AttemptBucket, AttemptCalls;
+var init_attempt_view = __esm(() => {
+  init_binary_format();
+  init_bucket();
+  init_retrying_caller();
+  init_codec();
+  init_conflicts();
+  init_errors2();
+  init_key_calls();
+  init_keys();
+  init_known_options();
+  init_retry_policy();
+  init_ranges();
+  init_scan();
+  init_values();
+  AttemptBucket = class AttemptBucket extends TypedBucket {
+    async count(options = {}) {
+      checkOptions("count", options);
+      return countByScan((range) => this.pages(range), options);
     }
-  }
-}
-
-class AttemptCalls extends KeyCalls {
-  attempt;
-  constructor(caller, bucket, attempt) {
-    super(caller, bucket, { read: "linearizable" });
-    this.attempt = attempt;
-  }
-  async read(operation, _options, ...types) {
-    const reply = await this.attempt.operate(this.bucket, operation);
-    if (reply.type === "error")
-      throw locatedConflict(errorFrom(reply), operation.key, null);
-    return expected(reply, types);
-  }
-  send(operation, _tellsVersion, options, types) {
-    this.attempt.hasWritten = true;
-    return this.read(operation, options, ...types);
-  }
-  async batch(operations, isAtomic) {
-    if (isAtomic)
-      throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
-    return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
-  }
-  requirePresent() {
-    throw new InvalidArgumentError("a transaction has no queries, verified reads, proofs or lists of records");
-  }
-  leaderOf() {
-    return null;
-  }
-}
+    async* pages(options) {
+      const { attempt } = this.calls;
+      for (let scan = wireScan(this.name, options);scan !== null; ) {
+        const { entries, isCut } = await attempt.ask({ ...scan, ...attempt.head, type: "range" }, "entries");
+        scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
+        yield entries.map(({ key, expiryMs, value, keyType }) => ({ key: key.slice(), expiryMs, value, keyType }));
+      }
+    }
+  };
+  AttemptCalls = class AttemptCalls extends KeyCalls {
+    attempt;
+    constructor(caller, bucket, attempt) {
+      super(caller, bucket, { read: "linearizable" });
+      this.attempt = attempt;
+    }
+    async read(operation, _options, ...types) {
+      const reply = await this.attempt.operate(this.bucket, operation);
+      if (reply.type === "error")
+        throw locatedConflict(errorFrom(reply), operation.key, null);
+      return expected(reply, types);
+    }
+    send(operation, _tellsVersion, options, types) {
+      this.attempt.hasWritten = true;
+      return this.read(operation, options, ...types);
+    }
+    async batch(operations, isAtomic) {
+      if (isAtomic)
+        throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
+      return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
+    }
+    requirePresent() {
+      throw new InvalidArgumentError("a transaction has no queries, verified reads, proofs or lists of records");
+    }
+    leaderOf() {
+      return null;
+    }
+  };
+});
 
 // src/client/transaction/commit.ts
-init_errors();
-init_errors2();
-init_retry_policy();
 async function commit(caller, attempt, patience) {
   if (!caller.settings.exactlyOnce)
     return send(attempt, null, patience);
@@ -7577,18 +7744,15 @@ async function settle(caller, { once, session }, doubt, patience) {
     return new UnknownOutcomeError(message, "unknown", cause);
   }
 }
+var init_commit = __esm(() => {
+  init_errors();
+  init_retrying_caller();
+  init_errors2();
+  init_retry_policy();
+  init_attempt();
+});
 
 // src/client/transaction/transactions.ts
-var CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
-var OUTAGE = new Set([
-  "UNAVAILABLE",
-  "OVERLOADED",
-  "SHUTTING_DOWN",
-  "FENCED",
-  "NO_QUORUM",
-  "ABORTED"
-]);
-
 class Transactions {
   #caller;
   #admission;
@@ -7686,58 +7850,31 @@ function tooLate({ over, signal, timeoutMs }, last) {
   const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
   return new DeadlineExceededError(message, "safe", last ?? undefined);
 }
+var CONTENTION, OUTAGE;
+var init_transactions = __esm(() => {
+  init_binary_format();
+  init_call_limiter();
+  init_errors2();
+  init_known_options();
+  init_attempt();
+  init_attempt_view();
+  init_commit();
+  CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
+  OUTAGE = new Set([
+    "UNAVAILABLE",
+    "OVERLOADED",
+    "SHUTTING_DOWN",
+    "FENCED",
+    "NO_QUORUM",
+    "ABORTED"
+  ]);
+});
 
 // src/client/channel-database.ts
-class ChannelDatabase {
-  buckets;
-  heads;
-  #caller;
-  #transactions;
-  #snapshots = new Set;
-  constructor(caller) {
-    this.#caller = caller;
-    this.#transactions = new Transactions(caller);
-    this.buckets = new ChannelBuckets(caller);
-    this.heads = caller.settings.trust.heads;
-  }
-  bucket(name, options = {}) {
-    const values = new Values(options);
-    return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
-  }
-  snapshot(options = {}) {
-    return HeldSnapshot.take(this.#caller, options, this.#snapshots);
-  }
-  async status(options = {}) {
-    const [status, known] = await Promise.all([
-      ask(this.#caller, "read", { type: "status" }, options, "status"),
-      ask(this.#caller, "read", { type: "topology" }, options, "topology")
-    ]);
-    const { members, leaders } = known.topology;
-    return {
-      node: status.node,
-      members: members.map(({ name, clientAddress, isConnected }) => ({
-        name,
-        clientAddress: clientAddress === "" ? null : clientAddress,
-        isConnected
-      })),
-      leaders: leaders.map((place) => members[place]?.name ?? null),
-      figures: new Map(status.figures)
-    };
-  }
-  async trust(options = {}) {
-    checkOptions("call", options);
-    return fetchTrust(this.#caller, options);
-  }
-  transaction(work, options = {}) {
-    return this.#transactions.run(work, options);
-  }
-  async close() {
-    await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
-  }
-  [Symbol.asyncDispose]() {
-    return this.close();
-  }
-}
+var exports_channel_database = {};
+__export(exports_channel_database, {
+  ChannelDatabase: () => ChannelDatabase
+});
 
 class ChannelBuckets {
   #caller;
@@ -7841,9 +7978,89 @@ function settingRequest(bucket, creates, settings) {
     return { type: "createBucket", bucket, durability };
   return { type: "configureBucket", bucket, durability: creates ? durability : null, historyMs, changesMs };
 }
+var ChannelDatabase;
+var init_channel_database = __esm(() => {
+  init_bucket_kinds();
+  init_bucket_settings();
+  init_binary_request_format();
+  init_bucket();
+  init_retrying_caller();
+  init_codec();
+  init_errors2();
+  init_proof_calls();
+  init_key_calls();
+  init_levels();
+  init_known_options();
+  init_held_snapshot();
+  init_transactions();
+  init_values();
+  ChannelDatabase = class ChannelDatabase {
+    buckets;
+    heads;
+    #caller;
+    #transactions;
+    #snapshots = new Set;
+    constructor(caller) {
+      this.#caller = caller;
+      this.#transactions = new Transactions(caller);
+      this.buckets = new ChannelBuckets(caller);
+      this.heads = caller.settings.trust.heads;
+    }
+    bucket(name, options = {}) {
+      const values = new Values(options);
+      return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
+    }
+    snapshot(options = {}) {
+      return HeldSnapshot.take(this.#caller, options, this.#snapshots);
+    }
+    async status(options = {}) {
+      const [status, known] = await Promise.all([
+        ask(this.#caller, "read", { type: "status" }, options, "status"),
+        ask(this.#caller, "read", { type: "topology" }, options, "topology")
+      ]);
+      const { members, leaders } = known.topology;
+      return {
+        node: status.node,
+        members: members.map(({ name, clientAddress, isConnected }) => ({
+          name,
+          clientAddress: clientAddress === "" ? null : clientAddress,
+          isConnected
+        })),
+        leaders: leaders.map((place) => members[place]?.name ?? null),
+        figures: new Map(status.figures)
+      };
+    }
+    async trust(options = {}) {
+      checkOptions("call", options);
+      return fetchTrust(this.#caller, options);
+    }
+    transaction(work, options = {}) {
+      return this.#transactions.run(work, options);
+    }
+    async close() {
+      await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
+    }
+    [Symbol.asyncDispose]() {
+      return this.close();
+    }
+  };
+});
+
+// src/client.ts
+init_codec();
+
+// src/core/address.ts
+init_errors();
+var ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/;
+var PORT_MAX = 65535;
+function isAddress(text) {
+  const match = ADDRESS.exec(text);
+  return match !== null && Number(match[1]) <= PORT_MAX;
+}
 
 // src/client/transport/connect-url.ts
 init_errors2();
+init_settings();
 var DEFAULT_PORT = 9001;
 var URL_PARTS = /^envelopedb(s?):\/\/(?:([^/?#]*)@)?([^/?#@]*)(\/[^?#@]*)?(?:\?([^#@]*))?$/i;
 function optionsOfUrl(url, more) {
@@ -7901,6 +8118,9 @@ function invalid(problem) {
 
 // src/client/connect.ts
 init_errors2();
+init_keys();
+init_known_options();
+init_settings();
 async function connect(target, more = {}) {
   const isUrl = typeof target === "string" || target instanceof URL;
   if (isUrl)
@@ -7916,19 +8136,25 @@ async function connect(target, more = {}) {
       throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
-  await Promise.resolve().then(() => init_open_socket());
+  const [{ openSocketChannel }, { RetryingCaller }, { ChannelDatabase }] = await Promise.all([
+    Promise.resolve().then(() => (init_open_socket(), exports_open_socket)),
+    Promise.resolve().then(() => (init_retrying_caller(), exports_retrying_caller)),
+    Promise.resolve().then(() => (init_channel_database(), exports_channel_database))
+  ]);
   const caller = await RetryingCaller.connect(settings, (address, events) => openSocketChannel(settings, address, events));
   return new ChannelDatabase(caller);
 }
 
 // src/client.ts
+init_keys();
 init_errors2();
 
 // src/client/structured-codec.ts
 init_bytes();
 init_errors2();
-import { decode, ExtensionCodec, encode } from "@msgpack/msgpack";
+init_lost_values();
 init_errors();
+import { decode, ExtensionCodec, encode } from "@msgpack/msgpack";
 var MAP = 1;
 var SET = 2;
 var BIG_INT = 3;

@@ -291,6 +291,8 @@ interface EmbeddedDatabase extends Database {
     backup(location: string, options?: BackupOptions): Promise<BackupInfo>;
 }
 
+/** The package's entry `envelopedb`: a database inside a program on Bun, and the client. */
+
 /**
  * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
  * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is

@@ -860,7 +860,7 @@ function collect(releasedBytes = 0) {
 
 // src/env/threads/thread-garbage.ts
 var GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
-var FULL_PAUSE_MS = 1000;
+var FULL_PAUSE_MS = 60000;
 var GARBAGE_SHARE_MAX = 4;
 var garbageShare = GARBAGE_SHARE_MAX;
 var lastFullMs = Number.NEGATIVE_INFINITY;
@@ -1685,6 +1685,36 @@ function lossOf(hold) {
 var SLAB_BYTES = 16 * 1024;
 var slab = new ArrayBuffer(0);
 var SCRATCH_BYTES = 128 * 1024;
+
+class Scratch {
+  leftBytes;
+  #byteCount;
+  #buffer = null;
+  constructor(byteCount) {
+    this.leftBytes = this.#byteCount = byteCount;
+  }
+  during(work) {
+    current = this;
+    try {
+      return work();
+    } finally {
+      current = null;
+    }
+  }
+  cut(byteCount) {
+    this.#buffer ??= new ArrayBuffer(this.#byteCount);
+    this.leftBytes -= byteCount;
+    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
+  }
+  clear() {
+    this.leftBytes = this.#byteCount;
+  }
+  keep() {
+    this.#buffer = null;
+  }
+}
+var COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
+var current = null;
 
 // src/core/bytes/byte-reader.ts
 var LENGTH_BYTES = 4;

@@ -846,7 +846,7 @@ function collect(releasedBytes = 0) {
 
 // src/env/threads/thread-garbage.ts
 var GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
-var FULL_PAUSE_MS = 1000;
+var FULL_PAUSE_MS = 60000;
 var GARBAGE_SHARE_MAX = 4;
 var garbageShare = GARBAGE_SHARE_MAX;
 var lastFullMs = Number.NEGATIVE_INFINITY;
@@ -1851,6 +1851,36 @@ function unclearedBytes(byteCount) {
   return new Uint8Array(buffer, byteOffset, byteCount);
 }
 var SCRATCH_BYTES = 128 * 1024;
+
+class Scratch {
+  leftBytes;
+  #byteCount;
+  #buffer = null;
+  constructor(byteCount) {
+    this.leftBytes = this.#byteCount = byteCount;
+  }
+  during(work) {
+    current = this;
+    try {
+      return work();
+    } finally {
+      current = null;
+    }
+  }
+  cut(byteCount) {
+    this.#buffer ??= new ArrayBuffer(this.#byteCount);
+    this.leftBytes -= byteCount;
+    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
+  }
+  clear() {
+    this.leftBytes = this.#byteCount;
+  }
+  keep() {
+    this.#buffer = null;
+  }
+}
+var COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
+var current = null;
 function freeBytes(bytes) {
   bytes.buffer.transfer(0);
 }

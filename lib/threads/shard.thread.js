@@ -1231,7 +1231,7 @@ function collect(releasedBytes = 0) {
 
 // src/env/threads/thread-garbage.ts
 var GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
-var FULL_PAUSE_MS = 1000;
+var FULL_PAUSE_MS = 60000;
 var GARBAGE_SHARE_MAX = 4;
 var garbageShare = GARBAGE_SHARE_MAX;
 var lastFullMs = Number.NEGATIVE_INFINITY;
@@ -2728,26 +2728,45 @@ function slabCopy(bytes) {
   return copy;
 }
 var SCRATCH_BYTES = 128 * 1024;
-var scratch2 = null;
-var scratchLeft = 0;
+
+class Scratch {
+  leftBytes;
+  #byteCount;
+  #buffer = null;
+  constructor(byteCount) {
+    this.leftBytes = this.#byteCount = byteCount;
+  }
+  during(work) {
+    current = this;
+    try {
+      return work();
+    } finally {
+      current = null;
+    }
+  }
+  cut(byteCount) {
+    this.#buffer ??= new ArrayBuffer(this.#byteCount);
+    this.leftBytes -= byteCount;
+    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
+  }
+  clear() {
+    this.leftBytes = this.#byteCount;
+  }
+  keep() {
+    this.#buffer = null;
+  }
+}
+var COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
+var current = null;
 function scratchBytes(byteCount) {
-  if (byteCount >= scratchLeft)
-    return unclearedBytes(byteCount);
-  scratchLeft -= byteCount;
-  return new Uint8Array(scratch2, scratchLeft, byteCount);
+  return current === null || byteCount >= current.leftBytes ? unclearedBytes(byteCount) : current.cut(byteCount);
 }
 function keepScratch() {
-  scratch2 = null;
-  scratchLeft = 0;
+  COMMAND_SCRATCH.keep();
 }
 function withScratch(work) {
-  scratch2 ??= new ArrayBuffer(SCRATCH_BYTES);
-  scratchLeft = SCRATCH_BYTES;
-  try {
-    return work();
-  } finally {
-    scratchLeft = 0;
-  }
+  COMMAND_SCRATCH.clear();
+  return COMMAND_SCRATCH.during(work);
 }
 function freeBytes(bytes) {
   bytes.buffer.transfer(0);
@@ -6543,7 +6562,7 @@ function makePlan(found, chain, claims, freeBytes) {
   const last = segments.at(-1);
   if (last === undefined) {
     const nothing = { cutPosition: 0, firstGroup: 1, originIndex: 0, originTerm: 0, kept: [], copied: [] };
-    return { id: 1, basePosition: 0, spare, replacedBytes: Number.POSITIVE_INFINITY, ...nothing };
+    return { id: 1, basePosition: 0, spare, ...nothing };
   }
   const isClaimed = claims.holds(last.header.segmentId);
   const smallBytesMax = isClaimed ? 0 : Math.min(SMALL_SEGMENT_BYTES, freeBytes * SMALL_SEGMENT_SHARE);
@@ -6565,7 +6584,6 @@ function makePlan(found, chain, claims, freeBytes) {
     originIndex: replaces ? header.originIndex : 0,
     originTerm: replaces ? header.originTerm : 0,
     spare,
-    replacedBytes: replaces ? header.segmentBytes : Number.POSITIVE_INFINITY,
     kept,
     copied: moving.filter(({ group }) => group.entries.length > 0)
   };
@@ -6586,9 +6604,7 @@ function copiedGroups(plan) {
 }
 function writeNewSegment(disk, directory, plan, options) {
   const copiedBytes = blockBehind(copiedGroups(plan).endOffset) - SEGMENT_HEADER_BYTES;
-  const before = plan.kept.at(-1)?.evidence.header.segmentBytes ?? copiedBytes;
-  const grown = grownSegmentBytes(Math.min(before, plan.replacedBytes / 2), options.segmentBytes);
-  const usual = segmentBytesFor(copiedBytes, grown);
+  const usual = segmentBytesFor(copiedBytes, grownSegmentBytes(copiedBytes, options.segmentBytes));
   const room = new DiskRoom(disk, directory, options.segmentBytes);
   const isReady = plan.spare !== null && plan.spare.segmentBytes >= usual;
   if (isReady || room.suffices(false)) {
@@ -6647,6 +6663,8 @@ function cutOf(kept) {
 function makeSegment(disk, directory, plan, options, segmentBytes, mayReuse) {
   const preparation = beginSegment(disk, directory, plan, segmentBytes, mayReuse);
   try {
+    if (!preparation.isFilled)
+      preparation.allocate();
     preparation.fill();
     const header = {
       shard: options.shard,
@@ -7465,6 +7483,7 @@ function keepingRule(store, atMs, fences) {
 // src/record/collections/page-format.ts
 var ID_BYTES2 = 16;
 var U40_BYTES = 5;
+var HASH_BYTES = 4;
 var PAGE_KEY_BYTES = ID_BYTES2 + U40_BYTES;
 var OWNER_PAGE = 0;
 var TRASH_FIRST = 2 ** 39;
@@ -7501,6 +7520,9 @@ function pageKey(id, number) {
 }
 function writePageKey(id, number, key) {
   writeLatin1(id, key, 0);
+  renumberPageKey(number, key);
+}
+function renumberPageKey(number, key) {
   setU40(key, ID_BYTES2, number);
 }
 function decodePageKey(key) {
@@ -7630,15 +7652,71 @@ class EntryCursor {
     setU40(page, this.keyEnd + U40_BYTES, this.childCount + count);
     setU40(page, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
   }
-  compare(key) {
-    const { page, keyStart } = this;
-    const length = this.keyEnd - keyStart;
-    for (let i = 0, shared = Math.min(length, key.length);i < shared; i++) {
-      const difference = page[keyStart + i] - key.charCodeAt(i);
-      if (difference !== 0)
-        return difference;
+  enter(sought, hasRanks) {
+    const { page, limit } = this;
+    const firstByte = sought.charCodeAt(0);
+    let rank = 0;
+    this.next();
+    let { start, keyEnd, end } = this;
+    while (end + 1 < limit) {
+      let keyStart = end + 2;
+      let nextKeyEnd = keyStart + page[end];
+      let nextEnd = nextKeyEnd + page[end + 1];
+      if ((page[end] | page[end + 1]) >= 128) {
+        this.moveTo(end);
+        ({ keyStart, keyEnd: nextKeyEnd, end: nextEnd } = this);
+      }
+      const isBelow = keyStart < nextKeyEnd && page[keyStart] < firstByte;
+      if (!isBelow && !(compareAt(page, keyStart, nextKeyEnd, sought) <= 0))
+        break;
+      if (hasRanks)
+        rank += u40At(page, keyEnd + U40_BYTES);
+      start = end;
+      keyEnd = nextKeyEnd;
+      end = nextEnd;
     }
-    return length - key.length;
+    this.moveTo(start);
+    return rank;
+  }
+  enterHashed(hash, member) {
+    const { page, limit } = this;
+    const firstByte = hash >>> 24;
+    this.next();
+    let { start, end } = this;
+    while (end + 1 < limit) {
+      const keyBytes = page[end];
+      const valueBytes = page[end + 1];
+      let nextEnd = end + 2 + keyBytes + valueBytes;
+      if (keyBytes === 0 || (keyBytes | valueBytes) >= 128 || !(page[end + 2] < firstByte)) {
+        this.moveTo(end);
+        if (!(compareHashed(page, this.keyStart, this.keyEnd, hash, member) <= 0))
+          break;
+        nextEnd = this.end;
+      }
+      start = end;
+      end = nextEnd;
+    }
+    this.moveTo(start);
+  }
+  find(key) {
+    const { page, limit } = this;
+    const lastByte = key.charCodeAt(key.length - 1);
+    for (let { end } = this;; end = this.end) {
+      while (end + 1 < limit && page[end] > 0 && (page[end] | page[end + 1]) < 128) {
+        const keyEnd = end + 2 + page[end];
+        if (page[keyEnd - 1] === lastByte)
+          break;
+        end = keyEnd + page[end + 1];
+      }
+      this.end = end;
+      if (!this.next())
+        return false;
+      if (this.hasKey(key))
+        return true;
+    }
+  }
+  compare(key) {
+    return compareAt(this.page, this.keyStart, this.keyEnd, key);
   }
   hasKey(key) {
     const { page, keyStart } = this;
@@ -7657,6 +7735,25 @@ class EntryCursor {
     }
     return value;
   }
+}
+function compareAt(page, keyStart, keyEnd, key) {
+  const length = keyEnd - keyStart;
+  for (let i = 0, shared = Math.min(length, key.length);i < shared; i++) {
+    const difference = page[keyStart + i] - key.charCodeAt(i);
+    if (difference !== 0)
+      return difference;
+  }
+  return length - key.length;
+}
+function compareHashed(page, keyStart, keyEnd, hash, member) {
+  for (let i = 0;i < HASH_BYTES; i++) {
+    if (keyStart + i >= keyEnd)
+      return -1;
+    const difference = page[keyStart + i] - (hash >>> 24 - 8 * i & 255);
+    if (difference !== 0)
+      return difference;
+  }
+  return compareAt(page, keyStart + HASH_BYTES, keyEnd, member);
 }
 var FNV_BASIS = 2166136261;
 var FNV_PRIME = 16777619;
@@ -14195,10 +14292,15 @@ var EMPTY_HEAD = {
   first: EMPTY_TREE,
   second: EMPTY_TREE
 };
-function encodeHead({ hasStale, revision, nextPage, id, meta, first, second }) {
+function headBytes({ id, meta, first, second }) {
+  const rootBytes = entryBytes(first.root.length - PAGE_START, second.root.length - PAGE_START);
+  return FIXED_BYTES2 + entryBytes(id.length, meta.length) + rootBytes;
+}
+function encodeHead(content) {
+  const { hasStale, revision, nextPage, id, meta, first, second } = content;
   const firstBytes = first.root.length - PAGE_START;
   const secondBytes = second.root.length - PAGE_START;
-  const head = scratchBytes(FIXED_BYTES2 + entryBytes(id.length, meta.length) + entryBytes(firstBytes, secondBytes));
+  const head = scratchBytes(headBytes(content));
   head[0] = hasStale ? STALE_VERSION : VERSION4;
   setU40(head, 1, revision);
   setU40(head, 1 + U40_BYTES, nextPage);
@@ -19618,12 +19720,17 @@ class OwnPages {
     if (length > bytesMax || end > page.length)
       return withGap(page, start, end, gapBytes);
     let own = this.#byNumber.get(number);
-    if (own?.page === page && length <= own.room.length) {
+    if (own === undefined) {
+      const copy = withGap(page, start, end, gapBytes);
+      this.#byNumber.set(number, { room: copy, page: copy });
+      return copy;
+    }
+    if (own.page === page && length <= own.room.length) {
       if (length === page.length)
         return page;
       own.room.copyWithin(start + gapBytes, end, page.length);
     } else {
-      if (own === undefined || length > own.room.length) {
+      if (length > own.room.length) {
         own = { room: scratchBytes(Math.min(2 * length, bytesMax)), page };
         this.#byNumber.set(number, own);
       }
@@ -19636,7 +19743,6 @@ class OwnPages {
 }
 
 // src/keys/collections/tree.ts
-var HASH_BYTES = 4;
 var ENTRY_OVERHEAD_BYTES = 16;
 var COPYING_CHANGES = 2;
 
@@ -19785,23 +19891,26 @@ class BTree {
     }
   }
   #seekKey(key) {
-    const parent = this.height === 0 ? null : this.#seekParent(sortKey(this.order, key));
+    const hash = this.order === "hashed" && this.height > 0 ? memberHash(key) : null;
+    const parent = this.#seekParent(key, hash);
     const at = new EntryCursor(parent === null ? this.root : this.pages.read(parent.at.child));
     let rank = parent?.rank ?? 0;
     if (this.order === "hashed")
-      while (at.next() && !at.hasKey(key))
-        ;
+      at.find(key);
     else
       while (at.next() && at.compare(key) < 0)
         rank += 1;
     return { at, rank, parent };
   }
-  #seekParent(sought) {
+  #seekParent(sought, hash = null) {
     const hasRanks = this.order !== "hashed";
     let step = null;
     for (let height = this.height, rank = 0;height > 0; height--) {
       const at = new EntryCursor(step === null ? this.root : this.pages.read(step.at.child));
-      rank += enterChild(at, sought, hasRanks);
+      if (hash === null)
+        rank += at.enter(sought, hasRanks);
+      else
+        at.enterHashed(hash, sought);
       step = { at, rank, parent: step };
     }
     return step;
@@ -19900,19 +20009,6 @@ class BTree {
     }
   }
 }
-function enterChild(at, sought, hasRanks) {
-  let start = at.end;
-  let rank = 0;
-  at.next();
-  for (let count = hasRanks ? at.childCount : 0;at.next() && at.compare(sought) <= 0; ) {
-    start = at.start;
-    rank += count;
-    if (hasRanks)
-      count = at.childCount;
-  }
-  at.moveTo(start);
-  return rank;
-}
 function enterRank(at, rank) {
   let left = rank;
   while (at.next() && at.end < at.limit && left >= at.childCount)
@@ -19947,6 +20043,8 @@ class Collection {
   first;
   second;
   meta;
+  revision;
+  #metaBefore;
   #id;
   #nextPage;
   #isChanged = false;
@@ -19956,7 +20054,6 @@ class Collection {
   #read = null;
   #readCount = 0;
   #written = null;
-  #head;
   #key;
   #stored;
   #host;
@@ -19970,13 +20067,27 @@ class Collection {
     this.meta = head.meta;
     this.#id = head.id;
     this.#nextPage = head.nextPage;
-    this.#head = head;
+    this.revision = head.revision;
+    this.#metaBefore = head.meta;
     this.#key = key;
     this.#stored = stored;
     this.#host = host;
   }
+  get id() {
+    return this.#id;
+  }
   get isChanged() {
-    return this.#isChanged || this.meta !== this.#head.meta;
+    return this.#isChanged || this.meta !== this.#metaBefore;
+  }
+  get host() {
+    return this.#host;
+  }
+  beginCommand(host) {
+    this.#host = host;
+    this.#isChanged = false;
+    this.#metaBefore = this.meta;
+    this.#trash = "";
+    this.#trashPage = 0;
   }
   get hasStale() {
     return this.kind === VersionKind.zset && this.meta !== "";
@@ -19988,28 +20099,32 @@ class Collection {
     const known = this.#written?.get(number) ?? this.#read?.get(number);
     if (known)
       return known;
-    const page = this.#stored?.pages?.get(number) ?? this.#host.page(this.#key, this.#id, number);
-    if (page === null || revisionOf(page) > this.#head.revision)
-      throw new Refusal(INCOMPLETE);
-    this.#host.spend(page.length);
+    const page = this.storedPage(number);
+    this.host.spend(page.length);
     if (++this.#readCount > UNKEPT_READS)
       this.#read ??= new Map;
     this.#read?.set(number, page);
     return page;
   }
+  storedPage(number) {
+    const page = this.#stored?.pages?.get(number) ?? this.host.page(this.#key, this.#id, number);
+    if (page === null || revisionOf(page) > this.revision)
+      throw new Refusal(INCOMPLETE);
+    return page;
+  }
   write(number, page) {
     this.#written ??= new Map;
     const byteCount = countedBytes(page) - countedBytes(this.#written.get(number));
-    this.#host.spendOnWrite(byteCount);
+    this.host.spendOnWrite(byteCount);
     this.#writtenBytes += byteCount;
     if (page !== null)
-      setRevision(page, this.#head.revision + 1);
+      setRevision(page, this.revision + 1);
     this.#written.set(number, page);
     this.#isChanged = true;
   }
   allocate() {
     if (this.#id === "") {
-      this.#id = this.#host.newId(this.#key);
+      this.#id = this.host.newId(this.#key);
       this.write(OWNER_PAGE, encodePage2(this.#key));
     }
     return this.#nextPage++;
@@ -20025,7 +20140,7 @@ class Collection {
     this.#isChanged = true;
   }
   willRead(byteCount) {
-    this.#host.willRead(byteCount);
+    this.host.willRead(byteCount);
   }
   renamed(key) {
     if (this.#id !== "")
@@ -20035,7 +20150,7 @@ class Collection {
   copied(key) {
     const copy = new Collection(key, this.kind, null, this.#host);
     copy.meta = this.meta;
-    this.#host.willWrite(this.first.byteCount + this.second.byteCount);
+    this.host.willWrite(this.first.byteCount + this.second.byteCount);
     if (this.first.height + this.second.height > 0)
       copy.allocate();
     copy.#nextPage = this.#nextPage;
@@ -20048,7 +20163,6 @@ class Collection {
     return copy.finish();
   }
   finish() {
-    const revision = this.#head.revision + 1;
     let pages = this.#stored?.pages ?? null;
     let pageBytes = this.#stored?.pageBytes ?? 0;
     if (pages === null)
@@ -20058,9 +20172,14 @@ class Collection {
         pageBytes += countedBytes(page) - countedBytes(pages.get(number));
         pages.set(number, page);
       }
-    const { kind, hasStale, meta, first, second } = this;
-    const head = encodeHead({ hasStale, revision, nextPage: this.#nextPage, id: this.#id, meta, first, second });
-    return { kind, head, pages, pageBytes };
+    return { kind: this.kind, head: this.head(this.revision + 1), pages, pageBytes };
+  }
+  head(revision = this.revision) {
+    const { hasStale, id, meta, first, second } = this;
+    return encodeHead({ hasStale, revision, nextPage: this.#nextPage, id, meta, first, second });
+  }
+  get headBytes() {
+    return headBytes(this);
   }
 }
 function countedBytes(page) {
@@ -20080,11 +20199,13 @@ var IN_PARTS = excess2("ask for a part", "add or remove the members in parts");
 var COPYING = excess2(COPY_IN_PARTS, COPY_IN_PARTS);
 var STORING = excess2("use fewer or smaller keys, or read them in parts", "store a smaller result, or read the members in parts and add them to the target");
 var HEADS_SHARE = 1 / 64;
+var UNINDEXED_SLOTS_MAX = 8;
 
 class Keyspace {
   #versions;
   #excess;
-  #slots = new Map;
+  #slots = [];
+  #slotsByKey = null;
   #readBytesLeft;
   #writeBytesLeft;
   #random = null;
@@ -20105,7 +20226,10 @@ class Keyspace {
   }
   get hasSpareRoom() {
     const half = this.valueBytesMax / 2;
-    return this.#writeBytesLeft > half && this.#readBytesLeft > RESULT_VALUES_MAX * half;
+    const hasRoom = this.#writeBytesLeft > half && this.#readBytesLeft > RESULT_VALUES_MAX * half;
+    if (!hasRoom && this.#versions.resume !== undefined)
+      throw new Refusal(this.#excess.writing);
+    return hasRoom;
   }
   get random() {
     this.#random ??= new Random(memberHash(this.newId("")));
@@ -20121,7 +20245,7 @@ class Keyspace {
     const slot = this.#slot(key);
     const stored = slot.value === undefined ? slot.before?.collection : null;
     if (stored)
-      slot.value = new Collection(key, stored.kind, stored, this);
+      slot.value = this.#versions.resume?.(this) ?? new Collection(key, stored.kind, stored, this);
     if (slot.value instanceof Collection && slot.value.kind === kind)
       return slot.value;
     if (this.kindOf(key) === null)
@@ -20191,26 +20315,32 @@ class Keyspace {
     return [...this.#versions.nextSeed(), memberHash(key)].map(u32Text).join("");
   }
   commit() {
-    const changes = [];
-    for (const [key, { before, value, expiryMs, isReplaced, events }] of this.#slots) {
-      const isCollection = value instanceof Collection;
-      if (value === undefined || !(isReplaced || events !== "" || isCollection && value.isChanged))
-        continue;
-      if (value !== null && !(isCollection && value.isGone))
-        changes.push([key, isCollection ? value.finish() : value, expiryMs, events]);
-      else if (before !== null)
-        changes.push([key, null, 0, events + eventCode("del")]);
+    for (const slot of this.#slots)
+      slot.outcome = outcomeOf(slot);
+    for (const { key, outcome, expiryMs, events } of this.#slots) {
+      if (outcome === null)
+        this.#versions.change(key, null, 0, events + eventCode("del"));
+      else if (outcome !== undefined)
+        this.#versions.change(key, outcome, expiryMs, events);
     }
-    for (const change of changes)
-      this.#versions.change(...change);
   }
   #slot(key) {
-    let slot = this.#slots.get(key);
-    if (slot === undefined) {
-      const before = this.#versions.versionOf(key);
-      slot = { before, value: undefined, expiryMs: before?.expiryMs ?? 0, isReplaced: false, events: "" };
-      this.#slots.set(key, slot);
-    }
+    const slots = this.#slots;
+    if (this.#slotsByKey !== null)
+      return this.#slotsByKey.get(key) ?? this.#addSlot(key);
+    for (let i = 0;i < slots.length; i++)
+      if (slots[i].key === key)
+        return slots[i];
+    if (slots.length === UNINDEXED_SLOTS_MAX)
+      this.#slotsByKey = new Map(slots.map((slot) => [slot.key, slot]));
+    return this.#addSlot(key);
+  }
+  #addSlot(key) {
+    const before = this.#versions.versionOf(key);
+    const expiryMs = before?.expiryMs ?? 0;
+    const slot = { key, before, value: undefined, expiryMs, isReplaced: false, events: "", outcome: undefined };
+    this.#slots.push(slot);
+    this.#slotsByKey?.set(key, slot);
     return slot;
   }
   #set(key, value, expiryMs) {
@@ -20219,6 +20349,14 @@ class Keyspace {
     slot.expiryMs = expiryMs;
     slot.isReplaced = true;
   }
+}
+function outcomeOf({ before, value, isReplaced, events }) {
+  const isCollection = value instanceof Collection;
+  if (value === undefined || !(isReplaced || events !== "" || isCollection && value.isChanged))
+    return;
+  if (value === null || isCollection && value.isGone)
+    return before === null ? undefined : null;
+  return isCollection ? value.finish() : value;
 }
 
 // src/keys/collections/lists.ts
@@ -21227,16 +21365,20 @@ var SORTED_SET_MEMBER_COMMANDS = [
 ];
 var SMALL_MEMBERS_MAX = 128;
 var ADD_OPTIONS = ["nx", "xx", "gt", "lt", "ch", "incr"];
+var FIRST_LETTER = 65;
 function optionsIn2(args, known = ADD_OPTIONS) {
   const options = [];
+  if (!((args[2] ?? "").charCodeAt(0) >= FIRST_LETTER))
+    return options;
   while (known.includes(wordAt(args, 2 + options.length)))
     options.push(wordAt(args, 2 + options.length));
   return options;
 }
 function addScored(keys, args, implied = []) {
   const named = optionsIn2(args);
-  const [start, options] = [2 + named.length, [...implied, ...named]];
-  const [nx, xx, gt, lt, ch, incr] = ADD_OPTIONS.map((option) => options.includes(option));
+  const start = 2 + named.length;
+  const options = named.length === 0 ? implied : [...implied, ...named];
+  const [nx, xx, gt, lt, ch, incr] = options.length === 0 ? [] : ADD_OPTIONS.map((one) => options.includes(one));
   if (start === args.length || (args.length - start) % 2 !== 0)
     throw SYNTAX;
   if (nx && xx)
@@ -24719,7 +24861,7 @@ var ZERO4 = { mantissa: 0n, exponent: 0 };
 var NO_FLOAT = errorResult("NOT_A_FLOAT", "value is not a valid float");
 var NOT_FINITE = errorResult("OVERFLOW", "increment would produce NaN or Infinity");
 var OVERFLOW = errorResult("OVERFLOW", "increment or decrement would overflow");
-var scratch3 = new Uint8Array(TEXT_BYTES_MAX2);
+var scratch2 = new Uint8Array(TEXT_BYTES_MAX2);
 var AMOUNT = new Uint8Array(8);
 var AMOUNT_VIEW = viewOf(AMOUNT);
 var COUNTER_WRITES = [
@@ -24786,8 +24928,8 @@ function applyIncrement(context) {
     return OVERFLOW;
   const digits = sum.toString();
   for (let i = 0;i < digits.length; i++)
-    scratch3[i] = digits.charCodeAt(i);
-  return context.put(scratch3, 0, digits.length, expiryMs) ? integerResult(sum) : null;
+    scratch2[i] = digits.charCodeAt(i);
+  return context.put(scratch2, 0, digits.length, expiryMs) ? integerResult(sum) : null;
 }
 function applyIncrementFloat(context) {
   const { command, store } = context;
@@ -26799,22 +26941,19 @@ class Descents {
   }
   member(key) {
     const { first } = this.head;
-    const sought = first.height === 0 ? key : sortKey("hashed", key);
+    const hash = first.height === 0 ? 0 : memberHash(key);
     let at = this.#rootOf(first);
     for (let { height } = first;height > 0; height--) {
-      enterChild(at, sought, false);
+      at.enterHashed(hash, key);
       at = this.#childOf(at);
     }
-    while (at.next())
-      if (at.hasKey(key))
-        return whole2(at);
-    return null;
+    return at.find(key) ? whole2(at) : null;
   }
   byKey(tree, key) {
     let at = this.#rootOf(tree);
     this.rank = 0;
     for (let { height } = tree;height > 0; height--) {
-      this.rank += enterChild(at, key, true);
+      this.rank += at.enter(key, true);
       at = this.#childOf(at);
     }
     for (;at.next(); this.rank++)
@@ -28494,9 +28633,14 @@ class NewVersion {
 var PART_BYTES2 = 16 * 1024 * 1024;
 var KEY5 = new Uint8Array(PAGE_KEY_BYTES);
 var PAGE3 = new NewVersion;
+var AHEAD3 = new KeysAhead;
 function storedPage(store, bucket, id, number) {
   const page = findPage(store, bucket, id, number);
   return page && copiedValue(page);
+}
+function lentPage(store, bucket, id, number) {
+  const page = findPage(store, bucket, id, number);
+  return page && (store.isInMemtable ? page.valueBytes.subarray(page.valueStart, page.valueEnd) : copiedValue(page));
 }
 function findPage(store, bucket, id, number, asOf) {
   const space = pageSpaceOf(bucket);
@@ -28534,6 +28678,25 @@ function writePatch(store, head, patch, expiryMs) {
     }
     writeHead(store, head, patch, expiryMs);
   });
+}
+function insertPages(store, bucket, id, pages) {
+  const space = pageSpaceOf(bucket);
+  store.pages.note(true);
+  writePageKey(id, 0, KEY5);
+  for (let first = 0;first < pages.length; first += KEYS_AHEAD_MAX) {
+    AHEAD3.count = Math.min(KEYS_AHEAD_MAX, pages.length - first);
+    for (let i = 0;i < AHEAD3.count; i++) {
+      renumberPageKey(pages[first + i].number, KEY5);
+      AHEAD3.hashes[i] = murmur3(KEY5, 0, KEY5.length, space);
+    }
+    store.active.warm(AHEAD3);
+    for (let i = 0;i < AHEAD3.count; i++) {
+      const { number, bytes, writer } = pages[first + i];
+      renumberPageKey(number, KEY5);
+      setBytes(PAGE3.setKey(space, KEY5, 0, KEY5.length, AHEAD3.hashes[i]), bytes, 0);
+      store.insertDeferred(PAGE3.setStamp(writer.stampHigh, writer.stampLow, writer.origin));
+    }
+  }
 }
 function writeHead(store, head, { kind, cause, events, value }, expiryMs) {
   setBytes(head, kind === VersionKind.tombstone ? null : value, expiryMs);
@@ -31627,6 +31790,271 @@ function applyDropPages(context) {
   return OK;
 }
 
+// src/shard/apply/open-collections.ts
+var CALL_BYTES_MAX = 4 * 1024;
+var WORK_BYTES_MAX = 256 * 1024;
+var SCRATCH2 = new Scratch(1024 * 1024);
+var SCRATCH_RESERVE_BYTES = 32 * 1024;
+var STEPS_MAX2 = 2048;
+var GIVEN_UP = new Refusal(errorResult("ABORTED", "the command is applied by itself"));
+var HEAD3 = new NewVersion;
+
+class OpenCollections {
+  #context;
+  #keys = new Map;
+  #stepCount = 0;
+  #byteCount = 0;
+  #versionCount = 0;
+  constructor(context) {
+    this.#context = context;
+  }
+  apply(keyHash) {
+    const { store } = this.#context;
+    if (SCRATCH2.leftBytes < SCRATCH_RESERVE_BYTES || this.#stepCount === STEPS_MAX2)
+      store.writeDeferred();
+    const result = this.#isSuitable() ? SCRATCH2.during(() => this.#run(keyHash)) : null;
+    if (result === null)
+      store.writeDeferred();
+    return result;
+  }
+  write() {
+    for (const key of this.#keys.values())
+      SCRATCH2.during(() => key.write());
+    this.#keys.clear();
+    this.#stepCount = this.#byteCount = this.#versionCount = 0;
+  }
+  #isSuitable() {
+    const { command, store, fences, waiting } = this.#context;
+    const { type, bucket } = command;
+    if (type !== CommandType.growCollection && type !== CommandType.changeCollection)
+      return false;
+    if ((command.flags & FLAG_SESSION) !== 0 || command.valueEnd - command.valueStart > CALL_BYTES_MAX)
+      return false;
+    return waiting === null && !fences.has(bucket) && store.mayDefer(bucket);
+  }
+  #run(keyHash) {
+    const { command, store, allowsBulk } = this.#context;
+    const key = this.#keyOf(keyHash);
+    const call = key && decodeCall({ bytes: command.bytes, start: command.valueStart, end: command.valueEnd });
+    if (key === null || call === null)
+      return null;
+    const { stampHigh, stampLow, origin } = command;
+    const { byteCount, versionCount } = key;
+    const result = key.run({ call, stampHigh, stampLow, origin, allowsBulk });
+    this.#stepCount += 1;
+    this.#byteCount += key.byteCount - byteCount;
+    this.#versionCount += key.versionCount - versionCount;
+    if (result.kind === "error" || !store.fits(this.#byteCount, this.#versionCount)) {
+      key.takeBack();
+      return null;
+    }
+    if (key.events !== null && store.isWatched)
+      store.announce(key.headVersion(key.events));
+    return result;
+  }
+  #keyOf(keyHash) {
+    const context = this.#context;
+    const { bucket, bytes, keyStart, keyEnd } = context.command;
+    const name = byteString(bytes, keyStart, keyEnd);
+    const known = this.#keys.get(keyHash);
+    if (known !== undefined)
+      return known.isVisibleAs(bucket, name, context.nowMs) ? known : null;
+    if (this.#keys.size === 0)
+      SCRATCH2.clear();
+    try {
+      if (!context.exists() || !isCollection(context.store.kind))
+        return null;
+      const key = new OpenKey(context, name, keyHash);
+      if (key.mayEnd)
+        return null;
+      this.#keys.set(keyHash, key);
+      context.store.defer(this);
+      return key;
+    } catch (cause) {
+      if (cause instanceof EnvelopeError || cause instanceof Refusal)
+        return null;
+      throw cause;
+    }
+  }
+}
+
+class OpenKey {
+  valueBytesMax;
+  events = null;
+  #context;
+  #bucket;
+  #name;
+  #keyHash;
+  #key;
+  #version;
+  #steps = [];
+  #collection;
+  #earlier = null;
+  #writer = null;
+  #seedCount = 0;
+  constructor(context, name, keyHash) {
+    const { command, store } = context;
+    this.valueBytesMax = context.valueBytesMax;
+    this.#context = context;
+    this.#bucket = command.bucket;
+    this.#name = name;
+    this.#keyHash = keyHash;
+    this.#key = scratchBytes(name.length);
+    copyBytes(command.bytes, command.keyStart, command.keyEnd, this.#key, 0);
+    this.#version = { expiryMs: store.expiryMs, collection: storedCollection(store) };
+    this.#collection = new OpenCollection(name, this.#version.collection);
+  }
+  get mayEnd() {
+    return this.#collection.first.count <= 1;
+  }
+  get byteCount() {
+    const { headBytes, writtenBytes } = this.#collection;
+    return this.#writer === null ? 0 : this.#name.length + headBytes + writtenBytes;
+  }
+  get versionCount() {
+    return this.#writer === null ? 0 : 1 + this.#collection.written.length;
+  }
+  isVisibleAs(bucket, name, nowMs) {
+    const { collection, expiryMs } = this.#version;
+    return bucket === this.#bucket && name === this.#name && isVisible(collection.kind, expiryMs, nowMs);
+  }
+  run(step) {
+    this.#steps.push(step);
+    this.#collection.step = step;
+    this.#seedCount = 0;
+    this.events = null;
+    try {
+      return runCall(this, step.call);
+    } catch (cause) {
+      if (cause instanceof EnvelopeError)
+        return GIVEN_UP.result;
+      throw cause;
+    }
+  }
+  takeBack() {
+    const earlierSteps = this.#steps.splice(0).slice(0, -1);
+    this.#earlier = this.#collection.pages;
+    this.#collection = new OpenCollection(this.#name, this.#version.collection);
+    this.#writer = null;
+    for (const step of earlierSteps)
+      assert(this.run(step).kind !== "error", "a repeated command has the same outcome");
+  }
+  headVersion(events) {
+    const { stampHigh, stampLow, origin } = this.#writer;
+    const { collection, expiryMs } = this.#version;
+    HEAD3.setKey(this.#bucket, this.#key, 0, this.#key.length, this.#keyHash);
+    HEAD3.setStamp(stampHigh, stampLow, origin).setValue(collection.head, 0, 0, expiryMs);
+    HEAD3.kind = collection.kind;
+    HEAD3.cause = CommandType.patch;
+    HEAD3.events = events;
+    return HEAD3;
+  }
+  write() {
+    if (this.#writer === null)
+      return;
+    const { store } = this.#context;
+    const { id, written } = this.#collection;
+    if (written.length > 0)
+      insertPages(store, this.#bucket, id, written);
+    const head = this.#collection.head();
+    const version = this.headVersion("");
+    version.valueBytes = head;
+    version.valueEnd = head.length;
+    store.insertDeferred(version);
+  }
+  get clockMs() {
+    const { stampHigh, stampLow } = this.#collection.step;
+    return stampMilliseconds(stampHigh, stampLow);
+  }
+  get allowsBulk() {
+    return this.#collection.step.allowsBulk;
+  }
+  nextSeed() {
+    const { stampHigh, stampLow } = this.#collection.step;
+    return [stampHigh, stampLow, this.#seedCount++];
+  }
+  versionOf(key) {
+    if (key !== this.#name)
+      throw GIVEN_UP;
+    return this.#version;
+  }
+  resume(host) {
+    return this.#collection.resume(host);
+  }
+  page(_key, id, number) {
+    return this.#earlier?.get(number)?.stored ?? lentPage(this.#context.store, this.#bucket, id, number);
+  }
+  stringOf() {
+    throw GIVEN_UP;
+  }
+  change(_key, value, expiryMs, events) {
+    const { headBytes, workBytes, step } = this.#collection;
+    const countedMax = this.#name.length + headBytes + workBytes.written + events.length + KEY_OVERHEAD_BYTES;
+    if (value !== this.#version.collection || expiryMs !== this.#version.expiryMs)
+      throw GIVEN_UP;
+    if (countedMax > this.valueBytesMax)
+      throw GIVEN_UP;
+    this.#writer = step;
+    this.events = events;
+  }
+}
+
+class OpenCollection extends Collection {
+  pages = new Map;
+  step = null;
+  workBytes = { read: 0, written: 0 };
+  written = [];
+  writtenBytes = 0;
+  #stored;
+  constructor(key, stored) {
+    super(key, stored.kind, stored, null);
+    this.#stored = stored;
+  }
+  resume(host) {
+    this.workBytes.read = this.workBytes.written = 0;
+    this.beginCommand(host);
+    return this;
+  }
+  read(number) {
+    let page = this.pages.get(number);
+    if (page === undefined) {
+      const stored = this.storedPage(number);
+      page = { number, bytes: stored, writer: null, stored };
+      this.pages.set(number, page);
+    }
+    const { bytes } = page;
+    this.workBytes.read += bytes?.length ?? 0;
+    if (bytes === null || this.workBytes.read > WORK_BYTES_MAX)
+      throw GIVEN_UP;
+    this.host.spend(bytes.length);
+    return bytes;
+  }
+  write(number, bytes) {
+    this.workBytes.written += countedBytes(bytes);
+    if (this.workBytes.written > WORK_BYTES_MAX)
+      throw GIVEN_UP;
+    this.host.spendOnWrite(countedBytes(bytes));
+    if (bytes !== null)
+      setRevision(bytes, this.revision + 1);
+    let page = this.pages.get(number);
+    if (page === undefined) {
+      page = { number, bytes, writer: null, stored: null };
+      this.pages.set(number, page);
+    }
+    if (page.writer === null)
+      this.written.push(page);
+    this.writtenBytes += page.writer === null ? PAGE_KEY_BYTES : -(page.bytes?.length ?? 0);
+    this.writtenBytes += bytes?.length ?? 0;
+    page.bytes = bytes;
+    page.writer = this.step;
+    this.changed();
+  }
+  finish() {
+    this.revision += 1;
+    return this.#stored;
+  }
+}
+
 // src/shard/apply/apply.ts
 var YES = () => true;
 var NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the result of the lock was lost");
@@ -31634,6 +32062,7 @@ var NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the resul
 class Applier {
   #context;
   #companions;
+  #collections;
   changes;
   integrity;
   indexes;
@@ -31659,6 +32088,7 @@ class Applier {
   constructor(context) {
     this.#context = context;
     this.#companions = new CompanionWrites(context, this);
+    this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
     this.integrity = new ShardIntegrity(context, this.#companions, this);
     this.indexes = new ShardIndexes(context, this.#companions);
@@ -31725,8 +32155,11 @@ class Applier {
     let isDone;
     if (this.#companions.followsCommand)
       isDone = this.#companions.apply(this.#applyStaged);
-    else
-      isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
+    else if (isPut) {
+      store.writeDeferred();
+      isDone = fences.has(command.bucket) || context.putCommand(hash);
+    } else
+      isDone = this.#applyOne(this.#collections.apply(hash));
     if (!isDone)
       return false;
     if (isPut)
@@ -31760,12 +32193,12 @@ class Applier {
     return compareStamps(stampHigh, stampLow, this.#flushedStamp.high, this.#flushedStamp.low) > 0;
   }
   #applyStaged = () => this.#applyOne();
-  #applyOne() {
+  #applyOne(known = null) {
     const context = this.#context;
     const { type, bucket, flags } = context.command;
     const isOnce = (flags & FLAG_SESSION) !== 0 && bucket !== SESSION_BUCKET && bucket !== SYSTEM_BUCKET;
     context.longResultBytes = 0;
-    const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
+    const result = known ?? (isOnce ? this.#decideOnce(bucket) : this.#decide(bucket));
     if (result === null)
       return false;
     this.#result = result;
@@ -33806,6 +34239,7 @@ class VersionStore {
   #hit = { valueBytes: EMPTY_BYTES };
   #open = new OpenVersions;
   #wasOpened = false;
+  #deferred = null;
   #isInserting = false;
   #observers = new Map;
   #observedBits = 0;
@@ -33832,6 +34266,9 @@ class VersionStore {
   }
   get valueBytes() {
     return this.#hit.valueBytes;
+  }
+  get isInMemtable() {
+    return this.#hit instanceof MemtableReader;
   }
   find(bucket, key, keyStart, keyEnd, keyHash) {
     if (this.undecided.any)
@@ -33930,11 +34367,38 @@ class VersionStore {
     return isFound && isVisible(this.kind, this.expiryMs, stampMilliseconds(stampHigh, stampLow));
   }
   #keepOpen(version) {
-    if (version.valueEnd < this.longBytes || this.pins.from !== null || this.settings.withHistory.has(version.bucket) || !this.#open.add(version))
+    if (version.valueEnd < this.longBytes || this.#keepsAll(version.bucket) || !this.#open.add(version))
       return false;
     this.#state.setHalfWritten(true);
     this.#wasOpened = true;
     return true;
+  }
+  #keepsAll(bucket) {
+    return this.pins.from !== null || this.settings.withHistory.has(bucket);
+  }
+  mayDefer(bucket) {
+    return !this.#keepsAll(bucket) && !this.#observers.has(bucket);
+  }
+  defer(writes) {
+    this.#deferred = writes;
+  }
+  get isWatched() {
+    return this.onWrite !== null || this.#observerOfAll !== undefined;
+  }
+  announce(version) {
+    this.onWrite?.(version);
+    for (const observer of this.#observerOfAll ?? [])
+      observer.written(version, false);
+  }
+  writeDeferred() {
+    const writes = this.#deferred;
+    if (writes === null)
+      return;
+    this.#deferred = null;
+    this.insertTogether(() => writes.write());
+  }
+  insertDeferred(version) {
+    assert(this.#active.insert(version), "deferred versions have room");
   }
   byteAt(offset) {
     const hit = this.#hit;
@@ -33948,6 +34412,7 @@ class VersionStore {
     return this.#open.byteCount;
   }
   writeOpen() {
+    this.writeDeferred();
     const { byteCount } = this.#open;
     if (!this.#wasOpened)
       return 0;
@@ -33968,13 +34433,16 @@ class VersionStore {
       this.#state.setHalfWritten(false);
   }
   hasRoom(byteCount, versionCount) {
-    const { bytesUsed, bytesMax, keyCount, keyCountMax } = this.#active;
-    const versions = versionCount + this.#open.count;
-    const needed = byteCount + this.#open.byteCount + versions * VERSION_OVERHEAD_BYTES3;
-    if (bytesUsed + needed <= bytesMax && keyCount + versions <= keyCountMax)
+    if (this.fits(byteCount, versionCount))
       return true;
     this.writeOpen();
     return false;
+  }
+  fits(byteCount, versionCount) {
+    const { bytesUsed, bytesMax, keyCount, keyCountMax } = this.#active;
+    const versions = versionCount + this.#open.count;
+    const needed = byteCount + this.#open.byteCount + versions * VERSION_OVERHEAD_BYTES3;
+    return bytesUsed + needed <= bytesMax && keyCount + versions <= keyCountMax;
   }
   hasRoomInstead(isPresent, byteCount) {
     const openBytes = isPresent && this.#hit instanceof ChangingValue ? this.#hit.byteCount : 0;
@@ -34212,6 +34680,7 @@ function replay(env, options, parts, configurations) {
     }
     pending.advance();
   }
+  store.writeDeferred();
   log.noteApplied(commitIndex);
   context.system = [];
   return appliedTerm;

@@ -189,8 +189,8 @@ export class PendingReads {
   }
 
   /**
-   * Fails reads that arrived at or before `askedMs`; a read can always be sent again. A read whose entry is applied only
-   * waits for its turn, so it stays as long as the shard answers others.
+   * Fails reads that arrived at or before `askedMs`; a read can always be sent again. A read whose entry is applied
+   * only waits for its turn, so it stays as long as the shard answers others.
    */
   expire(askedMs: number, nowMs = 0, appliedIndex = -1): void {
     if (this.#hasAnswered) this.#answeredMs = nowMs;

@@ -10,7 +10,8 @@
  *   otherwise   a command that fails, is long, or does more than change one existing collection is given up
  *
  * A command that is given up may leave half a change. So its collection is opened again from the stored pages, and the
- * earlier commands are repeated. Then everything is written, and the caller applies the command by itself. Shard thread.
+ * earlier commands are repeated. Then everything is written, and the caller applies the command by itself. Shard
+ * thread.
  */
 import { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { assert } from "../../core/assert.ts";
