@@ -47,6 +47,8 @@ export type MapAccess = "scattered" | "through";
 export interface DirectoryLock {
   /** Present if a heartbeat guards the directory. Ask it before an operation of this process takes effect. */
   readonly hold?: DirectoryHold;
+  /** Whether the path no longer leads to the locked directory, because that was removed, moved or replaced. */
+  isDisplaced?(): boolean;
   release(): void;
 }
 

@@ -263,8 +263,8 @@ export class NodeCore {
 
   /** Lets the shards finish in a process whose event loop has ended. The end of the process releases the directory. */
   stopAtExit(): void {
-    // A script may have removed its directory.
-    if (this.#failure !== null || !this.environment.disk.exists(this.settings.data)) return;
+    // The shards write by path, and a script may have put another database there.
+    if (this.#failure !== null || this.#claim.lock.isDisplaced?.() === true) return;
     this.gate?.run(() => {
       this.node.stop();
       this.node.stopShards();

@@ -29,7 +29,7 @@ export function storedPage(store: VersionStore, bucket: number, id: string, numb
   return page && copiedValue(page);
 }
 
-/** Like `storedPage`, but a page in a memtable is not copied. It is valid during this batch of entries. */
+/** Like `storedPage`, but a page in a memtable is not copied. It is valid until the deferred versions are written. */
 export function lentPage(store: VersionStore, bucket: number, id: string, number: number): Uint8Array | null {
   const page = findPage(store, bucket, id, number);
   return page && (store.isInMemtable ? page.valueBytes.subarray(page.valueStart, page.valueEnd) : copiedValue(page));

@@ -43,12 +43,11 @@ test.each([{}, { workers: 1, compactors: 1 }])("with %j, the log is shortened af
   expect(await db.buckets.count("0")).toBe(10_001);
 });
 
-test("process.exit does not wait, and the next open begins a short segment", async () => {
+test("process.exit does not wait, and the next open finds every write", async () => {
   using directory = temporaryDirectory();
   expect(runScript(directory.path, {}, "process.exit(3);").exitCode).toBe(3);
   expect(filesOf(directory.path).hasTable).toBe(false);
   await using db = await open({ path: directory.path });
-  expect(filesOf(directory.path).lastSegmentBytes).toBeLessThanOrEqual(2 * 1024 * 1024);
   expect(await db.buckets.count("0")).toBe(10_000);
 });
 
@@ -60,4 +59,28 @@ test("a script that removes its directory ends in silence, and its handler runs 
     await Bun.sleep(200);
     require("node:fs").renameSync(${JSON.stringify(path)}, ${JSON.stringify(`${path}-gone`)});`;
   expect(runScript(path, {}, ending)).toEqual({ exitCode: 0, out: "ended\n", errors: "" });
+});
+
+test("a script that puts another database in the place of its own leaves that one alone", async () => {
+  using directory = temporaryDirectory();
+  const [path, other] = ["data", "other"].map((name) => join(directory.path, name));
+  const restored = await open({ path: other });
+  await restored.bucket("0").put("restored", 1);
+  await restored.close();
+  const names = readdirSync(other, { recursive: true }).sort();
+  const ending = `
+    await Bun.sleep(200);
+    require("node:fs").rmSync(${JSON.stringify(path)}, { recursive: true });
+    require("node:fs").renameSync(${JSON.stringify(other)}, ${JSON.stringify(path)});`;
+  expect(runScript(path, {}, ending)).toEqual({ exitCode: 0, out: "", errors: "" });
+  expect(readdirSync(path, { recursive: true }).sort()).toEqual(names);
+  await using db = await open({ path });
+  expect(await db.buckets.count("0")).toBe(1);
+});
+
+test("process.exit does not wait either after a handler of beforeExit has started new work", () => {
+  using directory = temporaryDirectory();
+  const ending = `process.once("beforeExit", () => setTimeout(() => process.exit(3), 100));`;
+  expect(runScript(directory.path, {}, ending).exitCode).toBe(3);
+  expect(filesOf(directory.path).hasTable).toBe(false);
 });

@@ -203,7 +203,7 @@ export class LocalReader {
 
   /** The shard has failed, or has other data now. */
   failAll(): void {
-    this.expire(Number.POSITIVE_INFINITY);
+    this.expire(Number.POSITIVE_INFINITY, 0, 0);
     this.#deferred.failAll(LEADER_LOST);
   }
 
@@ -211,7 +211,7 @@ export class LocalReader {
    * Fails reads that arrived at or before `askedMs`, and those that wait for a write with an unknown outcome. Gathered
    * reads are executed first, with the present state.
    */
-  expire(askedMs: number, nowMs?: number, appliedIndex?: number): void {
+  expire(askedMs: number, nowMs: number, appliedIndex: number): void {
     this.executeGathered();
     // The open gate may be among the failed ones, so no later read may join it.
     this.closeGate();

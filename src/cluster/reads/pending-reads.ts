@@ -20,6 +20,7 @@ export const WRITE_UNKNOWN = errorResult(
   "UNAVAILABLE",
   "a write sent before the read was not confirmed; the read is safe to retry",
 );
+const TURN_TIMEOUTS_MAX = 12;
 const TOO_LATE: Result = errorResult("UNAVAILABLE", "the read was not confirmed in time; it is safe to retry");
 
 /** How a leader answers in this mode. A lease satisfies every bound on staleness. */
@@ -71,8 +72,9 @@ export class PendingReads {
   readonly #long = new LongResults();
   #lastRequest = 0;
   #lastContext = 0;
-  /** Whether the shard has answered a read since the last `expire`, and when it had last done so before. */
+  /** Whether the shard has answered a read since the last `expire`. */
   #hasAnswered = false;
+  /** The time of the last `expire` that found such an answer. */
   #answeredMs = Number.NEGATIVE_INFINITY;
 
   get count(): number {
@@ -190,9 +192,10 @@ export class PendingReads {
 
   /**
    * Fails reads that arrived at or before `askedMs`; a read can always be sent again. A read whose entry is applied
-   * only waits for its turn, so it stays as long as the shard answers others.
+   * only waits for its turn, so it stays while the shard answers others, for at most TURN_TIMEOUTS_MAX timeouts.
    */
-  expire(askedMs: number, nowMs = 0, appliedIndex = -1): void {
+  expire(askedMs: number, nowMs: number, appliedIndex: number): void {
+    const overdueMs = nowMs - TURN_TIMEOUTS_MAX * (nowMs - askedMs);
     if (this.#hasAnswered) this.#answeredMs = nowMs;
     this.#hasAnswered = false;
     for (const gate of this.#gates.values()) {
@@ -201,7 +204,7 @@ export class PendingReads {
     }
     for (const [requestId, read] of this.#asked) {
       if (read.askedMs > askedMs) break;
-      if (read.minIndex <= appliedIndex && this.#answeredMs > askedMs) continue;
+      if (read.minIndex <= appliedIndex && this.#answeredMs > askedMs && read.askedMs > overdueMs) continue;
       this.#asked.delete(requestId);
       read.waiter.resolve(read.tag, TOO_LATE);
     }

@@ -266,7 +266,9 @@ export class BucketUsage {
       usage.isCounting = false;
       if (startedMs >= (usage.countOwedSinceMs ?? 0)) usage.countOwedSinceMs = null;
       const nowMs = this.#clock.monotonicMs();
-      usage.restUntilMs = nowMs + PAUSE_FACTOR * (nowMs - startedMs);
+      const restMs = PAUSE_FACTOR * (nowMs - startedMs);
+      // Writes to a small bucket wait through the rest as well.
+      usage.restUntilMs = nowMs + (usage.isSmall ? Math.min(restMs, COUNT_WAIT_MS) : restMs);
       usage.pauseUntilMs = Math.max(nowMs + PAUSE_MS, usage.restUntilMs);
     };
     const take = (result: Result): void => {

@@ -89,11 +89,17 @@ function lockedBy(fd: number, directory: string): DirectoryLock {
     const taker: Taker | null = thread === null ? null : { thread, fd };
     ftruncateSync(fd, 0);
     writeSync(fd, `${process.pid}\n${taker === null ? "" : `${JSON.stringify(taker)}\n`}`);
-    return { release: () => closeSync(fd) };
+    return { isDisplaced: () => !isFileAt(join(directory, LOCK_FILE), fd), release: () => closeSync(fd) };
   } catch (cause) {
     closeSync(fd);
     throw cause;
   }
+}
+
+function isFileAt(path: string, fd: number): boolean {
+  const named = nullOn(["ENOENT", "ENOTDIR"], () => statSync(path, { bigint: true }));
+  const open = fstatSync(fd, { bigint: true });
+  return named?.dev === open.dev && named.ino === open.ino;
 }
 
 function holdDirectory(directory: string): DirectoryLock {
@@ -109,6 +115,7 @@ function holdDirectory(directory: string): DirectoryLock {
   hold.start();
   return {
     hold,
+    isDisplaced: () => readText(path) === null || !hold.isHeld(),
     release: () => {
       if (hold.isHeld()) rmSync(pidPath, { force: true });
       hold.release();

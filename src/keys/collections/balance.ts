@@ -28,7 +28,7 @@ export type Order = "hashed" | "sorted" | "positional";
 /** The pages of one collection. Each method may refuse the command. */
 export interface PageStore {
   read(number: number): Uint8Array;
-  /** The page must not be one that an earlier command has written. */
+  /** The array must not be that of a stored page. */
   write(number: number, page: Uint8Array): void;
   /** An unused number. */
   allocate(): number;

@@ -1,6 +1,7 @@
 /**
  * A collection as one command sees it: its two trees and its meta data. Changes stay in this object until `finish`, so
- * a command that is refused, or that misses a page, has no effect. Any thread.
+ * a command that is refused, or that misses a page, has no effect. Consecutive commands may share one object
+ * (shard/apply/open-collections.ts). Any thread.
  */
 import { decodeHead, EMPTY_HEAD, encodeHead, headBytes } from "../../record/collections/head-format.ts";
 import {

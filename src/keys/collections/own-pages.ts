@@ -1,7 +1,7 @@
 /**
- * The pages that one command has made its own in one tree. The first change of a page copies it, and later ones happen
- * in place, in an array with room to grow. No earlier version is touched, so a refused command still has no effect.
- * Any thread.
+ * The pages that one command or a batch has made its own in one tree. The first change of a page copies it, and later
+ * ones happen in place, in an array with room to grow. No stored version is touched, so dropping the tree undoes every
+ * change. Any thread.
  */
 import { copyBytes } from "../../core/bytes/bytes.ts";
 import { scratchBytes } from "../../core/bytes/slab-bytes.ts";

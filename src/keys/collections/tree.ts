@@ -1,7 +1,7 @@
 /**
  * The B+tree of all five types of collections. Its root lies in the head, and its other pages in a `PageStore`. A page
  * is an array of entries (record/collections/page-format.ts). A stored page is immutable, so a change copies the pages
- * along its path. A tree object serves one command or a batch, which change their copies in place (own-pages.ts).
+ * along its path. A tree object serves one command or one batch, and changes its copies in place (own-pages.ts).
  *
  *   hashed       found by key. Pages are ordered by the key's hash, and a leaf keeps the order of insertion
  *   sorted       found by key or by rank, in the order of the keys' bytes
@@ -232,7 +232,7 @@ export class BTree implements TreeRoot {
     return { at, rank, parent };
   }
 
-  /** The inner entry whose leaf covers a member with this hash, or without a hash a key of `sortKey`. */
+  /** The inner entry whose leaf covers a key. In a hashed tree, `hash` is the hash of the key. */
   #seekParent(sought: string, hash: number | null = null): Step | null {
     const hasRanks = this.order !== "hashed";
     let step: Step | null = null;

@@ -119,12 +119,12 @@ export function copiedGroups(plan: Plan): GroupSummary {
 }
 
 /**
- * Writes the new segment durably under its name. It is a short one if the disk has no room for another beside its
- * reserve.
+ * Writes the new segment durably under its name. It is no longer than necessary if the disk has no room for another
+ * beside its reserve.
  */
 export function writeNewSegment(disk: Disk, directory: string, plan: Plan, options: LogOptions): MadeSegment {
   const copiedBytes = blockBehind(copiedGroups(plan).endOffset) - SEGMENT_HEADER_BYTES;
-  // The segment is short, and its successors grow again. The next start may have to read it whole.
+  // The next start may have to read the whole segment, so a new file is short. Its successors grow again.
   const usual = segmentBytesFor(copiedBytes, grownSegmentBytes(copiedBytes, options.segmentBytes));
   const room = new DiskRoom(disk, directory, options.segmentBytes);
   const isReady = plan.spare !== null && plan.spare.segmentBytes >= usual;

@@ -1,6 +1,7 @@
 /**
- * All versions of a shard. `write` is the only way in. `find` searches the memtables, newest first, then the tables;
- * the first hit is the newest version, because the stamps of a key rise with the log (memtable-set.ts).
+ * All versions of a shard. They enter through `write`, or at the end of a batch through `insertDeferred`. `find`
+ * searches the memtables, newest first, then the tables; the first hit is the newest version, because the stamps of a
+ * key rise with the log (memtable-set.ts).
  *
  * After a successful `find` the fields describe that version. Its value is a range of an arena, a table or a value
  * file, valid until arenas or tables change. A separate value is read only when `valueBytes` is used. A look-up throws

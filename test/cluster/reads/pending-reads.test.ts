@@ -23,3 +23,15 @@ test("a read waits for its turn as long as the shard answers others, but not for
   expect(tick(1_899)).toEqual(["unapplied error"]);
   expect(tick(1_900)).toEqual(["queued error"]);
 });
+
+test("a read that the shard never answers fails after twelve timeouts, although it answers others", () => {
+  const reads = new PendingReads();
+  let nowMs = 0;
+  let failedMs = null;
+  reads.ask({ resolve: () => (failedMs = nowMs) }, 0, null, false, 0, 0);
+  for (; nowMs < 20 * TIMEOUT_MS; nowMs += 500) {
+    reads.answered(reads.ask({ resolve() {} }, 0, null, false, nowMs, 0), NIL, () => null);
+    reads.expire(nowMs - TIMEOUT_MS, nowMs, APPLIED_INDEX);
+  }
+  expect(failedMs).toBe(12 * TIMEOUT_MS);
+});
