@@ -5,7 +5,7 @@
  * The bundles are not minified, so a stack trace has the source's names, and its lines can be read. They have no source
  * maps: Bun parses a map when it collects the first error object, which stops the thread for 60 ms.
  */
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
 import {
@@ -19,9 +19,13 @@ import {
   PRECOMPILED,
   type PrecompiledManifest,
 } from "../env/precompiled.ts";
+import { nullOn } from "../env/system-error.ts";
 import { typedCommand } from "./own-command.ts";
 
 const PART_NAMES = Object.keys(PARTS) as Part[];
+const DRAFT = "draft-";
+/** No build takes so long, so an older draft is that of a killed one. */
+const DRAFT_AGE_MS_MAX = 60 * 60 * 1000;
 
 /** The bundles of the main thread load these as source, because their classes and objects must exist only once. */
 const SHARED = ["src/core/errors.ts", "src/client/errors.ts", "src/client/codec.ts", "src/env/precompiled.ts"];
@@ -36,7 +40,9 @@ export async function runPrecompile({ check }: { readonly check: boolean }): Pro
   if (!check) await buildAll(root);
   const objection = PART_NAMES.map((part) => objectionTo(root, part)).find((reason) => reason !== null);
   if (objection === undefined) return tell(`The bytecode for Bun ${Bun.version} is in ${join(root, PRECOMPILED)}.`);
-  tell(`The source runs, because ${objection}. Run \`${typedCommand("precompile")}\`.`);
+  tell(
+    `The source runs instead of some or all of the bytecode, because ${objection}. Run \`${typedCommand("precompile")}\`.`,
+  );
   return 1;
 }
 
@@ -47,8 +53,9 @@ function tell(line: string): 0 {
 
 async function buildAll(root: string): Promise<void> {
   const directory = join(root, PRECOMPILED);
-  mkdirSync(directory, { recursive: true });
-  const draft = mkdtempSync(join(directory, "draft-"));
+  const draft = nullOn(["EACCES", "EPERM", "EROFS"], () => beginDraft(directory));
+  if (draft === null)
+    throw new EnvelopeError("IO", `cannot write to ${directory}; run this as the user who installed the package`);
   try {
     const sources = new Map<string, Fingerprint>();
     const parts = {} as Record<Part, Fingerprint[]>;
@@ -62,10 +69,25 @@ async function buildAll(root: string): Promise<void> {
     const names = readdirSync(draft);
     const manifest: PrecompiledManifest = { bun: Bun.revision, sources: [...sources.values()], parts };
     writeFileSync(join(draft, MANIFEST), JSON.stringify(manifest));
-    for (const name of [...names, MANIFEST]) renameSync(join(draft, name), join(directory, name));
+    const mode = statSync(directory).mode & 0o644;
+    for (const name of [...names, MANIFEST]) {
+      chmodSync(join(draft, name), mode);
+      renameSync(join(draft, name), join(directory, name));
+    }
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
+}
+
+/** Whoever may read the package may read its bytecode, whatever the umask of the build is. */
+function beginDraft(directory: string): string {
+  const isNew = mkdirSync(directory, { recursive: true }) !== undefined;
+  if (isNew) chmodSync(directory, statSync(dirname(directory)).mode & 0o755);
+  for (const name of readdirSync(directory).filter((one) => one.startsWith(DRAFT))) {
+    const changedMs = statSync(join(directory, name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    if (Date.now() - changedMs > DRAFT_AGE_MS_MAX) rmSync(join(directory, name), { recursive: true, force: true });
+  }
+  return mkdtempSync(join(directory, DRAFT));
 }
 
 /** Builds one part, and adds the files that it contains to `sources`. */
