@@ -687,11 +687,16 @@ function lockedBy(fd, directory) {
     writeSync3(fd, `${process.pid}
 ${taker === null ? "" : `${JSON.stringify(taker)}
 `}`);
-    return { release: () => closeSync4(fd) };
+    return { isDisplaced: () => !isFileAt(join3(directory, LOCK_FILE), fd), release: () => closeSync4(fd) };
   } catch (cause) {
     closeSync4(fd);
     throw cause;
   }
+}
+function isFileAt(path, fd) {
+  const named = nullOn(["ENOENT", "ENOTDIR"], () => statSync2(path, { bigint: true }));
+  const open = fstatSync(fd, { bigint: true });
+  return named?.dev === open.dev && named.ino === open.ino;
 }
 function holdDirectory(directory) {
   const path = join3(directory, OWNER_FILE);
@@ -707,6 +712,7 @@ function holdDirectory(directory) {
   hold.start();
   return {
     hold,
+    isDisplaced: () => readText(path) === null || !hold.isHeld(),
     release: () => {
       if (hold.isHeld())
         rmSync(pidPath, { force: true });
@@ -3191,7 +3197,8 @@ var SystemCommand = {
   judgePage: 63,
   changeKeyList: 62,
   changeLayout: 57,
-  nameMaster: 58
+  nameMaster: 58,
+  placeReplicas: 54
 };
 var SessionCommand = {
   openSession: 17,

@@ -1058,11 +1058,16 @@ function lockedBy(fd, directory) {
     writeSync4(fd, `${process.pid}
 ${taker === null ? "" : `${JSON.stringify(taker)}
 `}`);
-    return { release: () => closeSync4(fd) };
+    return { isDisplaced: () => !isFileAt(join3(directory, LOCK_FILE), fd), release: () => closeSync4(fd) };
   } catch (cause) {
     closeSync4(fd);
     throw cause;
   }
+}
+function isFileAt(path, fd) {
+  const named = nullOn(["ENOENT", "ENOTDIR"], () => statSync2(path, { bigint: true }));
+  const open = fstatSync(fd, { bigint: true });
+  return named?.dev === open.dev && named.ino === open.ino;
 }
 function holdDirectory(directory) {
   const path = join3(directory, OWNER_FILE);
@@ -1078,6 +1083,7 @@ function holdDirectory(directory) {
   hold.start();
   return {
     hold,
+    isDisplaced: () => readText(path) === null || !hold.isHeld(),
     release: () => {
       if (hold.isHeld())
         rmSync(pidPath, { force: true });
@@ -4923,7 +4929,8 @@ var SystemCommand = {
   judgePage: 63,
   changeKeyList: 62,
   changeLayout: 57,
-  nameMaster: 58
+  nameMaster: 58,
+  placeReplicas: 54
 };
 var SessionCommand = {
   openSession: 17,
@@ -25575,8 +25582,10 @@ function isAddress(text) {
 var RETIREMENT2 = mapOf({ id: whole(), forced: anyBoolean });
 var MEMBER_PREFIX = "member/";
 var CENSUS_KEY = "members";
+var PLACEMENT_KEY = "placement";
 var NODE_ID_MAX2 = 65535;
 var MEMBERS_MAX = 1000;
+var SHARDS_MAX = 1024;
 var CENSUS_BYTES = 12;
 var LONG_CENSUS_BYTES = 16;
 var REPLICATION_FACTOR_MAX = 9;
@@ -25585,8 +25594,15 @@ var ADDRESS_LENGTH_MAX = 260;
 var NAME3 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 var STATE_NUMBER = { member: 1, leaving: 2 };
 var replicationFactor = whole(1, REPLICATION_FACTOR_MAX);
+var memberId = whole(1, NODE_ID_MAX2);
+var PLACEMENT_FIELDS = {
+  replicas: arrayOf(arrayOf(memberId, REPLICATION_FACTOR_MAX), SHARDS_MAX),
+  absent: arrayOf(memberId, MEMBERS_MAX)
+};
+var PLACEMENT = mapOf(PLACEMENT_FIELDS);
+var PLACEMENT_CHANGE = mapOf({ version: whole(), ...PLACEMENT_FIELDS });
 var RECORD = mapOf({
-  id: whole(1, NODE_ID_MAX2),
+  id: memberId,
   name: when(isMemberName),
   incarnation: when(isIncarnation),
   peerAddress: when((value) => value === "" || isPeerAddress(value)),
@@ -25594,7 +25610,7 @@ var RECORD = mapOf({
   state: (value) => value === STATE_NUMBER.member ? "member" : value === STATE_NUMBER.leaving ? "leaving" : undefined,
   forced: anyBoolean
 });
-var LIST = mapOf({ version: whole(), nextId: whole(), members: arrayOf(memberRecordOf, MEMBERS_MAX) }, { replicationFactor });
+var LIST = mapOf({ version: whole(), nextId: whole(), members: arrayOf(memberRecordOf, MEMBERS_MAX) }, { replicationFactor, placement: PLACEMENT });
 function encodeMemberRecord(record) {
   return encode(recordMap(record));
 }
@@ -25637,6 +25653,12 @@ function decodeAdmission(bytes) {
 }
 function decodeRetirement2(bytes) {
   return RETIREMENT2(decodeMap2(bytes)) ?? refuse2("a retirement without its fields");
+}
+function encodePlacement({ replicas, absent }) {
+  return encode({ replicas, absent });
+}
+function decodePlacementChange(bytes) {
+  return PLACEMENT_CHANGE(decodeMap2(bytes)) ?? refuse2("a change of the placement without its fields");
 }
 function memberListOf(value) {
   const list = LIST(value);
@@ -26349,6 +26371,20 @@ function applySetReplication(context) {
     if (!context.hasRoom(RECORD_BYTES_MAX, WRITES_MAX4))
       return null;
     context.setSystem(CENSUS3, encodeCensus({ ...census, version: census.version + 1, replicationFactor }));
+    return OK;
+  });
+}
+function applyPlaceReplicas(context) {
+  return whereCatalogIs2(context, () => {
+    const change = decodePlacementChange(context.command.value());
+    const census = censusOf2(context);
+    if (census?.version !== change.version)
+      return errorResult("CONFLICT", "the members have changed meanwhile");
+    const placement = encodePlacement(change);
+    if (!context.hasRoom(RECORD_BYTES_MAX + placement.length, WRITES_MAX4))
+      return null;
+    context.setSystem(utf8(PLACEMENT_KEY), placement);
+    context.setSystem(CENSUS3, encodeCensus({ ...census, version: census.version + 1 }));
     return OK;
   });
 }
@@ -32287,6 +32323,7 @@ var FUNCTIONS2 = {
   changeLayout: applyChangeLayout,
   nameMaster: applyNameMaster,
   setReplication: applySetReplication,
+  placeReplicas: applyPlaceReplicas,
   changeAccess: applyChangeAccess,
   removeAccess: applyRemoveAccess,
   foundAccess: applyFoundAccess,

@@ -11,6 +11,7 @@ import { JoinServer } from "./members/join-server.ts";
 import { MemberAdmin, type MemberParts } from "./members/member-admin.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
+import { PlacementKeeper } from "./members/placement-keeper.ts";
 import { removalObjection } from "./members/removal.ts";
 import type { Transfers } from "./routing/transfers.ts";
 import type { Turns } from "./turns.ts";
@@ -31,6 +32,7 @@ export class Membership {
   readonly #node: MembershipParts;
   readonly admin: MemberAdmin;
   readonly joins: JoinServer;
+  readonly placement: PlacementKeeper;
   /** Whether this node accepts no peers, so that no other node can join. */
   staysAlone = false;
   /** Version of the list that was last sent to the others. */
@@ -41,6 +43,7 @@ export class Membership {
     this.#node = node;
     this.admin = new MemberAdmin(node, system);
     this.joins = new JoinServer(node, this.admin);
+    this.placement = new PlacementKeeper(node, system);
     node.members.onChange(() => this.#changed());
   }
 

@@ -85,7 +85,7 @@ export function groupsSubsystem(node: NodeParts, dispatcher: Dispatcher): Subsys
 
 function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => void {
   const { lanes, settings, times, founding } = node;
-  const aims = new GroupAims(node.members, settings.replicationFactor, lanes.length);
+  const aims = new GroupAims(node.members, node.features, settings.replicationFactor, lanes.length);
   const isWell = (id: NodeId): boolean => node.health.isWell(id);
   const neighbours: Neighbours = {
     get members() {

@@ -144,7 +144,7 @@ function catalogUpkeep(node: NodeParts, { dispatcher, integrity: { keyLists } }:
   const { founding, features, lanes, members, membership, health, limits, environment, quorum } = node;
   const isNeeded = (member: MemberRecord): boolean => keyLists.awaits(member) || quorum.keeper.awaits(member);
   return {
-    tick({ number }) {
+    tick({ number, nowMs }) {
       // No node can join until the first members are in the catalog.
       const isDue = number % RESUME_TICKS === 0 || members.version === 0;
       if (!isDue) return;
@@ -155,6 +155,7 @@ function catalogUpkeep(node: NodeParts, { dispatcher, integrity: { keyLists } }:
       if (leadsCatalog) keyLists.tick();
       const departed = leadsCatalog ? health.departed.filter((member) => !isNeeded(member)) : [];
       membership.admin.tick(leadsCatalog, departed);
+      membership.placement.tick(leadsCatalog, nowMs);
       for (const { group } of lanes) {
         if (group.accepting) limits.tick(group.shard, features, dispatcher, environment.log);
       }

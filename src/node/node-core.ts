@@ -27,6 +27,7 @@ import { type ThreadCode, threadCode } from "./thread-code.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
 import { parseDurability, SYNC } from "../core/durability.ts";
+import { parseDuration } from "../core/text/units.ts";
 import { splitAddress } from "../core/address.ts";
 import { withDataKey } from "../env/encryption/encrypted-disk.ts";
 import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
@@ -365,6 +366,7 @@ function clusterSettings(settings: NodeSettings) {
     peers: settings.peers,
     rack: settings.rack,
     replicationFactor: settings.replicationFactor,
+    replaceAfterMs: parseDuration(settings.replaceAfter) ?? undefined,
     heartbeatMs: settings.heartbeatMs,
     electionMs: settings.electionMs,
     requestTimeoutMs: settings.requestTimeoutMs,

@@ -147,6 +147,8 @@ export const SystemCommand = {
   changeLayout: 57,
   /** Catalog (shard 0): stores the member that Sentinels name (master-format.ts). Result: ok, or CONFLICT. */
   nameMaster: 58,
+  /** Catalog (shard 0): stores the placement of replicas (member-format.ts). Result: ok, or CONFLICT. */
+  placeReplicas: 54,
 } as const;
 
 /** The commands of the session bucket. */

@@ -17,7 +17,7 @@ import { LOCAL_DIRECTORY, NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
-import type { MemberRecord } from "../record/system/member-format.ts";
+import type { MemberRecord, StoredPlacement } from "../record/system/member-format.ts";
 import type { ShardReader } from "../shard/reads/shard-reader.ts";
 import type { Shard } from "../shard/shard.ts";
 import { RECEIPT_BYTES_MAX } from "../shard/store/receipts.ts";
@@ -170,6 +170,10 @@ export class SimNode {
   /** The version of that list; −1 without one. */
   get membersVersion(): number {
     return this.#life?.node?.members.version ?? -1;
+  }
+
+  get placement(): StoredPlacement | undefined {
+    return this.#life?.node?.members.catalogList.placement;
   }
 
   get memberAdmin(): MemberAdmin | null {

@@ -36,6 +36,7 @@ export function settingsOf(shape: SimClusterShape, { nodeName, features }: Ident
     ...LIMITS,
     logRetainBytes: shape.logRetainBytes ?? LIMITS.logRetainBytes,
     replicationFactor,
+    replaceAfterMs: shape.replaceAfterMs,
     heartbeatMs,
     electionMs,
     requestTimeoutMs,

@@ -58,6 +58,8 @@ export interface SimClusterShape {
   readonly memberNames: readonly string[];
   readonly shardCount: number;
   readonly replicationFactor: number;
+  /** Members that are down for so long lose their replicas. */
+  readonly replaceAfterMs?: number;
   /** Otherwise each node's clock has an error of its own, in time and in rate. */
   readonly hasExactClocks?: boolean;
   readonly isEncrypted?: boolean;

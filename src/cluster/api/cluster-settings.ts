@@ -16,6 +16,8 @@ export interface ClusterSettings {
   readonly rack: string;
   /** Replicas of each shard; must be equal on all nodes. */
   readonly replicationFactor: number;
+  /** The replicas of a member that has been down for so long are rebuilt on others. Absent: never. */
+  readonly replaceAfterMs?: number | undefined;
   readonly heartbeatMs: number;
   /** The least election timeout; the actual one is uniform between it and its double. */
   readonly electionMs: number;

@@ -89,6 +89,8 @@ export const Feature = {
   bulkTrees: 48,
   /** A forwarded read carries a grant of bytes, and the leader asks for more before it sends a longer result. */
   readGrants: 50,
+  /** The placement of replicas is an entry of the catalog, and each new one is derived from it. */
+  storedPlacement: 54,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

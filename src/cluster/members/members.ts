@@ -20,9 +20,12 @@ import {
   CENSUS_KEY,
   decodeCensus,
   decodeMemberRecord,
+  decodePlacement,
   MEMBER_PREFIX,
   type MemberList,
   type MemberRecord,
+  PLACEMENT_KEY,
+  type StoredPlacement,
 } from "../../record/system/member-format.ts";
 import type { PeerAddress } from "../api/cluster-settings.ts";
 import type { FormerAddress } from "./identity-format.ts";
@@ -42,6 +45,7 @@ export class Members {
   /** The list that this node's own replica of shard 0 has applied; another node may have sent a newer one. */
   readonly #applied = new Map<string, MemberRecord>();
   #census: Census | null = null;
+  #placement: StoredPlacement | null = null;
   /** Addresses that members report and the catalog does not have yet. */
   readonly #announced = new Map<number, string>();
   #former: readonly FormerAddress[];
@@ -153,18 +157,20 @@ export class Members {
   learn(changes: readonly SystemChange[], isWhole: boolean): void {
     if (isWhole) {
       this.#applied.clear();
-      this.#census = null;
+      this.#census = this.#placement = null;
     }
     for (const { key, value } of changes) {
       const name = text(key);
       if (name === CENSUS_KEY && value !== null) this.#census = decodeCensus(value);
+      if (name === PLACEMENT_KEY && value !== null) this.#placement = decodePlacement(value);
       if (!name.startsWith(MEMBER_PREFIX)) continue;
       if (value === null) this.#applied.delete(name.slice(MEMBER_PREFIX.length));
       else this.#applied.set(name.slice(MEMBER_PREFIX.length), decodeMemberRecord(value));
     }
     if (this.#census === null || this.#census.version <= this.version) return;
     const { stayingCount: _stayingCount, ...counts } = this.#census;
-    this.adopt({ ...counts, members: [...this.#applied.values()].sort((a, b) => a.id - b.id) });
+    const members = [...this.#applied.values()].sort((a, b) => a.id - b.id);
+    this.adopt({ ...counts, members, ...(this.#placement && { placement: this.#placement }) });
   }
 
   /**

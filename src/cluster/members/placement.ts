@@ -1,22 +1,24 @@
 /**
- * Calculates which nodes have a replica of each shard. The result depends only on the members, so all nodes with the
- * same list get the same result. In order of importance:
+ * Calculates which nodes have a replica of each shard. The result depends only on the list of members and the placement
+ * that is stored in it (placement-keeper.ts), so all nodes with the same list get the same result. In order of
+ * importance:
  *
  *   - a shard has `factor` replicas, or one on every member if there are fewer; a leaving member has none
  *   - they are on as many racks as possible, evenly distributed
  *   - no member has two replicas more than another, unless the racks forbid every single move that would even them
- *   - a member that joins or leaves moves few replicas
+ *   - a stored replica moves only for one of these reasons
  *
- * Members have virtual nodes on a ring of tokens, and shards have one token each. The nearest members behind it are
- * preferred (Karger et al., "Consistent Hashing and Random Trees", 1997), which moves little. Then the members with the
- * most replicas give one at a time to members with fewer, again the nearest, until all are even. (Mirrokni et al.,
- * "Consistent Hashing with Bounded Loads", 2018, use a looser bound; with few shards, one more replica is a large
- * difference.) Main thread only; not on a hot path.
+ * Members have virtual nodes on a ring of tokens, and shards have one token each. Without a stored placement, the
+ * nearest members behind it are preferred (Karger et al., "Consistent Hashing and Random Trees", 1997). Then the
+ * members with the most replicas give one at a time to members with fewer, again the nearest, until all are even.
+ * (Mirrokni et al., "Consistent Hashing with Bounded Loads", 2018, use a looser bound; with few shards, one more
+ * replica is a large difference.) Main thread only; not on a hot path.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
-import type { MemberRecord } from "../../record/system/member-format.ts";
+import type { MemberRecord, StoredPlacement } from "../../record/system/member-format.ts";
+import { Feature, type Features } from "../api/features.ts";
 import type { Members } from "./members.ts";
 import type { Aim } from "./reconciler.ts";
 
@@ -29,13 +31,28 @@ export function placement(
   members: readonly Placed[],
   factor: number,
   shardCount: number,
+  stored?: StoredPlacement,
 ): readonly (readonly NodeId[])[] {
-  const hosts = members.filter(({ state }) => state === "member").sort((a, b) => a.id - b.id);
+  const staying = members.filter(({ state }) => state === "member").sort((a, b) => a.id - b.id);
+  // An absent member is better than a missing replica, because it may return.
+  const absent = staying.filter(({ id }) => stored?.absent.includes(id)).slice(0, Math.max(0, staying.length - factor));
+  const hosts = staying.filter((member) => !absent.includes(member));
   const everybody = hosts.map(({ id }) => id);
   if (hosts.length <= factor) return Array.from({ length: shardCount }, () => everybody);
-  const layout = new ReplicaLayout(hosts, factor, shardCount);
+  const layout = new ReplicaLayout(hosts, shardCount);
+  if (stored === undefined) layout.begin(factor);
+  else {
+    const positionsOf = (ids: readonly NodeId[]): number[] =>
+      [...everybody.keys()].filter((at) => ids.includes(everybody[at]!));
+    layout.continueFrom(stored.replicas.map(positionsOf), factor);
+  }
   layout.balance();
   return layout.replicas.map((positions) => positions.map((host) => everybody[host]!).sort((a, b) => a - b));
+}
+
+/** Whether there is a choice of members for a shard. */
+export function needsPlacement(members: readonly Placed[], factor: number): boolean {
+  return members.filter(({ state }) => state === "member").length > factor;
 }
 
 interface Move {
@@ -51,11 +68,13 @@ class ReplicaLayout {
   readonly replicas: number[][] = [];
   readonly #rackOf: readonly number[];
   readonly #rackCount: number;
+  /** By shard: the hosts in the order of their distance from its token. */
+  readonly #orders: (readonly number[])[] = [];
   /** By shard and host: the distance from the shard's token. */
   readonly #distances: number[][] = [];
   readonly #loads: number[];
 
-  constructor(hosts: readonly Placed[], factor: number, shardCount: number) {
+  constructor(hosts: readonly Placed[], shardCount: number) {
     const racks = [...new Set(hosts.map(({ rack }) => rack))];
     this.#rackOf = hosts.map(({ rack }) => racks.indexOf(rack));
     this.#rackCount = racks.length;
@@ -66,9 +85,30 @@ class ReplicaLayout {
       const distances = hosts.map(() => 0);
       for (const [distance, host] of order.entries()) distances[host] = distance;
       this.#distances.push(distances);
-      this.replicas.push(this.#nearest(order, factor));
+      this.#orders.push(order);
     }
+  }
+
+  begin(factor: number): void {
+    for (const order of this.#orders) this.replicas.push(this.#first(order, factor));
     for (const host of this.replicas.flat()) this.#loads[host]! += 1;
+  }
+
+  /** Keeps the stored hosts of each shard as far as factor and racks allow, and adds those with the fewest replicas. */
+  continueFrom(stored: readonly (readonly number[])[], factor: number): void {
+    const loads = this.#loads;
+    for (const host of stored.flat()) loads[host]! += 1;
+    for (const [shard, order] of this.#orders.entries()) {
+      const kept = stored[shard] ?? [];
+      for (const host of kept) loads[host]! -= 1;
+      const isNew = (host: number): number => Number(!kept.includes(host));
+      const chosen = this.#first(
+        order.toSorted((a, b) => isNew(a) - isNew(b) || loads[a]! - loads[b]!),
+        factor,
+      );
+      for (const host of chosen) loads[host]! += 1;
+      this.replicas.push(chosen);
+    }
   }
 
   /** Moves replicas from hosts that have more to hosts that have less, as far as the racks allow. */
@@ -82,7 +122,7 @@ class ReplicaLayout {
   }
 
   /** Chooses the first hosts of an order, each from a rack with the fewest chosen hosts. */
-  #nearest(order: readonly number[], factor: number): number[] {
+  #first(order: readonly number[], factor: number): number[] {
     const chosen: number[] = [];
     const counts = this.#countsOf(chosen);
     while (chosen.length < factor) {
@@ -161,13 +201,16 @@ function tokenOf(name: string): number {
 /** The wanted placement of each shard's replicas, calculated once for each list of members. */
 export class GroupAims {
   readonly #members: Members;
+  readonly #features: Features;
   readonly #factor: number;
   readonly #shardCount: number;
+  #isStoring = false;
   #aims: readonly Aim[] | null = null;
 
   /** `factor`: replicas of each shard while the catalog has no number. */
-  constructor(members: Members, factor: number, shardCount: number) {
+  constructor(members: Members, features: Features, factor: number, shardCount: number) {
     this.#members = members;
+    this.#features = features;
     this.#factor = factor;
     this.#shardCount = shardCount;
     members.onChange(() => {
@@ -176,15 +219,20 @@ export class GroupAims {
   }
 
   of(shard: number): Aim {
+    if (!this.#isStoring && this.#features.isAgreed(Feature.storedPlacement)) {
+      this.#isStoring = true;
+      this.#aims = null;
+    }
     this.#aims ??= this.#drawn();
     return this.#aims[shard]!;
   }
 
-  /** The racks are unknown before the catalog has the members, so no replica is moved. */
+  /** No replica is moved before the catalog has the members with their racks, and the placement that they need. */
   #drawn(): readonly Aim[] {
     const members = this.#members.version === 0 ? [] : this.#members.list();
     const forced: NodeId[] = members.filter((member) => member.forced === true).map(({ id }) => id);
-    const factor = this.#members.catalogList.replicationFactor ?? this.#factor;
-    return placement(members, factor, this.#shardCount).map((placed) => ({ placed, forced }));
+    const { replicationFactor: factor = this.#factor, placement: stored } = this.#members.catalogList;
+    const isAwaited = this.#isStoring && stored === undefined && needsPlacement(members, factor);
+    return placement(isAwaited ? [] : members, factor, this.#shardCount, stored).map((placed) => ({ placed, forced }));
   }
 }

@@ -3,7 +3,7 @@
  * zod, because loading it would take every process longer than opening a small database.
  */
 import { isAddress } from "../address.ts";
-import { parseByteSize } from "../text/units.ts";
+import { parseByteSize, parseDuration } from "../text/units.ts";
 import { LOG_MODULES, parseModuleLevels } from "../text/log-line.ts";
 import { parseDurability } from "../durability.ts";
 
@@ -44,6 +44,13 @@ export const flag = new SettingType<boolean>(parseFlag, ["true", "false"]);
 export const durability = text(
   (given) => parseDurability(given) !== null,
   "must be sync, os or interval:<ms> with 1 to 60000 ms",
+);
+
+const DELAY_FORM = "must be off, or a duration of at least 1s, such as 10m";
+export const delayOrOff = text(
+  (given) => given === "off" || (parseDuration(given) ?? 0) >= 1000,
+  DELAY_FORM,
+  DELAY_FORM,
 );
 
 export const peers = new SettingType(parsePeers);

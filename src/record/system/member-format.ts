@@ -3,9 +3,12 @@
  * changes. Nodes send each other the whole list, and each keeps the newest.
  *
  *   record   MessagePack map: id, name, incarnation, peerAddress, rack, state (1 member, 2 leaving), forced
- *   list     MessagePack map: version, nextId, members (records by ascending id), replicationFactor (if it was set)
+ *   list     MessagePack map: version, nextId, members (records by ascending id), and if they were set
+ *            replicationFactor and placement
  *   census   12 or 16 bytes, under `members` in the catalog: u32 version, u32 nextId, u32 members that are not leaving,
  *            u32 replicationFactor: absent if it was never set
+ *   placement  MessagePack map, under `placement` in the catalog: replicas (for each shard, ids), absent (ids). The
+ *            command that changes it adds the version of the list that it expects
  *
  * An id is never given to another node, not even after its member has left: votes and stamps contain it for ever. Two
  * lists differ only by committed changes, so the one with the higher version is the newer.
@@ -42,6 +45,20 @@ export interface MemberList {
   readonly members: readonly MemberRecord[];
   /** Replicas of each shard. Absent: not set for the cluster, and each node uses its own setting. */
   readonly replicationFactor?: number;
+  /** Absent until the cluster has had more members than a shard has replicas. */
+  readonly placement?: StoredPlacement;
+}
+
+/** The placement from which the next one is derived (cluster/members/placement.ts). Its members may have left. */
+export interface StoredPlacement {
+  /** For each shard, the members with a replica. */
+  readonly replicas: readonly (readonly NodeId[])[];
+  /** Members that have been down for so long that they get no replicas. */
+  readonly absent: readonly NodeId[];
+}
+
+export interface PlacementChange extends StoredPlacement {
+  readonly version: number;
 }
 
 /** Counters in the catalog. */
@@ -70,8 +87,10 @@ export type Retirement = Shaped<typeof RETIREMENT>;
 
 export const MEMBER_PREFIX = "member/";
 export const CENSUS_KEY = "members";
+export const PLACEMENT_KEY = "placement";
 export const NODE_ID_MAX = 0xffff;
 const MEMBERS_MAX = 1000;
+const SHARDS_MAX = 1024;
 const CENSUS_BYTES = 12;
 /** Length with the replication factor. */
 const LONG_CENSUS_BYTES = 16;
@@ -82,8 +101,15 @@ const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const STATE_NUMBER = { member: 1, leaving: 2 } as const;
 
 const replicationFactor = whole(1, REPLICATION_FACTOR_MAX);
+const memberId = whole(1, NODE_ID_MAX) as Shape<NodeId>;
+const PLACEMENT_FIELDS = {
+  replicas: arrayOf(arrayOf(memberId, REPLICATION_FACTOR_MAX), SHARDS_MAX),
+  absent: arrayOf(memberId, MEMBERS_MAX),
+};
+const PLACEMENT = mapOf(PLACEMENT_FIELDS);
+const PLACEMENT_CHANGE = mapOf({ version: whole(), ...PLACEMENT_FIELDS });
 const RECORD = mapOf({
-  id: whole(1, NODE_ID_MAX) as Shape<NodeId>,
+  id: memberId,
   name: when(isMemberName),
   incarnation: when(isIncarnation),
   peerAddress: when((value): value is string => value === "" || isPeerAddress(value)),
@@ -93,7 +119,7 @@ const RECORD = mapOf({
 });
 const LIST = mapOf(
   { version: whole(), nextId: whole(), members: arrayOf(memberRecordOf, MEMBERS_MAX) },
-  { replicationFactor },
+  { replicationFactor, placement: PLACEMENT },
 );
 
 export function encodeMemberRecord(record: MemberRecord): Uint8Array {
@@ -159,10 +185,28 @@ export function decodeRetirement(bytes: Uint8Array): Retirement {
   return RETIREMENT(decodeMap(bytes)) ?? refuse("a retirement without its fields");
 }
 
+export function encodePlacement({ replicas, absent }: StoredPlacement): Uint8Array {
+  return encode({ replicas, absent });
+}
+
+/** Throws PROTOCOL. */
+export function decodePlacement(bytes: Uint8Array): StoredPlacement {
+  return PLACEMENT(decodeMap(bytes)) ?? refuse("a placement without its fields");
+}
+
+export function encodePlacementChange({ version, replicas, absent }: PlacementChange): Uint8Array {
+  return encode({ version, replicas, absent });
+}
+
+/** Throws PROTOCOL. */
+export function decodePlacementChange(bytes: Uint8Array): PlacementChange {
+  return PLACEMENT_CHANGE(decodeMap(bytes)) ?? refuse("a change of the placement without its fields");
+}
+
 /** The list as a value inside another map. */
-export function memberListMap({ version, nextId, members, replicationFactor }: MemberList): unknown {
+export function memberListMap({ version, nextId, members, replicationFactor, placement }: MemberList): unknown {
   const list = { version, nextId, members: [...members].sort((a, b) => a.id - b.id).map(recordMap) };
-  return replicationFactor === undefined ? list : { ...list, replicationFactor };
+  return { ...list, ...(replicationFactor && { replicationFactor }), ...(placement && { placement }) };
 }
 
 /** The shape of a list: its ids ascend and are below `nextId`, and its names differ. */

@@ -4,6 +4,7 @@
  *   member/<name>    MemberRecord        one for each member
  *   members          Census              changes so far, the first id never given out, how many are to stay, replicas
  *                                        of a shard
+ *   placement        StoredPlacement     the members of each shard
  *
  * Every change counts the version up by one, so two lists of the same version are the same. An id is given once. A name
  * may be reused after its member is forgotten, so commands that retire or forget a member contain its id. Every command
@@ -19,14 +20,17 @@ import {
   decodeCensus,
   decodeMemberList,
   decodeMemberRecord,
+  decodePlacementChange,
   decodeRetirement,
   encodeCensus,
   encodeMemberRecord,
+  encodePlacement,
   isMemberName,
   isReplicationFactor,
   MEMBER_PREFIX,
   type MemberRecord,
   NODE_ID_MAX,
+  PLACEMENT_KEY,
 } from "../../record/system/member-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import { noCatalog } from "./apply-catalog.ts";
@@ -122,6 +126,19 @@ export function applySetReplication(context: CommandContext): Result | null {
     if (census.replicationFactor === replicationFactor) return OK;
     if (!context.hasRoom(RECORD_BYTES_MAX, WRITES_MAX)) return null;
     context.setSystem(CENSUS, encodeCensus({ ...census, version: census.version + 1, replicationFactor }));
+    return OK;
+  });
+}
+
+export function applyPlaceReplicas(context: CommandContext): Result | null {
+  return whereCatalogIs(context, () => {
+    const change = decodePlacementChange(context.command.value());
+    const census = censusOf(context);
+    if (census?.version !== change.version) return errorResult("CONFLICT", "the members have changed meanwhile");
+    const placement = encodePlacement(change);
+    if (!context.hasRoom(RECORD_BYTES_MAX + placement.length, WRITES_MAX)) return null;
+    context.setSystem(utf8(PLACEMENT_KEY), placement);
+    context.setSystem(CENSUS, encodeCensus({ ...census, version: census.version + 1 }));
     return OK;
   });
 }

@@ -54,6 +54,7 @@ import {
   applyAdmitMember,
   applyForgetMember,
   applyFoundCluster,
+  applyPlaceReplicas,
   applyRetireMember,
   applySetReplication,
 } from "./apply-members.ts";
@@ -341,6 +342,7 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   changeLayout: applyChangeLayout,
   nameMaster: applyNameMaster,
   setReplication: applySetReplication,
+  placeReplicas: applyPlaceReplicas,
   changeAccess: applyChangeAccess,
   removeAccess: applyRemoveAccess,
   foundAccess: applyFoundAccess,

@@ -12,7 +12,11 @@ import type { SimClusterShape } from "../weathers.ts";
 
 /** The newest list of members that a node knows. */
 export function censusOf(nodes: readonly SimNode[]): readonly MemberRecord[] {
-  return nodes.reduce((one, other) => (other.membersVersion > one.membersVersion ? other : one)).members;
+  return bestInformed(nodes).members;
+}
+
+function bestInformed(nodes: readonly SimNode[]): SimNode {
+  return nodes.reduce((one, other) => (other.membersVersion > one.membersVersion ? other : one));
 }
 
 /** `isPlaced`: members change in this run. */
@@ -32,9 +36,9 @@ export function isAtRest(nodes: readonly SimNode[], shape: SimClusterShape, isPl
     }
   }
   if (!isPlaced) return true;
-  const census = censusOf(staying);
-  if (census.some(({ state }) => state !== "member")) return false;
-  return placement(census, replicationFactor, shardCount).every((ids, shard) => {
+  const { members: census, placement: stored } = bestInformed(staying);
+  if (census.some(({ state }) => state !== "member") || (stored?.absent.length ?? 0) > 0) return false;
+  return placement(census, replicationFactor, shardCount, stored).every((ids, shard) => {
     const { voters = [], learners = [] } = leaderOf(statuses.map((shards) => shards?.[shard])) ?? {};
     const names = census.filter(({ id }) => ids.includes(id)).map(({ name }) => name);
     return learners.length === 0 && [...voters].sort().join() === names.sort().join();

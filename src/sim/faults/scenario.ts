@@ -73,6 +73,8 @@ const FEW_RECEIPTS_BYTES = 1024;
 /** Chance that a client opens sessions. */
 const SESSION_CHANCE = 0.4;
 const LONG_TTL_MS = 60_000;
+/** Shorter than most outages of a node, so that its replicas move away and back. */
+const REPLACE_AFTER_MS = 150;
 /** Replicas of a shard if members of the cluster change. */
 const PLACED_REPLICAS = 3;
 
@@ -252,6 +254,7 @@ export function shapeInWeather(
       hasExactClocks: true,
     }),
     ...(weather === "failover" && seed % 5 === 0 && { receiptBytesMax: FEW_RECEIPTS_BYTES }),
+    ...(isPlaced(scenario) && seed % 3 === 0 && { replaceAfterMs: REPLACE_AFTER_MS }),
     ...(hasCollections && isRepaired && { logRetainBytes: 1 << 24 }),
   };
 }

@@ -119,3 +119,51 @@ test("a layout that was drawn once is drawn the same for ever", () => {
   const members = [1, 2, 3, 4, 6, 9].map((id) => member(id, ["a", "b", "c"][id % 3]));
   expect(placement(members, 3, 4).map((ofShard) => ofShard.join(" "))).toEqual(["1 2 3", "1 2 6", "2 4 6", "2 4 9"]);
 });
+
+const derived = (members, factor, replicas, absent = []) =>
+  placement(members, factor, replicas.length, { replicas, absent });
+
+test("a fourth node takes no replica of the only shard, unless it is in another rack", () => {
+  const three = [1, 2, 3].map((id) => member(id));
+  expect(derived([...three, member(4)], 3, [[1, 2, 3]])).toEqual([[1, 2, 3]]);
+  expect(derived([...three, member(4, "east")], 3, [[1, 2, 3]])[0]).toContain(4);
+});
+
+test("a derived placement is as good as a new one, and is final", () => {
+  const racksOf = (ids, members) =>
+    Object.values(Object.groupBy(ids, (id) => members.find((one) => one.id === id).rack))
+      .map(({ length }) => length)
+      .sort();
+  fc.assert(
+    fc.property(anyMembers, anyMembers, factors, factors, shardCounts, (before, members, old, factor, shardCount) => {
+      const fresh = placement(members, factor, shardCount);
+      const next = derived(members, factor, placement(before, old, shardCount));
+      expect(next.map((ids) => racksOf(ids, members))).toEqual(fresh.map((ids) => racksOf(ids, members)));
+      expect(next.flat().every((id) => members.find((one) => one.id === id).state === "member")).toBe(true);
+      expect(derived(members, factor, next)).toEqual(next);
+      expect(derived(members, factor, fresh)).toEqual(fresh);
+    }),
+    { numRuns: scaled(400) },
+  );
+});
+
+test("a member that joins gets only the replicas that even the load", () => {
+  fc.assert(
+    fc.property(ids, factors, shardCounts, (list, factor, shardCount) => {
+      fc.pre(list.length > factor);
+      const members = list.map((id) => member(id));
+      const before = placement(members.slice(1), factor, shardCount);
+      const after = derived(members, factor, before);
+      const loads = loadsOf(after, members);
+      expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
+      expect(movedCount(before, after)).toBe(Math.floor((factor * shardCount) / members.length));
+    }),
+    { numRuns: scaled(400) },
+  );
+});
+
+test("an absent member keeps its replicas only if no other can take them", () => {
+  const members = [1, 2, 3, 4].map((id) => member(id));
+  expect(derived(members, 3, [[1, 2, 3]], [2])).toEqual([[1, 3, 4]]);
+  expect(derived(members.slice(0, 3), 3, [[1, 2, 3]], [2])).toEqual([[1, 2, 3]]);
+});

@@ -7,7 +7,9 @@ import {
   type Census,
   decodeCensus,
   decodeMemberRecord,
+  decodePlacement,
   encodeAdmission,
+  encodePlacementChange,
   encodeMemberList,
   encodeRetirement,
   type MemberRecord,
@@ -179,4 +181,20 @@ test("a late change of a member's own record does not admit a member that has le
       encodeAdmission({ incarnation: "aa", peerAddress: "a:1", rack: "east", ifId }),
     );
   expect(harness.run(own("n5", 5), own("n1", 2), own("n1", 1)).map(said)).toEqual(["NO_MEMBER", "NO_MEMBER", "1"]);
+});
+
+test("a placement is stored only for the version of the list from which it was made", () => {
+  using harness = new ShardHarness();
+  const place = (version: number): TestCommand =>
+    system(CommandType.placeReplicas, "", encodePlacementChange({ version, replicas: [[1]], absent: [2] }));
+  expect(harness.run(place(0), founding("n1", "n2"), place(1), place(1)).map(said)).toEqual([
+    "CONFLICT",
+    "ok",
+    "ok",
+    "CONFLICT",
+  ]);
+  expect(harness.run(system(CommandType.placeReplicas, "", u32(1))).map(said)).toEqual(["INVALID_ARGUMENT"]);
+  harness.reopen();
+  const { value } = harness.boot.system.find(({ key }) => text(key) === "placement");
+  expect(decodePlacement(value)).toEqual({ replicas: [[1]], absent: [2] });
 });

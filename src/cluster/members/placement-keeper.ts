@@ -1,0 +1,98 @@
+/**
+ * Keeps the placement of replicas in the catalog current, so that the next change of members starts from it and moves
+ * only what it must (placement.ts). A cluster in which every member has every shard needs none.
+ *
+ * It also marks the members that have been down for `replaceAfterMs`. Their replicas are then placed on others, until
+ * they connect again. Every node times the members, but only the leader of shard 0 stores anything. Main thread only.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { CATALOG_SHARD, type NodeId } from "../../core/ids.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { encodePlacementChange, type StoredPlacement } from "../../record/system/member-format.ts";
+import { Feature } from "../api/features.ts";
+import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import type { MemberParts } from "./member-admin.ts";
+import { needsPlacement, placement } from "./placement.ts";
+import type { ShardView } from "./removal.ts";
+
+interface KeeperParts extends MemberParts {
+  readonly health: {
+    isConnected(node: NodeId): boolean;
+    shardViews(): readonly ShardView[];
+  };
+}
+
+export class PlacementKeeper {
+  readonly #node: KeeperParts;
+  readonly #access: SystemAccess;
+  /** Since when each member that is not connected has been so. */
+  readonly #downSinceMs = new Map<NodeId, number>();
+  /** The version of the list and the absent members for which the catalog is current. */
+  #settled = "";
+  #isStoring = false;
+
+  constructor(node: KeeperParts, access: SystemAccess) {
+    this.#node = node;
+    this.#access = access;
+  }
+
+  /** Called regularly. `leadsCatalog`: this node leads shard 0. */
+  tick(leadsCatalog: boolean, nowMs: number): void {
+    this.#timeMembers(nowMs);
+    const { members, features, settings } = this.#node;
+    if (!leadsCatalog || this.#isStoring || members.version === 0 || !features.isAgreed(Feature.storedPlacement))
+      return;
+    const { version, placement: stored, replicationFactor: factor = settings.replicationFactor } = members.catalogList;
+    if (stored === undefined && !needsPlacement(members.list(), factor)) return;
+    const absent = this.#absent(stored?.absent ?? [], factor, nowMs);
+    const state = [version, ...absent].join();
+    if (state === this.#settled) return;
+    const present = stored?.replicas ?? this.#presentReplicas(factor);
+    const replicas = placement(members.list(), factor, present.length, { replicas: present, absent });
+    const isStored = stored !== undefined && String(stored.absent) === String(absent);
+    if (isStored && replicas.every((ids, shard) => String(ids) === String(present[shard]))) this.#settled = state;
+    else this.#store(version, { replicas, absent }, stored?.absent ?? []);
+  }
+
+  /** A node that reaches no majority may be the one that is cut off, so that time does not count. */
+  #timeMembers(nowMs: number): void {
+    const { members, health } = this.#node;
+    const down = members.list().flatMap(({ id }) => (health.isConnected(id) ? [] : id));
+    const counted = 2 * down.length < members.list().length ? down : [];
+    for (const id of this.#downSinceMs.keys()) if (!counted.includes(id)) this.#downSinceMs.delete(id);
+    for (const id of counted) this.#downSinceMs.getOrInsert(id, nowMs);
+  }
+
+  /** A further member is marked only if enough others remain to take its replicas. */
+  #absent(marked: readonly NodeId[], factor: number, nowMs: number): NodeId[] {
+    const { members, health, settings } = this.#node;
+    const { replaceAfterMs = Number.POSITIVE_INFINITY } = settings;
+    const hosts = members.list().flatMap(({ id, state }) => (state === "member" ? id : []));
+    const absent = hosts.filter((id) => marked.includes(id) && !health.isConnected(id));
+    for (const id of hosts) {
+      const isDue = nowMs - (this.#downSinceMs.get(id) ?? nowMs) >= replaceAfterMs;
+      if (isDue && !absent.includes(id) && hosts.length - absent.length > factor) absent.push(id);
+    }
+    return absent.sort((a, b) => a - b);
+  }
+
+  /** The first placement is the voters of the groups. A group that is unknown or still has to shrink gets new ones. */
+  #presentReplicas(factor: number): StoredPlacement["replicas"] {
+    const views = this.#node.health.shardViews();
+    const fresh = placement(this.#node.members.list(), factor, views.length);
+    return views.map(({ shard, voters }) => (voters.length === 0 || voters.length > factor ? fresh[shard]! : voters));
+  }
+
+  #store(version: number, next: StoredPlacement, marked: readonly NodeId[]): void {
+    const { members, environment } = this.#node;
+    const change = encodePlacementChange({ version, ...next });
+    this.#isStoring = true;
+    this.#access.command(CATALOG_SHARD, CommandType.placeReplicas, EMPTY_BYTES, change, ({ kind }) => {
+      this.#isStoring = false;
+      for (const id of kind === "error" ? [] : next.absent.filter((one) => !marked.includes(one)))
+        environment.log.warn("a member stays down, so its replicas are rebuilt on others", {
+          name: members.nameOf(id),
+        });
+    });
+  }
+}
