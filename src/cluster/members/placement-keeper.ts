@@ -19,8 +19,11 @@ interface KeeperParts extends MemberParts {
   readonly health: {
     isConnected(node: NodeId): boolean;
     shardViews(): readonly ShardView[];
+    configurationOf(shard: number): { readonly learners: readonly NodeId[] };
   };
 }
+
+type Replicas = StoredPlacement["replicas"];
 
 export class PlacementKeeper {
   readonly #node: KeeperParts;
@@ -30,6 +33,7 @@ export class PlacementKeeper {
   /** The version of the list and the absent members for which the catalog is current. */
   #settled = "";
   #isStoring = false;
+  #lastComplaint = "";
 
   constructor(node: KeeperParts, access: SystemAccess) {
     this.#node = node;
@@ -47,10 +51,11 @@ export class PlacementKeeper {
     const absent = this.#absent(stored?.absent ?? [], factor, nowMs);
     const state = [version, ...absent].join();
     if (state === this.#settled) return;
-    const present = stored?.replicas ?? this.#presentReplicas(factor);
+    const present = stored === undefined ? this.#firstReplicas(factor) : this.#withReturned(stored, absent);
     const replicas = placement(members.list(), factor, present.length, { replicas: present, absent });
     const isStored = stored !== undefined && String(stored.absent) === String(absent);
-    if (isStored && replicas.every((ids, shard) => String(ids) === String(present[shard]))) this.#settled = state;
+    if (isStored && replicas.every((ids, shard) => String(ids) === String(stored.replicas[shard])))
+      this.#settled = state;
     else this.#store(version, { replicas, absent }, stored?.absent ?? []);
   }
 
@@ -76,23 +81,44 @@ export class PlacementKeeper {
     return absent.sort((a, b) => a - b);
   }
 
-  /** The first placement is the voters of the groups. A group that is unknown or still has to shrink gets new ones. */
-  #presentReplicas(factor: number): StoredPlacement["replicas"] {
-    const views = this.#node.health.shardViews();
-    const fresh = placement(this.#node.members.list(), factor, views.length);
-    return views.map(({ shard, voters }) => (voters.length === 0 || voters.length > factor ? fresh[shard]! : voters));
+  /** The first placement is the members of the groups. A group that is unknown or still has to shrink gets new ones. */
+  #firstReplicas(factor: number): Replicas {
+    const { members, health } = this.#node;
+    const fresh = placement(members.list(), factor, health.shardViews().length);
+    return health.shardViews().map(({ shard, hasLeader, voters }) => {
+      const isKnown = hasLeader && voters.length > 0 && voters.length <= factor;
+      return isKnown ? [...voters, ...health.configurationOf(shard).learners].slice(0, factor) : fresh[shard]!;
+    });
+  }
+
+  /** A member that returns keeps the replicas that have not been rebuilt yet. */
+  #withReturned({ replicas, absent: marked }: StoredPlacement, absent: readonly NodeId[]): Replicas {
+    const hasReturned = (id: NodeId): boolean => marked.includes(id) && !absent.includes(id);
+    return this.#node.health
+      .shardViews()
+      .map(({ shard, voters }) => (voters.some(hasReturned) ? voters : (replicas[shard] ?? [])));
   }
 
   #store(version: number, next: StoredPlacement, marked: readonly NodeId[]): void {
-    const { members, environment } = this.#node;
     const change = encodePlacementChange({ version, ...next });
     this.#isStoring = true;
-    this.#access.command(CATALOG_SHARD, CommandType.placeReplicas, EMPTY_BYTES, change, ({ kind }) => {
+    this.#access.command(CATALOG_SHARD, CommandType.placeReplicas, EMPTY_BYTES, change, (result) => {
       this.#isStoring = false;
-      for (const id of kind === "error" ? [] : next.absent.filter((one) => !marked.includes(one)))
-        environment.log.warn("a member stays down, so its replicas are rebuilt on others", {
-          name: members.nameOf(id),
-        });
+      if (result.kind !== "error") this.#logMarks(marked, next.absent);
+      else if (result.code !== "CONFLICT" && result.message !== this.#lastComplaint) {
+        this.#lastComplaint = result.message;
+        this.#node.environment.log.warn("the placement of replicas was not stored", { why: result.message });
+      }
     });
+  }
+
+  #logMarks(before: readonly NodeId[], after: readonly NodeId[]): void {
+    const { members, environment, health } = this.#node;
+    for (const { id, name } of members.list()) {
+      if (after.includes(id) && !before.includes(id))
+        environment.log.warn("a member stays down, so its replicas are placed on others", { name });
+      if (before.includes(id) && !after.includes(id) && health.isConnected(id))
+        environment.log.info("a member is back, and may get replicas again", { name });
+    }
   }
 }

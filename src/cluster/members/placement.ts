@@ -3,7 +3,7 @@
  * that is stored in it (placement-keeper.ts), so all nodes with the same list get the same result. In order of
  * importance:
  *
- *   - a shard has `factor` replicas, or one on every member if there are fewer; a leaving member has none
+ *   - a shard has `factor` replicas, or one on every member if there are fewer; leaving and absent ones have none
  *   - they are on as many racks as possible, evenly distributed
  *   - no member has two replicas more than another, unless the racks forbid every single move that would even them
  *   - a stored replica moves only for one of these reasons
@@ -34,7 +34,7 @@ export function placement(
   stored?: StoredPlacement,
 ): readonly (readonly NodeId[])[] {
   const staying = members.filter(({ state }) => state === "member").sort((a, b) => a.id - b.id);
-  // An absent member is better than a missing replica, because it may return.
+  // Absent members are left out only while `factor` others remain.
   const absent = staying.filter(({ id }) => stored?.absent.includes(id)).slice(0, Math.max(0, staying.length - factor));
   const hosts = staying.filter((member) => !absent.includes(member));
   const everybody = hosts.map(({ id }) => id);
@@ -204,7 +204,7 @@ export class GroupAims {
   readonly #features: Features;
   readonly #factor: number;
   readonly #shardCount: number;
-  #isStoring = false;
+  #isStoringAgreed = false;
   #aims: readonly Aim[] | null = null;
 
   /** `factor`: replicas of each shard while the catalog has no number. */
@@ -219,8 +219,8 @@ export class GroupAims {
   }
 
   of(shard: number): Aim {
-    if (!this.#isStoring && this.#features.isAgreed(Feature.storedPlacement)) {
-      this.#isStoring = true;
+    if (!this.#isStoringAgreed && this.#features.isAgreed(Feature.storedPlacement)) {
+      this.#isStoringAgreed = true;
       this.#aims = null;
     }
     this.#aims ??= this.#drawn();
@@ -232,7 +232,7 @@ export class GroupAims {
     const members = this.#members.version === 0 ? [] : this.#members.list();
     const forced: NodeId[] = members.filter((member) => member.forced === true).map(({ id }) => id);
     const { replicationFactor: factor = this.#factor, placement: stored } = this.#members.catalogList;
-    const isAwaited = this.#isStoring && stored === undefined && needsPlacement(members, factor);
+    const isAwaited = this.#isStoringAgreed && stored === undefined && needsPlacement(members, factor);
     return placement(isAwaited ? [] : members, factor, this.#shardCount, stored).map((placed) => ({ placed, forced }));
   }
 }
