@@ -28,7 +28,13 @@ const DRAFT = "draft-";
 const DRAFT_AGE_MS_MAX = 60 * 60 * 1000;
 
 /** The bundles of the main thread load these as source, because their classes and objects must exist only once. */
-const SHARED = ["src/core/errors.ts", "src/client/errors.ts", "src/client/codec.ts", "src/env/precompiled.ts"];
+const SHARED = [
+  "src/core/errors.ts",
+  "src/client/errors.ts",
+  "src/client/codec.ts",
+  "src/env/precompiled.ts",
+  "src/env/unfaked-timer.ts",
+];
 
 /** These hold the texts of other programs, which bytecode would only make larger. */
 const TEXTS = /^(lib\/threads\/|src\/server\/http\/routes\/console-files\.ts$)/;

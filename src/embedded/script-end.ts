@@ -5,12 +5,13 @@
  * Handlers of `beforeExit` and `exit` may still use a database. So the stop is the last handler of `exit`.
  */
 import type { Timer } from "../env/clock.ts";
+import { realQueueMicrotask } from "../env/unfaked-timer.ts";
 import type { NodeCore } from "../node/node-core.ts";
 
 const GOING_ON_MS = 1;
 
 const cores = new Set<NodeCore>();
-let going: Timer | undefined;
+let disarming: Timer | undefined;
 
 /** Returns the function to call when the program closes the database itself. */
 export function stopAtScriptEnd(core: NodeCore): () => void {
@@ -24,13 +25,11 @@ export function stopAtScriptEnd(core: NodeCore): () => void {
 
 /** The other handlers of `beforeExit` may add handlers of `exit`, so this waits until they have run. */
 function queueStop(): void {
-  queueMicrotask(() => process.off("exit", stopAll).once("exit", stopAll));
+  realQueueMicrotask(() => process.off("exit", stopAll).once("exit", stopAll));
   // This timer fires only if a handler has started new work. Then `beforeExit` comes again.
-  going?.cancel();
-  going = cores
-    .values()
-    .next()
-    .value?.environment.clock.after(GOING_ON_MS, () => process.off("exit", stopAll));
+  const [core] = cores;
+  disarming?.cancel();
+  disarming = core?.environment.clock.after(GOING_ON_MS, () => process.off("exit", stopAll));
 }
 
 function stopAll(): void {

@@ -97,6 +97,18 @@ test("two builds at once leave bytecode that the library and its threads use", a
   expect(check().code).toBe(0);
 }, 120_000);
 
+test("it keeps the real timers, which a program replaces between the import and open", () => {
+  const program = `import { open } from "envelopedb";
+    for (const name of ["setTimeout", "setImmediate", "queueMicrotask"])
+      globalThis[name] = Object.assign(() => 0, { clock: {} });
+    const db = await open({ path: ":memory:" });
+    await db.bucket("0").put("k", 1);
+    console.log(await db.bucket("0").get("k"));
+    await db.close();`;
+  writeFileSync(join(project, "faked.ts"), program);
+  expect(succeed([BUN, "faked.ts"], project).trim()).toBe("1");
+});
+
 test("a node uses it, and reports a wrong setting as usual", async () => {
   writeFileSync(
     join(project, "loaded.ts"),
