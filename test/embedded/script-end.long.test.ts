@@ -56,8 +56,7 @@ test("a script that removes its directory ends in silence, and its handler runs 
   const path = join(directory.path, "data");
   const ending = `
     process.on("beforeExit", () => console.log("ended"));
-    await Bun.sleep(200);
-    require("node:fs").renameSync(${JSON.stringify(path)}, ${JSON.stringify(`${path}-gone`)});`;
+    process.on("exit", () => require("node:fs").renameSync(${JSON.stringify(path)}, ${JSON.stringify(`${path}-gone`)}));`;
   expect(runScript(path, {}, ending)).toEqual({ exitCode: 0, out: "ended\n", errors: "" });
 });
 
@@ -69,9 +68,10 @@ test("a script that puts another database in the place of its own leaves that on
   await restored.close();
   const names = readdirSync(other, { recursive: true }).sort();
   const ending = `
-    await Bun.sleep(200);
-    require("node:fs").rmSync(${JSON.stringify(path)}, { recursive: true });
-    require("node:fs").renameSync(${JSON.stringify(other)}, ${JSON.stringify(path)});`;
+    process.on("exit", () => {
+      require("node:fs").rmSync(${JSON.stringify(path)}, { recursive: true });
+      require("node:fs").renameSync(${JSON.stringify(other)}, ${JSON.stringify(path)});
+    });`;
   expect(runScript(path, {}, ending)).toEqual({ exitCode: 0, out: "", errors: "" });
   expect(readdirSync(path, { recursive: true }).sort()).toEqual(names);
   await using db = await open({ path });

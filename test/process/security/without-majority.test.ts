@@ -8,8 +8,8 @@ import { TestCluster } from "../test-cluster.ts";
 
 const ROOT = "root root-secret";
 const SHOP = "shop shop-secret";
-/** The only replica of shard 0 moves to the node that joins. */
-const [LONE, LEADER] = [0, 1];
+/** The only replica of shard 0 stays on the founder. */
+const [LEADER, LONE] = [0, 1];
 
 let cluster;
 afterEach(() => cluster.stop());
@@ -37,8 +37,8 @@ const isReady = async (node, query = "") => (await http(node, `/health/ready${qu
 test("it logs users in with their rights, hears of revocations later, and is never open", async () => {
   const flags = ["--replication-factor", "1", "--election-ms", "600", "--request-timeout-ms", "30000"];
   cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0, flags });
-  await cluster.restart(LEADER);
-  await until(async () => (await cluster.status(LEADER)).shards[0].voters.join() === "n2");
+  await cluster.restart(LONE);
+  await until(async () => (await cluster.status(LONE)).shards[0].voters.join() === "n1");
   const copy = join(cluster.dataOf(LONE), "catalog.meta");
   await said(LEADER, "", "USER ADD root PASSWORD root-secret ROLES admin,cluster");
   expect(await said(LEADER, ROOT, "USER ADD shop PASSWORD shop-secret GRANT carts a* read,write")).toBe("OK");
