@@ -304,8 +304,13 @@ export class Raft {
 
   // ---- snapshots
 
-  /** Leader only: offers a snapshot to a member of Ready.snapshotsWanted. False if it needs none any more. */
+  /** Leader only: offers a snapshot to a member of Ready.snapshotsWanted. False if it is not offered. */
   offerSnapshot(to: NodeId, snapshot: Snapshot): boolean {
+    // After a start, a single voter's shard may make a snapshot of old entries before its first sync ends.
+    if (this.isAlone && snapshot.index > this.commitIndex) {
+      this.snapshotFailed(to);
+      return false;
+    }
     return this.#leadership?.offerSnapshot(to, snapshot) ?? false;
   }
 

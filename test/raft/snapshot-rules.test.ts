@@ -115,6 +115,15 @@ describe("a leader whose log does not reach back far enough", () => {
     expect(one.raft.offerSnapshot(three, snapshotAt(2, 1))).toBe(false);
   });
 
+  test("a single voter does not offer one that its shard has made before the first sync after a start", () => {
+    const one = member(1, { term: 1, log: [1, 1, 1], commit: 1 });
+    one.raft.campaign();
+    one.collect();
+    one.persist();
+    expect([one.raft.role, one.raft.commitIndex]).toEqual(["leader", 1]);
+    expect(one.raft.offerSnapshot(three, snapshotAt(3, 1, [1]))).toBe(false);
+  });
+
   test("a failed one is wanted again, but not before the member is heard", () => {
     const one = leaderWithoutBeginning();
     one.collect();
