@@ -85,7 +85,7 @@ async function buildAll(root: string): Promise<void> {
   }
 }
 
-/** Whoever may read the package may read its bytecode, whatever the umask of the build is. */
+/** Creates the draft folder and removes old ones. A new `directory` gets the package's mode, not that of the umask. */
 function beginDraft(directory: string): string {
   const isNew = mkdirSync(directory, { recursive: true }) !== undefined;
   if (isNew) chmodSync(directory, statSync(dirname(directory)).mode & 0o755);

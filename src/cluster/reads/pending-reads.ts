@@ -20,6 +20,7 @@ export const WRITE_UNKNOWN = errorResult(
   "UNAVAILABLE",
   "a write sent before the read was not confirmed; the read is safe to retry",
 );
+/** A read that only waits behind other reads fails after this multiple of the request timeout. */
 const TURN_TIMEOUTS_MAX = 12;
 const TOO_LATE: Result = errorResult("UNAVAILABLE", "the read was not confirmed in time; it is safe to retry");
 

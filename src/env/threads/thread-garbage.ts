@@ -16,7 +16,7 @@ const GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
 
 /**
  * Bun has no call that begins a full collection without stopping the thread. So with memory to spare they are this far
- * apart, and delay fewer than one request in a thousand, unless the heap grows by a multiple of the least growth.
+ * apart, unless the heap grows by a multiple of the least growth.
  */
 const FULL_PAUSE_MS = 60_000;
 const GARBAGE_SHARE_MAX = 4;
