@@ -67,6 +67,10 @@ test("a growth ends although the second member is lost before it has ever voted"
   expect((await runClusterSim(216, "growth")).violations).toEqual([]);
 });
 
+test("writes do not wait for the lock of a mover that was back before its absence was noticed", async () => {
+  expect((await runClusterSim(829, "growth")).violations).toEqual([]);
+});
+
 test("a session does not keep the failed read of a page as the outcome of its transaction", async () => {
   expect((await runClusterSim(52_316, "everything")).violations).toEqual([]);
 });

@@ -1,7 +1,8 @@
 /**
  * Ends the transactions of silent coordinators. A leader looks at its records at every tick, and takes up those that
- * have outlived their lease, or whose coordinator is not connected. A transaction that is aborted needlessly is
- * repeated; safety depends neither on a clock nor on a connection.
+ * have outlived their lease, or whose coordinator is not connected. It also takes up the lock of a move whose mover no
+ * longer leads. A transaction that is aborted needlessly is repeated; safety depends neither on a clock nor on a
+ * connection.
  *
  *   hold       is dropped
  *   lock       is aborted, after the home shard has ruled out a commit
@@ -9,7 +10,7 @@
  *
  * Main thread only.
  */
-import type { NodeId } from "../../core/ids.ts";
+import { CATALOG_SHARD, type NodeId } from "../../core/ids.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import {
@@ -35,6 +36,7 @@ const RETRY_MS = 250;
 
 interface RecoveringNode {
   readonly features: Features;
+  readonly lanes: readonly { readonly group: Pick<GroupState, "term"> }[];
   readonly settings: { readonly requestTimeoutMs: number };
 }
 
@@ -42,7 +44,7 @@ interface RecoveringNode {
 export function recoverCommits(
   { shard, locks }: GroupState,
   dispatcher: Dispatcher,
-  { features, settings }: RecoveringNode,
+  { features, lanes, settings }: RecoveringNode,
   nowMs: number,
   absent: readonly NodeId[] = [],
 ): void {
@@ -52,7 +54,9 @@ export function recoverCommits(
   for (const held of table.held.owners) {
     // A question about a lock whose end is proposed would raise the home's epoch, and so abort other attempts.
     const leaseMs = held.isEnding ? ENDING_LEASES * held.lock.leaseMs : held.lock.leaseMs;
-    if (!takeIfDue(held, isOrphan(held.lock.stream) ? 0 : leaseMs, nowMs)) continue;
+    // The sequence of a move's lock is the term in which its mover led shard 0 (growth/move-lock.ts).
+    const isDeposed = held.lock.move !== undefined && held.lock.sequence < lanes[CATALOG_SHARD]!.group.term;
+    if (!takeIfDue(held, isDeposed || isOrphan(held.lock.stream) ? 0 : leaseMs, nowMs)) continue;
     if (held.state === "hold") {
       table.release(held);
       locks.changed();

@@ -73,11 +73,13 @@ export class MoveLock {
 
   #newAttempt(): Attempt {
     const node = this.#node;
+    // The lease is long. The term lets every leader end the lock at once when shard 0 has had another election.
+    const sequence = node.lanes[CATALOG_SHARD]!.group.term;
     return new Attempt({
       node,
       dispatcher: this.#dispatcher,
       ordering: null,
-      id: { stream: newStream(node.identity.nodeId, node.random), sequence: 1 },
+      id: { stream: newStream(node.identity.nodeId, node.random), sequence },
       isUnlogged: false,
       once: undefined,
       isPatient: true,

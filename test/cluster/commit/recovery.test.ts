@@ -41,6 +41,24 @@ test("the lock of a disconnected coordinator is taken up at once, and any other 
   expect(takenUpAt(2_000, [])).toEqual([1]);
 });
 
+test("the lock of a move is taken up as soon as shard 0 has a later term, and no other lock is", () => {
+  const locks = new LockGate({ term: 1 });
+  const random = new Random(1);
+  for (const [home, move] of [{ oldId: 9, round: 1 }, undefined].entries()) {
+    const stream = newStream(1, random);
+    const terms = { sequence: 5, part: 1, leaseMs: 2_000, waitPolicy: WaitPolicy.patient };
+    const value = encodeLock({ ...terms, stream, home, keys: [], ranges: [], staged: [], move });
+    locks.learn([{ key: commitKey(stream, 1), value }], false);
+  }
+  const asked: number[] = [];
+  const dispatcher = { submit: (_: unknown, home: number) => asked.push(home) };
+  const takenUpIn = (term: number): number[] => {
+    recoverCommits({ shard: 1, locks }, dispatcher, { ...NODE, lanes: [{ group: { term } }] }, 0);
+    return asked.splice(0);
+  };
+  expect([4, 5, 6].map(takenUpIn)).toEqual([[], [], [0]]);
+});
+
 test("the decision of a disconnected coordinator is completed at once, and any other early in the timeout", () => {
   const locks = new LockGate({ term: 1 });
   const random = new Random(1);
