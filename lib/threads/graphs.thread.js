@@ -773,7 +773,9 @@ function isAlive(pid) {
 import { FFIType as FFIType3, ptr as ptr3 } from "bun:ffi";
 var MADV_RANDOM = 1;
 var MADV_WILLNEED = 3;
+var MADV_DONTNEED = 4;
 var PAGE_BYTES = 4096;
+var PAGE_BYTES_MAX = 64 * 1024;
 var ADVICE = { madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 } };
 var adviser;
 function adviseScattered(view) {
@@ -782,6 +784,13 @@ function adviseScattered(view) {
 function adviseNeeded(view, start, end) {
   const first = start - start % PAGE_BYTES;
   advise(view, first, end - first, MADV_WILLNEED);
+}
+function adviseUnneeded(view) {
+  if (view.length < 2 * PAGE_BYTES_MAX)
+    return;
+  const start = PAGE_BYTES_MAX - ptr3(view) % PAGE_BYTES_MAX;
+  const byteCount = view.length - start;
+  advise(view, start, byteCount - byteCount % PAGE_BYTES_MAX, MADV_DONTNEED);
 }
 function advise(view, start, byteCount, advice) {
   if (adviser === undefined)
@@ -823,6 +832,7 @@ var counts = {
 };
 var burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
 var collector = null;
+var release = null;
 function noteAllocated(byteCount) {
   counts.allocatedBytes += byteCount;
   counts.uncollectedBytes += byteCount;
@@ -846,6 +856,9 @@ function setCollector(next, share) {
   counts.dueBytes = DUE_BYTES * share;
   counts.overdueBytes = OVERDUE_BYTES * share;
 }
+function setPageRelease(next) {
+  release = next;
+}
 function collect(releasedBytes = 0) {
   counts.uncollectedBytes = 0;
   burst.collectionCount += 1;
@@ -866,15 +879,19 @@ var GARBAGE_SHARE_MAX = 4;
 var TIGHT_WORKER_SHARE = 1 / 4;
 var USUAL_GARBAGE_FROM_BYTES = 1024 ** 3;
 var ROOMY_SHARE = 5 / 8;
+var CRAMPED_SHARE = 3 / 4;
 var garbageShare = GARBAGE_SHARE_MAX;
 var roomyBytes = 0;
+var crampedBytes = 0;
 var lastFullMs = Number.NEGATIVE_INFINITY;
 var liveBytes = Number.POSITIVE_INFINITY;
 function startCollecting(plannedBytes = Number.POSITIVE_INFINITY) {
   const share = Math.max(1 / 2, plannedBytes / USUAL_GARBAGE_FROM_BYTES);
   roomyBytes = plannedBytes * ROOMY_SHARE;
+  crampedBytes = plannedBytes * CRAMPED_SHARE;
   garbageShare = Math.min(share, share < 1 && !Bun.isMainThread ? TIGHT_WORKER_SHARE : GARBAGE_SHARE_MAX);
   setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
+  setPageRelease(share < 1 ? adviseUnneeded : null);
 }
 function collect2(releasedBytes) {
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
@@ -886,7 +903,11 @@ function collectTightly(releasedBytes) {
   edenGC();
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
     return;
-  liveBytes = gcAndSweep();
+  if ((anonymousBytes() ?? 0) > crampedBytes)
+    Bun.gc(true);
+  else
+    gcAndSweep();
+  liveBytes = process.memoryUsage().heapUsed;
   lastFullMs = performance.now();
 }
 function noteMapped(byteCount) {

@@ -1155,7 +1155,9 @@ function isAlive(pid) {
 import { FFIType as FFIType3, ptr as ptr3 } from "bun:ffi";
 var MADV_RANDOM = 1;
 var MADV_WILLNEED = 3;
+var MADV_DONTNEED = 4;
 var PAGE_BYTES = 4096;
+var PAGE_BYTES_MAX = 64 * 1024;
 var ADVICE = { madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 } };
 var adviser;
 function adviseScattered(view) {
@@ -1164,6 +1166,13 @@ function adviseScattered(view) {
 function adviseNeeded(view, start, end) {
   const first = start - start % PAGE_BYTES;
   advise(view, first, end - first, MADV_WILLNEED);
+}
+function adviseUnneeded(view) {
+  if (view.length < 2 * PAGE_BYTES_MAX)
+    return;
+  const start = PAGE_BYTES_MAX - ptr3(view) % PAGE_BYTES_MAX;
+  const byteCount = view.length - start;
+  advise(view, start, byteCount - byteCount % PAGE_BYTES_MAX, MADV_DONTNEED);
 }
 function advise(view, start, byteCount, advice) {
   if (adviser === undefined)
@@ -1207,6 +1216,7 @@ var counts = {
 };
 var burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
 var collector = null;
+var release = null;
 function noteAllocated(byteCount) {
   counts.allocatedBytes += byteCount;
   counts.uncollectedBytes += byteCount;
@@ -1246,6 +1256,13 @@ function setCollector(next, share) {
   counts.dueBytes = DUE_BYTES * share;
   counts.overdueBytes = OVERDUE_BYTES * share;
 }
+function releasePages(bytes) {
+  release?.(bytes);
+  return release !== null;
+}
+function setPageRelease(next) {
+  release = next;
+}
 function collect(releasedBytes = 0) {
   counts.uncollectedBytes = 0;
   burst.collectionCount += 1;
@@ -1266,15 +1283,19 @@ var GARBAGE_SHARE_MAX = 4;
 var TIGHT_WORKER_SHARE = 1 / 4;
 var USUAL_GARBAGE_FROM_BYTES = 1024 ** 3;
 var ROOMY_SHARE = 5 / 8;
+var CRAMPED_SHARE = 3 / 4;
 var garbageShare = GARBAGE_SHARE_MAX;
 var roomyBytes = 0;
+var crampedBytes = 0;
 var lastFullMs = Number.NEGATIVE_INFINITY;
 var liveBytes = Number.POSITIVE_INFINITY;
 function startCollecting(plannedBytes = Number.POSITIVE_INFINITY) {
   const share = Math.max(1 / 2, plannedBytes / USUAL_GARBAGE_FROM_BYTES);
   roomyBytes = plannedBytes * ROOMY_SHARE;
+  crampedBytes = plannedBytes * CRAMPED_SHARE;
   garbageShare = Math.min(share, share < 1 && !Bun.isMainThread ? TIGHT_WORKER_SHARE : GARBAGE_SHARE_MAX);
   setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
+  setPageRelease(share < 1 ? adviseUnneeded : null);
 }
 function collect2(releasedBytes) {
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
@@ -1286,7 +1307,11 @@ function collectTightly(releasedBytes) {
   edenGC();
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
     return;
-  liveBytes = gcAndSweep();
+  if ((anonymousBytes() ?? 0) > crampedBytes)
+    Bun.gc(true);
+  else
+    gcAndSweep();
+  liveBytes = process.memoryUsage().heapUsed;
   lastFullMs = performance.now();
 }
 function noteMapped(byteCount) {
@@ -8663,6 +8688,7 @@ function later(a, b) {
 // src/log/group-buffer.ts
 var INITIAL_BYTES = 256 * 1024;
 var KEPT_BYTES_MAX = 8 * 1024 * 1024;
+var USUAL_BYTES = 512 * 1024;
 var INITIAL_ENTRIES = 64;
 var BODY_BYTES_MAX = 4294967295 - 2 * LOG_BLOCK_BYTES;
 
@@ -8709,6 +8735,8 @@ class GroupBuffer {
     return this.#bytes.subarray(0, groupBytes);
   }
   reset() {
+    if (this.#end > 2 * USUAL_BYTES)
+      releasePages(this.#bytes.subarray(USUAL_BYTES));
     this.#end = GROUP_HEADER_BYTES;
     this.entryCount = 0;
     this.#bodyChecksum = 0;
@@ -10484,6 +10512,7 @@ function takeChunk(byteCount) {
   return spare ?? new Uint8Array(Math.max(CHUNK_BYTES, byteCount));
 }
 function giveChunk(chunk) {
+  releasePages(chunk);
   if (chunk.length === CHUNK_BYTES && spareChunks.length < SPARE_CHUNKS_MAX)
     spareChunks.push(chunk);
 }
@@ -16310,6 +16339,12 @@ class MemtableWriter {
     this.#blocks.reset();
     this.#newestHigh = 0;
     this.#newestLow = 0;
+  }
+  release() {
+    const isReleased = releasePages(this.#bytes.subarray(4 * this.#shape.firstWord));
+    if (isReleased)
+      this.reset();
+    return isReleased;
   }
   observe(readerTurn) {
     this.#blocks.observe(readerTurn);
@@ -28512,7 +28547,7 @@ function applyRenewPins(context) {
     } else if (leaseMs > 0)
       keep2(context, pins.leased(pin, context.nowMs, leaseMs));
     else
-      release(context, pin);
+      release2(context, pin);
   }
   return result;
 }
@@ -28522,9 +28557,9 @@ function roomToEndArchivePins({ store, nowMs }) {
 }
 function endArchivePins(context) {
   for (const pin of context.store.pins.keepingLater(context.nowMs))
-    release(context, pin);
+    release2(context, pin);
 }
-function release(context, pin) {
+function release2(context, pin) {
   if (isDurable(pin))
     context.setSystem(pinKey(pin), null);
   context.store.pins.remove(pin);
@@ -32426,7 +32461,7 @@ class LedgerAudit {
 
 // src/shard/integrity/ledger-reader.ts
 var PAGE_COUNT_MAX = 1000;
-var PAGE_BYTES_MAX = 256 * 1024;
+var PAGE_BYTES_MAX2 = 256 * 1024;
 
 class LedgerGap extends EnvelopeError {
 }
@@ -32473,7 +32508,7 @@ class LedgerReader {
   records(size, from, count, withValues) {
     const end = Math.min(size, from + Math.min(count, PAGE_COUNT_MAX));
     const records = [];
-    for (let number = from, byteCount = 0;number < end && byteCount < PAGE_BYTES_MAX; number++) {
+    for (let number = from, byteCount = 0;number < end && byteCount < PAGE_BYTES_MAX2; number++) {
       const record = this.record(number, withValues);
       const indexed = valueIn(this, this.space, numberKey(record.key)) ?? EMPTY_BYTES;
       if (!equalBytes(indexed, encodeNumber(number, recordHash(encodeRecord(record)))))
@@ -34912,7 +34947,10 @@ class ArenaPool {
     assert(arena === this.#unreturned, "arenas come back oldest first");
     assert(arena < this.#newest || this.#isRecalled, "the arena being written comes back only when it is recalled");
     this.#unreturned += 1;
-    this.#free.push(this.#state.bufferOf(arena));
+    const buffer = this.#state.bufferOf(arena);
+    if (!this.#isRecalled && this.#writers[buffer].release())
+      this.#filledBytes[buffer] = 0;
+    this.#free.push(buffer);
   }
   recall() {
     this.#isRecalled = true;
@@ -39114,7 +39152,7 @@ class TokenRing {
 
 // src/shard/reads/move-reads.ts
 var COLLECTION_COST2 = 16;
-var PAGE_BYTES_MAX2 = 1024 * 1024;
+var PAGE_BYTES_MAX3 = 1024 * 1024;
 var tokens = new TokenTable;
 function answerMoveRead(store, read, nowMs) {
   const { bucket, stamp, since, isOfPages, pointsPerShard } = read;
@@ -39245,7 +39283,7 @@ class Batches {
   }
   fits(shard, byteCount) {
     const batchBytes = (this.#byShard.get(shard)?.byteCount ?? 0) + byteCount + KEY_OVERHEAD_BYTES;
-    return this.#byteCount === 0 || batchBytes <= this.#bytesMax && this.#byteCount + byteCount <= PAGE_BYTES_MAX2;
+    return this.#byteCount === 0 || batchBytes <= this.#bytesMax && this.#byteCount + byteCount <= PAGE_BYTES_MAX3;
   }
   add(shard, row) {
     const fits = this.fits(shard, row.key.length + row.value.length);
@@ -41009,7 +41047,7 @@ function compareHits(a, b) {
 }
 
 // src/indexing/query-run.ts
-var PAGE_BYTES_MAX3 = 4 * 1024 * 1024;
+var PAGE_BYTES_MAX4 = 4 * 1024 * 1024;
 
 // src/shard/vectors/shard-graph.ts
 var KEY_START = HEAD_BYTES3 + VECTOR.length;
@@ -41209,7 +41247,7 @@ class Ranking {
     this.#hitBytes += hit[2].length - (hits.length > k ? hits.pop()[2]?.length ?? 0 : 0);
     if (hits.length === k)
       this.#distanceMax = Math.min(this.#distanceMax, hits[k - 1][0]);
-    for (let at = hits.length - 1;at > 0 && this.#hitBytes > PAGE_BYTES_MAX3; at--) {
+    for (let at = hits.length - 1;at > 0 && this.#hitBytes > PAGE_BYTES_MAX4; at--) {
       const [distance, key, value, expiryMs] = hits[at];
       if (value === null)
         continue;

@@ -3,7 +3,7 @@
  * each group. Columns hold the fields of each entry for the index. The shard's thread only.
  */
 import { freeBytes } from "../core/bytes/slab-bytes.ts";
-import { noteAllocated } from "../core/bytes/allocation.ts";
+import { noteAllocated, releasePages } from "../core/bytes/allocation.ts";
 import { assert } from "../core/assert.ts";
 import { crc32, crc32Range } from "../core/bytes/crc32.ts";
 import { ENTRY_HEADER_BYTES, entryIndex, entryTerm } from "../record/entry-format.ts";
@@ -18,6 +18,8 @@ import {
 const INITIAL_BYTES = 256 * 1024;
 /** A larger buffer, caused by a few huge values, is dropped after use. */
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
+/** Few groups are longer than this, so the pages beyond it need not stay. */
+const USUAL_BYTES = 512 * 1024;
 const INITIAL_ENTRIES = 64;
 /** A body's length is a u32. Entries are limited to far less. */
 const BODY_BYTES_MAX = 0xffff_ffff - 2 * LOG_BLOCK_BYTES;
@@ -83,6 +85,7 @@ export class GroupBuffer {
   }
 
   reset(): void {
+    if (this.#end > 2 * USUAL_BYTES) releasePages(this.#bytes.subarray(USUAL_BYTES));
     this.#end = GROUP_HEADER_BYTES;
     this.entryCount = 0;
     this.#bodyChecksum = 0;

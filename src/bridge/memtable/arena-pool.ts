@@ -61,7 +61,7 @@ export class ArenaPool {
     return this.#newest - this.#unreturned + 1;
   }
 
-  /** A buffer keeps the memory that it has ever filled. */
+  /** A buffer keeps the memory that it has ever filled, unless it has been released. */
   get memoryBytes(): number {
     let byteCount = 0;
     for (let buffer = 0; buffer < this.#writers.length; buffer++)
@@ -94,7 +94,9 @@ export class ArenaPool {
     assert(arena === this.#unreturned, "arenas come back oldest first");
     assert(arena < this.#newest || this.#isRecalled, "the arena being written comes back only when it is recalled");
     this.#unreturned += 1;
-    this.#free.push(this.#state.bufferOf(arena));
+    const buffer = this.#state.bufferOf(arena);
+    if (!this.#isRecalled && this.#writers[buffer]!.release()) this.#filledBytes[buffer] = 0;
+    this.#free.push(buffer);
   }
 
   /** Asks for all arenas, including the active one, which is not written any more. */

@@ -13,6 +13,7 @@
  * an identical arena.
  */
 import { assert } from "../../core/assert.ts";
+import { releasePages } from "../../core/bytes/allocation.ts";
 import { copyBytes } from "../../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import { KEY_BYTES_LIMIT } from "../../record/command-format.ts";
@@ -107,6 +108,13 @@ export class MemtableWriter {
     this.#blocks.reset();
     this.#newestHigh = 0;
     this.#newestLow = 0;
+  }
+
+  /** Clears the arena, if its memory can go back to the operating system. No thread may read it any more. */
+  release(): boolean {
+    const isReleased = releasePages(this.#bytes.subarray(4 * this.#shape.firstWord));
+    if (isReleased) this.reset();
+    return isReleased;
   }
 
   /** Main's current turn (SharedState.readerTurn). Memory that main cannot be reading any more may then be reused. */

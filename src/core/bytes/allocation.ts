@@ -41,6 +41,7 @@ const counts = {
 };
 const burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
 let collector: Collector | null = null;
+let release: ((bytes: Uint8Array) => void) | null = null;
 
 /** May pause the thread for a collection, which changes nothing that the caller can see. */
 export function noteAllocated(byteCount: number): void {
@@ -114,6 +115,19 @@ export function setCollector(next: Collector, share: number): void {
   collector = next;
   counts.dueBytes = DUE_BYTES * share;
   counts.overdueBytes = OVERDUE_BYTES * share;
+}
+
+/**
+ * The owner keeps these bytes for later, but needs none of their content. With a small plan their pages go back to the
+ * operating system, and the next use pays for new ones. Returns whether they did.
+ */
+export function releasePages(bytes: Uint8Array): boolean {
+  release?.(bytes);
+  return release !== null;
+}
+
+export function setPageRelease(next: typeof release): void {
+  release = next;
 }
 
 function collect(releasedBytes = 0): void {

@@ -8,8 +8,11 @@ import { cFunctions } from "../c-library.ts";
 
 const MADV_RANDOM = 1;
 const MADV_WILLNEED = 3;
+const MADV_DONTNEED = 4;
 /** An advised range must begin at a page. */
 const PAGE_BYTES = 4096;
+/** The kernel rounds a length up to its own pages, which have up to this size. */
+const PAGE_BYTES_MAX = 64 * 1024;
 
 const ADVICE = { madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } } as const;
 
@@ -24,6 +27,14 @@ export function adviseScattered(view: Uint8Array): void {
 export function adviseNeeded(view: Uint8Array, start: number, end: number): void {
   const first = start - (start % PAGE_BYTES);
   advise(view, first, end - first, MADV_WILLNEED);
+}
+
+/** The kernel may take back the pages that lie wholly within the view. Their content is arbitrary afterwards. */
+export function adviseUnneeded(view: Uint8Array): void {
+  if (view.length < 2 * PAGE_BYTES_MAX) return;
+  const start = PAGE_BYTES_MAX - (ptr(view) % PAGE_BYTES_MAX);
+  const byteCount = view.length - start;
+  advise(view, start, byteCount - (byteCount % PAGE_BYTES_MAX), MADV_DONTNEED);
 }
 
 /** Ignores the kernel's answer. */

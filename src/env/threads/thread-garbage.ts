@@ -6,7 +6,8 @@
  * module.
  */
 import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
-import { setCollector } from "../../core/bytes/allocation.ts";
+import { setCollector, setPageRelease } from "../../core/bytes/allocation.ts";
+import { adviseUnneeded } from "../disk/page-cache.ts";
 import { anonymousBytes } from "../system-figures.ts";
 
 /**
@@ -35,9 +36,12 @@ const USUAL_GARBAGE_FROM_BYTES = 1024 ** 3;
  * thirds of their time in full collections, which find them still alive.
  */
 const ROOMY_SHARE = 5 / 8;
+/** The allocator keeps freed pages for 100 ms. Above this share of the plan, a full collection returns them at once. */
+const CRAMPED_SHARE = 3 / 4;
 
 let garbageShare = GARBAGE_SHARE_MAX;
 let roomyBytes = 0;
+let crampedBytes = 0;
 let lastFullMs = Number.NEGATIVE_INFINITY;
 /** The smallest heap since the last full collection, plus the files mapped since. */
 let liveBytes = Number.POSITIVE_INFINITY;
@@ -49,8 +53,10 @@ let liveBytes = Number.POSITIVE_INFINITY;
 export function startCollecting(plannedBytes = Number.POSITIVE_INFINITY): void {
   const share = Math.max(1 / 2, plannedBytes / USUAL_GARBAGE_FROM_BYTES);
   roomyBytes = plannedBytes * ROOMY_SHARE;
+  crampedBytes = plannedBytes * CRAMPED_SHARE;
   garbageShare = Math.min(share, share < 1 && !Bun.isMainThread ? TIGHT_WORKER_SHARE : GARBAGE_SHARE_MAX);
   setCollector(share > 1 ? collect : collectTightly, Math.min(1, share));
+  setPageRelease(share < 1 ? adviseUnneeded : null);
 }
 
 function collect(releasedBytes: number): void {
@@ -66,7 +72,9 @@ function collect(releasedBytes: number): void {
 function collectTightly(releasedBytes: number): void {
   edenGC();
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown()) return;
-  liveBytes = gcAndSweep();
+  if ((anonymousBytes() ?? 0) > crampedBytes) Bun.gc(true);
+  else gcAndSweep();
+  liveBytes = process.memoryUsage().heapUsed;
   lastFullMs = performance.now();
 }
 

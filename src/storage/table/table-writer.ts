@@ -4,6 +4,7 @@
  * before the manifest contains it. Owned by one job.
  */
 import { assert } from "../../core/assert.ts";
+import { releasePages } from "../../core/bytes/allocation.ts";
 import { EMPTY_BYTES, equalBytes, grown } from "../../core/bytes/bytes.ts";
 import type { FileNumber, ValueFileId } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -43,6 +44,7 @@ function takeChunk(byteCount: number): Uint8Array {
 
 /** Returns a chunk. The caller must not have a view of it any more. */
 function giveChunk(chunk: Uint8Array): void {
+  releasePages(chunk);
   if (chunk.length === CHUNK_BYTES && spareChunks.length < SPARE_CHUNKS_MAX) spareChunks.push(chunk);
 }
 

@@ -8,6 +8,7 @@ import { NewVersion } from "../../../src/bridge/memtable/new-version.ts";
 import { MemtableSet } from "../../../src/bridge/memtable/memtable-set.ts";
 import { createShardMemory } from "../../../src/bridge/shard-memory.ts";
 import { SharedState } from "../../../src/bridge/shared-state.ts";
+import { setPageRelease } from "../../../src/core/bytes/allocation.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex } from "../../../src/core/ids.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
@@ -59,6 +60,25 @@ test("a retired arena is no longer looked at, and is written again only when it 
   expect(pool.rotate()).toBe(true);
   expect(pool.activeArena).toBe(4);
   expect([pool.active.entryCount, stampOf(main, "a")]).toEqual([0, null]);
+});
+
+test("with a small plan, an arena that has come back takes no memory, and works again whatever its pages contain", () => {
+  const { pool, main } = shard();
+  put(pool, "a", 1);
+  pool.rotate();
+  put(pool, "b", 2);
+  const bothBytes = pool.memoryBytes;
+  main.retire(1);
+  setPageRelease((bytes) => bytes.fill(0xdb));
+  try {
+    pool.returned(1);
+  } finally {
+    setPageRelease(null);
+  }
+  expect(pool.memoryBytes).toBe(bothBytes / 2);
+  pool.rotate();
+  put(pool, "c", 3);
+  expect([stampOf(main, "a"), stampOf(main, "b"), stampOf(main, "c")]).toEqual([null, 2, 3]);
 });
 
 test("a flushed arena stays readable until its buffer is wanted, and then goes, oldest first", () => {
