@@ -71,6 +71,10 @@ test("writes do not wait for the lock of a mover that was back before its absenc
   expect((await runClusterSim(829, "growth")).violations).toEqual([]);
 });
 
+test("a transaction does not wait for the locks of a coordinator that has restarted during an election", async () => {
+  expect((await runClusterSim(53_012, "everything")).violations).toEqual([]);
+});
+
 test("a session does not keep the failed read of a page as the outcome of its transaction", async () => {
   expect((await runClusterSim(52_316, "everything")).violations).toEqual([]);
 });
