@@ -23,6 +23,8 @@ export interface Task {
   /** The bucket in the audit record, if it is not the one that the client has selected. */
   readonly bucket?: string;
   readonly permits: (principal: Principal) => boolean;
+  /** The bits of `Right` that a refusal names. */
+  readonly rights?: number;
   /** An act changes the node or the cluster. It runs only after its record is in the audit log. */
   readonly isAct: boolean;
   readonly details?: AuditDetails | null;
@@ -75,7 +77,9 @@ export function checkRight(actor: Actor, task: Task): void {
 
 /** A task that changes nothing. `subject` is the bucket or user on which it needs its right. */
 export function query(command: AdminOperation, subject = ""): Task {
-  return { command, permits: (principal) => meets(principal, ADMIN_RIGHTS[command], subject), isAct: false };
+  const need = ADMIN_RIGHTS[command];
+  const rights = "rights" in need ? need.rights : 0;
+  return { command, permits: (principal) => meets(principal, need, subject), rights, isAct: false };
 }
 
 export function act(command: AdminOperation, target = "", details: AuditDetails | null = null): Task {

@@ -31,7 +31,6 @@ import { DONE, failure, readFailure } from "./replies.ts";
 import { mayWrite } from "./rights.ts";
 import { addSchema, checkValues, disableSchema, listSchemas } from "../schemas/schemas.ts";
 import type { Pace } from "../port/turn-shares.ts";
-import { rightHint } from "../command/command-rights.ts";
 
 export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS>;
 
@@ -148,8 +147,8 @@ export function actorOf({ coordinator, guard, isAnswered, pace }: BucketCall, re
     },
     pace: pace ?? null,
     refuse(task) {
-      const { code, message } = guard.refuse(task.isAct ? actName(task) : request.type, bucket);
-      return new EnvelopeError(code, code === "FORBIDDEN" ? message + rightHint(task.command) : message);
+      const { code, message } = guard.refuse(task.isAct ? actName(task) : request.type, bucket, task.rights ?? 0);
+      return new EnvelopeError(code, message);
     },
     record(task, next) {
       const recorded = (act: RecordedAct | null): void => {

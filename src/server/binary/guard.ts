@@ -9,6 +9,7 @@ import { type LoginOutcome, TOKEN_USER, tooManyLogins } from "../access/access.t
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
+import { rightsText } from "../access/roles.ts";
 import { UNRECORDED } from "../access/audit-log.ts";
 import { WholeRange } from "./key-commands.ts";
 import { failure } from "./replies.ts";
@@ -19,8 +20,8 @@ export interface Guard {
   admit(credentials: Credentials | null, done: (problem: ErrorReply | null) => void): void;
   /** Null if the request is permitted. */
   objection(request: BinaryRequest): ErrorReply | null;
-  /** Writes the refusal of a request to the audit log, and returns its reply. */
-  refuse(name: string, bucket: string): ErrorReply;
+  /** Writes the refusal of a request to the audit log, and returns its reply. That names `rights`, unless they are 0. */
+  refuse(name: string, bucket: string, rights: number): ErrorReply;
   readonly principal: Principal;
   mayLock(bucket: string, key: Uint8Array): boolean;
   /** `done` gets the act when it is in the audit log; null if that failed, and then it must not be executed. */
@@ -56,6 +57,8 @@ const KEY = new WholeRange();
 /** For a connection to a node that may have users. */
 export class LoginGuard implements Guard {
   readonly #login: ConnectionLogin;
+  /** The rights that were checked last. A request's check ends with the ones that it lacks. */
+  #askedRights = 0;
 
   constructor(login: ConnectionLogin) {
     this.#login = login;
@@ -91,12 +94,15 @@ export class LoginGuard implements Guard {
   objection(request: BinaryRequest): ErrorReply | null {
     const login = this.#login;
     if (login.principal === ANYBODY || (!login.isStranger && needs(request, this.#has))) return null;
-    return this.refuse(nameOf(request), "bucket" in request ? request.bucket : "");
+    return this.refuse(nameOf(request), "bucket" in request ? request.bucket : "", this.#askedRights);
   }
 
-  refuse(name: string, bucket: string): ErrorReply {
+  refuse(name: string, bucket: string, rights: number): ErrorReply {
     this.#login.refused(name, bucket, "key");
-    return this.#login.isStranger ? LOGIN_NEEDED : FORBIDDEN;
+    if (this.#login.isStranger) return LOGIN_NEEDED;
+    if (rights === 0) return FORBIDDEN;
+    const words = rightsText(rights).split(",");
+    return failure("FORBIDDEN", `${FORBIDDEN.message}; it needs the right ${words.join(" and the right ")}`);
   }
 
   record(...args: Parameters<Guard["record"]>): void {
@@ -113,6 +119,7 @@ export class LoginGuard implements Guard {
 
   readonly #has = (rights: number, bucket: string | null, key: Uint8Array | null): boolean => {
     const { principal } = this.#login;
+    this.#askedRights = rights;
     if (bucket === null) return principal.hasRights;
     return rights === 0 ? principal.sees(bucket) : principal.may(rights, bucket, key === null ? null : KEY.over(key));
   };

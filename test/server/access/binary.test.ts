@@ -111,8 +111,11 @@ test("a reader that writes, a key of somebody else, a bucket by guess, a path in
       await bob.call({ type: "createBucket", deadlineMs: 0, bucket: name, durability: "" }),
       await bob.call({ type: "dropBucket", deadlineMs: 0, bucket: name }),
     ];
-    const refused = { type: "error", code: "FORBIDDEN", message: "this user has no right to do that", retry: "never" };
-    for (const answer of answers) expect(answer).toEqual(refused as BinaryReply);
+    const refusal = (right: string) => {
+      const message = `this user has no right to do that${right && `; it needs the right ${right}`}`;
+      return { type: "error", code: "FORBIDDEN", message, retry: "never" } as BinaryReply;
+    };
+    expect(answers).toEqual(["read", "", "admin", "admin"].map(refusal));
   }
   expect(await bucketsOf(bob)).not.toContain(bucket);
   expect(await bucketsOf(root)).toContain(bucket);
