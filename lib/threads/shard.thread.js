@@ -1151,7 +1151,7 @@ function isAlive(pid) {
   return Number.isInteger(pid) && pid > 0 && probeProcess(pid) !== "gone";
 }
 
-// src/env/disk/page-cache.ts
+// src/env/memory-advice.ts
 import { FFIType as FFIType3, ptr as ptr3 } from "bun:ffi";
 var MADV_RANDOM = 1;
 var MADV_WILLNEED = 3;
@@ -1180,10 +1180,13 @@ function advise(view, start, byteCount, advice) {
   if (view.length > 0)
     adviser?.madvise(ptr3(view) + start, byteCount, advice);
 }
+
+// src/env/disk/page-cache.ts
+import { FFIType as FFIType4 } from "bun:ffi";
 var SYNC_FILE_RANGE_WRITE = 2;
 var FUNCTIONS = {
-  sync_file_range: { args: [FFIType3.i32, FFIType3.i64, FFIType3.i64, FFIType3.u32], returns: FFIType3.i32 },
-  fallocate: { args: [FFIType3.i32, FFIType3.i32, FFIType3.i64, FFIType3.i64], returns: FFIType3.i32 }
+  sync_file_range: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.u32], returns: FFIType4.i32 },
+  fallocate: { args: [FFIType4.i32, FFIType4.i32, FFIType4.i64, FFIType4.i64], returns: FFIType4.i32 }
 };
 var symbols;
 function startWriteback(fd, start, end) {

@@ -1,47 +1,6 @@
-/** Hints for the page cache of the kernel: how files will be read, and when to write them. Any thread. */
-import { FFIType, ptr } from "bun:ffi";
+/** Hints for the page cache of the kernel: when to write files, and how long they will be. Any thread. */
+import { FFIType } from "bun:ffi";
 import { cFunctions } from "../c-library.ts";
-
-// Tells the kernel how mapped files will be read (madvise(2), through the C library). By default the kernel reads 128
-// KiB for every missing page. For scattered reads of more data than memory, this evicts as much as it reads. It affects
-// speed only: without the library it is skipped.
-
-const MADV_RANDOM = 1;
-const MADV_WILLNEED = 3;
-const MADV_DONTNEED = 4;
-/** An advised range must begin at a page. */
-const PAGE_BYTES = 4096;
-/** The kernel rounds a length up to its own pages, which have up to this size. */
-const PAGE_BYTES_MAX = 64 * 1024;
-
-const ADVICE = { madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } } as const;
-
-let adviser: ReturnType<typeof cFunctions<typeof ADVICE>> | undefined;
-
-/** The kernel should read only the pages that are accessed. */
-export function adviseScattered(view: Uint8Array): void {
-  advise(view, 0, view.length, MADV_RANDOM);
-}
-
-/** The kernel should start to read this range. The view begins where its mapping begins. */
-export function adviseNeeded(view: Uint8Array, start: number, end: number): void {
-  const first = start - (start % PAGE_BYTES);
-  advise(view, first, end - first, MADV_WILLNEED);
-}
-
-/** The kernel may take back the pages that lie wholly within the view. Their content is arbitrary afterwards. */
-export function adviseUnneeded(view: Uint8Array): void {
-  if (view.length < 2 * PAGE_BYTES_MAX) return;
-  const start = PAGE_BYTES_MAX - (ptr(view) % PAGE_BYTES_MAX);
-  const byteCount = view.length - start;
-  advise(view, start, byteCount - (byteCount % PAGE_BYTES_MAX), MADV_DONTNEED);
-}
-
-/** Ignores the kernel's answer. */
-function advise(view: Uint8Array, start: number, byteCount: number, advice: number): void {
-  if (adviser === undefined) adviser = cFunctions(ADVICE);
-  if (view.length > 0) adviser?.madvise((ptr(view) + start) as never, byteCount, advice);
-}
 
 const SYNC_FILE_RANGE_WRITE = 2;
 const FUNCTIONS = {

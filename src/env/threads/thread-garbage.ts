@@ -7,7 +7,7 @@
  */
 import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
 import { setCollector, setPageRelease } from "../../core/bytes/allocation.ts";
-import { adviseUnneeded } from "../disk/page-cache.ts";
+import { adviseUnneeded } from "../memory-advice.ts";
 import { anonymousBytes } from "../system-figures.ts";
 
 /**

@@ -20,7 +20,7 @@ export interface Guard {
   admit(credentials: Credentials | null, done: (problem: ErrorReply | null) => void): void;
   /** Null if the request is permitted. */
   objection(request: BinaryRequest): ErrorReply | null;
-  /** Writes the refusal of a request to the audit log, and returns its reply. That names `rights`, unless they are 0. */
+  /** Writes the refusal of a request to the audit log, and returns its reply, which names `rights`. */
   refuse(name: string, bucket: string, rights: number): ErrorReply;
   readonly principal: Principal;
   mayLock(bucket: string, key: Uint8Array): boolean;

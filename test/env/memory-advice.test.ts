@@ -1,6 +1,6 @@
 /** Pages that go back to the kernel. */
 import { expect, test } from "bun:test";
-import { adviseUnneeded } from "../../../src/env/disk/page-cache.ts";
+import { adviseUnneeded } from "../../src/env/memory-advice.ts";
 
 const KIB = 1024;
 
