@@ -35,6 +35,7 @@ export const LIMIT_MAX = 10_000;
 const DEFAULT_LIMIT = 100;
 /** No condition lists more values than this, so the first field of a part can always be used. */
 const RANGES_MAX = 10_000;
+export const NO_CURSOR = "after is not a cursor of this query, or its index has been dropped";
 const SIGNATURE_LENGTH = 8;
 // biome-ignore format: a list
 const OPTIONS = ["where", "orderBy", "reverse", "includeMissing", "limit", "after", "keysOnly", "prefix", "index", "scan"];
@@ -136,7 +137,7 @@ export function planQuery(
   if (after === undefined || after === null) return { plans, after: null, limit, keysOnly };
   const cursor = typeof after === "string" ? byteString(Buffer.from(after, "base64url")) : "";
   const fitting = plans.filter(({ plan }) => cursor.startsWith(signatureOf(plan)));
-  if (fitting.length === 0) throw invalidArgument("after is not a cursor of this query, or its index has been dropped");
+  if (fitting.length === 0) throw invalidArgument(NO_CURSOR);
   return { plans: fitting, after: cursor.slice(SIGNATURE_LENGTH), limit, keysOnly };
 }
 

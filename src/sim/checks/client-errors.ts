@@ -3,6 +3,7 @@
  * injected, or from the requests that this kind of client makes. Any other error fails the run.
  */
 import { type ErrorCode, retryOf } from "../../core/errors.ts";
+import { NO_CURSOR } from "../../indexing/planner.ts";
 import type { ErrorResult, Result } from "../../record/result.ts";
 import type { SimNode } from "../sim-node.ts";
 
@@ -76,8 +77,9 @@ export function unexplainedErrors(
     nodes.some((node) => node.explains(code)) ||
     (code === "FENCED" && nodes.some(({ running }) => (running?.catalog.moves.lastTicket ?? 0) > 0)) ||
     (OF_FOUNDING.includes(code) && (wasFounding || nodes.some((node) => node.isFounding)));
+  // The clients of indexes judge whether the index of a cursor may have been dropped.
   return errorsIn(result)
-    .filter(({ code }) => !isExplained(code))
+    .filter(({ code, message }) => !isExplained(code) && !(kind === "indexes" && message === NO_CURSOR))
     .map(({ code, message }) => `no fault explains the error of a client (${kind}): ${code} ${message}`);
 }
 

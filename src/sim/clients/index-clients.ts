@@ -11,6 +11,7 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Waiting } from "../../core/waiting.ts";
+import { NO_CURSOR } from "../../indexing/planner.ts";
 import { type ErrorResult, isError, type Result } from "../../record/result.ts";
 import { UNRECORDED } from "../../server/access/audit-log.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
@@ -58,6 +59,8 @@ export class IndexClients {
   readonly #unique = new Map<string, UniqueIndex>([
     ["email", { field: "email", isInForce: true, goneAt: Infinity, isAnswered: true }],
   ]);
+  /** The buckets in which a client has tried to drop an index. */
+  readonly #thinned = new Set<string>();
   readonly #violations: string[];
   readonly #size: typeof ALONE;
 
@@ -151,6 +154,7 @@ export class IndexClients {
     const index = this.#unique.get(name);
     const wasAnswered = index?.isAnswered === true;
     if (index !== undefined) Object.assign(index, { isInForce: false, isAnswered: false });
+    this.#thinned.add(bucket);
     const dropped = yield* call(bucket, (asker) => dropIndex(asker, name));
     if (wasAnswered && !isError(dropped)) index.goneAt = this.#auditor.tick();
   }
@@ -187,7 +191,11 @@ export class IndexClients {
       const options = { ...query, scan: random.chance(0.5), limit: random.pick([2, 5, 100, 100]) };
       const from = this.#auditor.tick();
       const found = random.chance(0.2) ? yield* counted(bucket, options) : yield* allHits(bucket, options);
-      if (found === null) continue;
+      if (isError(found)) {
+        if (found.message === NO_CURSOR && !this.#thinned.has(bucket))
+          this.#violations.push(`a cursor in ${bucket} was refused, although no index was dropped`);
+        continue;
+      }
       tasks.work.queries += 1;
       const to = this.#auditor.tick();
       const possible = new Map(history.keys.keys().map((key) => [key, history.possible(key, from, to)]));
@@ -272,18 +280,17 @@ function wrongNearest(
   return wrongHits(query, new Map(due), found);
 }
 
-/** Null after an error. */
-function* counted(bucket: string, options: object): Task<number | null> {
+function* counted(bucket: string, options: object): Task<number | ErrorResult> {
   const found = yield* call(bucket, (asker) => countFound(asker, options));
-  return isError(found) ? null : found.count;
+  return isError(found) ? found : found.count;
 }
 
-/** Each page may come from another node. Null after an error. */
-function* allHits(bucket: string, options: object): Task<readonly Hit[] | null> {
+/** Each page may come from another node. */
+function* allHits(bucket: string, options: object): Task<readonly Hit[] | ErrorResult> {
   const hits: Hit[] = [];
   for (let after: string | null = null; ; ) {
     const page: Found | ErrorResult = yield* call(bucket, (asker) => find(asker, { ...options, after }));
-    if (isError(page)) return null;
+    if (isError(page)) return page;
     hits.push(...page.entries.map(({ key, value }) => ({ key: text(key), value: text(value) })));
     if (page.cursor === null) return hits;
     after = page.cursor;
