@@ -75,6 +75,13 @@ test("a transaction does not wait for the locks of a coordinator that has restar
   expect((await runClusterSim(53_012, "everything")).violations).toEqual([]);
 });
 
+test.each([
+  ["a move of their bucket", 650],
+  ["a change of the leader", 290],
+])("reads that wait for memory through %s make no request fail", async (_, seed) => {
+  expect((await runClusterSim(seed, "growth")).violations).toEqual([]);
+});
+
 test("a session does not keep the failed read of a page as the outcome of its transaction", async () => {
   expect((await runClusterSim(52_316, "everything")).violations).toEqual([]);
 });

@@ -208,6 +208,7 @@ export class Commits {
       const lookUps = task.isAhead === true ? [] : this.#lookUps(task, ordering, fencedIn);
       const error = errorAmong(yield* askShards(this.#dispatcher, lookUps));
       if (error !== undefined) return error;
+      if (lookUps.length > 0) deadlineMs = this.#dispatcher.afterLookUp(deadlineMs, timeoutMs);
       const refusal = isUnlogged ? null : yield* this.#confirmUnique(task);
       if (refusal !== null) return refusal;
       for (const name of task.buckets) {

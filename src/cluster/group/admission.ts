@@ -319,9 +319,9 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (accepting && port.state.mayHavePages) this.#group.collector.tick(this, appliedIndex);
   }
 
-  leadershipLost(): void {
+  leadershipLost(requestTimeoutMs: number): void {
     this.#group.fences.forgetExpected();
-    this.#core.reader.leaderLost();
+    this.#core.reader.leaderLost(requestTimeoutMs);
     this.#load.forget();
     this.#stateRoom.forget();
     this.#group.locks.forgetProposed();

@@ -35,6 +35,8 @@ export class ShardGroup extends GroupState {
   members: GroupMembers | null = null;
   succession: Succession | null = null;
   #admission: Admission | null = null;
+  /** The setting as of the last tick. */
+  #requestTimeoutMs = 0;
   readonly #context: GroupContext;
   readonly #events: GroupEvents;
   readonly #seed: number;
@@ -111,6 +113,7 @@ export class ShardGroup extends GroupState {
   }
 
   tick(requestTimeoutMs: number): void {
+    this.#requestTimeoutMs = requestTimeoutMs;
     if (this.core === null || this.hasFailed) return;
     const { raft, proposer, reader, disk } = this.core;
     this.succession?.tick();
@@ -222,7 +225,7 @@ export class ShardGroup extends GroupState {
     if (!isLeading && this.role !== "leader") this.core?.proposer.abandon();
     if (isLeading === this.#wasLeading) return;
     this.#wasLeading = isLeading;
-    if (!isLeading) this.#admission?.leadershipLost();
+    if (!isLeading) this.#admission?.leadershipLost(this.#requestTimeoutMs);
     const { shard, term, diskCondition: disk } = this;
     if (isLeading) this.#context.log.info("leading the shard", { shard, term });
     else this.#context.log.info("no longer leading the shard", { shard, term, ...(disk === "well" ? {} : { disk }) });

@@ -11,8 +11,12 @@ import { type DeferredRead, LEADER_LOST, type PendingReads } from "./pending-rea
 
 type Deferral = Extract<ShardReply, { type: "readDeferred" }>;
 
-/** Later operations of the shard wait until a deposed leader has answered its reads (routing/forwarder.ts). */
-const DEPOSED_GRACE_MS = 500;
+/**
+ * Later operations of the shard wait until a deposed leader has answered its reads (routing/forwarder.ts). So these get
+ * only this share of `requestTimeoutMs`, and at most this time.
+ */
+const DEPOSED_GRACE_SHARE = 0.1;
+const DEPOSED_GRACE_MS_MAX = 500;
 
 export class DeferredReads {
   readonly #reads: Pick<PendingReads, "ask">;
@@ -50,10 +54,10 @@ export class DeferredReads {
   }
 
   /** The reads that find no room soon fail, and are repeated at the next leader. */
-  leaderLost(): void {
+  leaderLost(requestTimeoutMs: number): void {
     const tickets = [...this.#waiting.keys()];
     if (tickets.length === 0) return;
-    this.#clock.after(DEPOSED_GRACE_MS, () => {
+    this.#clock.after(Math.min(DEPOSED_GRACE_MS_MAX, DEPOSED_GRACE_SHARE * requestTimeoutMs), () => {
       for (const ticket of tickets) this.#fail(ticket, LEADER_LOST);
     });
   }

@@ -203,9 +203,9 @@ export class LocalReader {
   }
 
   /** This node does not lead any more: reads of committed state are still answered by the shard, the others fail. */
-  leaderLost(): void {
+  leaderLost(requestTimeoutMs: number): void {
     this.#reads.leaderLost(this.#committedIndex);
-    this.#deferred.leaderLost();
+    this.#deferred.leaderLost(requestTimeoutMs);
   }
 
   /** The shard has failed, or has other data now. */

@@ -74,6 +74,8 @@ export class Dispatcher implements SystemAccess {
   /** Numbers the requests of this node in the order of their arrival, on both paths. */
   lastSequence = 0;
   readonly #node: RoutingParts;
+  /** Until this time, a read that was refused or that a look-up waited for has waited for memory. */
+  #heldUpMs = Number.NEGATIVE_INFINITY;
 
   constructor(node: RoutingParts) {
     this.#node = node;
@@ -174,11 +176,19 @@ export class Dispatcher implements SystemAccess {
   /** Gets the result of every operation that took the slow path. */
   answered(operation: Operation, result: Result): void {
     const fenced = result.kind === "error" && result.code === "FENCED";
-    const mayGoOn = fenced && !isAbandoned(operation) && this.#node.time.monotonicMs() < operation.deadlineMs;
+    const { time } = this.#node;
+    if ((fenced || this.lookUps.any) && operation.work.kind === "read")
+      this.#heldUpMs = Math.max(this.#heldUpMs, Math.min(time.monotonicMs(), operation.grant.waitedUntilMs));
+    const mayGoOn = fenced && !isAbandoned(operation) && time.monotonicMs() < this.afterLookUp(operation.deadlineMs);
     if (mayGoOn && operation.bucket !== null) {
       this.lookUps.add(operation, operation.bucket, bucketOf(operation.work));
     } else operation.waiter.resolve(operation.tag, result);
     this.lookUps.ended(operation);
+  }
+
+  /** A look-up waits for the reads under way. The time that these wait for memory counts against no deadline. */
+  afterLookUp(deadlineMs: number, timeoutMs = this.#node.settings.requestTimeoutMs): number {
+    return Math.max(deadlineMs, this.#heldUpMs + timeoutMs);
   }
 
   /**
@@ -224,7 +234,7 @@ export class Dispatcher implements SystemAccess {
     else {
       // Writes of the connection that waited for the same name have just been resubmitted.
       const afterOwnWrite = ordering === null || ordering.hasUnderway(shard);
-      this.#dispatch({ ...operation, work, shard, afterOwnWrite });
+      this.#dispatch({ ...operation, work, shard, afterOwnWrite, deadlineMs: this.afterLookUp(operation.deadlineMs) });
     }
     return false;
   }
