@@ -96,12 +96,12 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
     },
     isConnected: (id) => node.transport.connected(id),
   };
-  const absentMs = new Map<NodeId, number>();
   return ({ number, nowMs }) => {
     // An operation that runs out of time has waited for a leader or a majority.
     beginAnswers("round", nowMs);
-    for (const { id } of neighbours.members)
-      if (id !== node.identity.nodeId && !neighbours.isConnected(id)) absentMs.set(id, nowMs);
+    const absent = neighbours.members
+      .map(({ id }) => id)
+      .filter((id) => id !== node.identity.nodeId && !neighbours.isConnected(id));
     for (const lane of lanes) {
       const { group } = lane;
       if (founding.isOver) {
@@ -111,7 +111,7 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
         // All groups beat at the same ticks, so that their heartbeats share frames.
         if (number % times.heartbeatTicks === 0) group.beat();
       }
-      if (group.accepting) recoverCommits(group, dispatcher, node, nowMs, absentMs);
+      if (group.accepting) recoverCommits(group, dispatcher, node, nowMs, absent);
       if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);
     }
     endAnswers();

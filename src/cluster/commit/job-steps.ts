@@ -55,10 +55,11 @@ export function* commitPlan(attempt: Attempt, { parts }: Plan, evaluate: () => W
   if (refusal !== null) return refusal;
   const result = yield* evaluate();
   if (result === NO_ROOM) return AGAIN;
+  // Holds end before the pages are read, so a collection may have changed meanwhile.
+  if (attempt.isUnlogged && result === INCOMPLETE) return NEEDS_LOCKS;
   // A page could not be read. A decision would store that as the outcome of a session, and every retry would get it.
   if (result.kind === "error" && result.code === "UNAVAILABLE") return { kind: "again", cause: result };
-  // Holds end before the pages are read, so a collection may have changed meanwhile.
-  if (attempt.isUnlogged) return result === INCOMPLETE ? NEEDS_LOCKS : done(result);
+  if (attempt.isUnlogged) return done(result);
   if (!attempt.fits(parts)) return done(TOO_LARGE);
   if (outgrowsLocks(attempt, parts)) return AGAIN;
   const byteCount = parts.reduce((sum, part) => sum + partBytes(part), 0);

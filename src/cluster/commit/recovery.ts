@@ -34,34 +34,29 @@ const ENDING_LEASES = 2;
 /** The pause after a recovery that did not succeed. */
 const RETRY_MS = 250;
 
-const NEVER_ABSENT: ReadonlyMap<NodeId, number> = new Map();
-
 interface RecoveringNode {
   readonly features: Features;
   readonly lanes: readonly { readonly group: Pick<GroupState, "term"> }[];
   readonly settings: { readonly requestTimeoutMs: number };
 }
 
-/** `absentMs` has, for each member that has been absent, the last tick at which this node had no connection to it. */
+/** `absent` are the members to which this node has no connection. */
 export function recoverCommits(
   { shard, locks }: GroupState,
   dispatcher: Dispatcher,
   { features, lanes, settings }: RecoveringNode,
   nowMs: number,
-  absentMs: ReadonlyMap<NodeId, number> = NEVER_ABSENT,
+  absent: readonly NodeId[] = [],
 ): void {
   const table = locks.current();
-  const isOrphan = (stream: number, withinMs = 0): boolean =>
-    absentMs.entries().some(([member, atMs]) => nowMs - atMs <= withinMs && mayCoordinate(member, stream));
+  const isOrphan = (stream: number): boolean => absent.some((member) => mayCoordinate(member, stream));
   renewLeases(table.held.owners, nowMs);
   for (const held of table.held.owners) {
     // A question about a lock whose end is proposed would raise the home's epoch, and so abort other attempts.
     const leaseMs = held.isEnding ? ENDING_LEASES * held.lock.leaseMs : held.lock.leaseMs;
     // The sequence of a move's lock is the term in which its mover led shard 0 (growth/move-lock.ts).
     const isDeposed = held.lock.move !== undefined && held.lock.sequence < lanes[CATALOG_SHARD]!.group.term;
-    // The coordinator of an earlier leader's lock may have restarted while the shard had no leader.
-    const withinMs = held.state === "applied" && held.sinceMs === 0 ? settings.requestTimeoutMs : 0;
-    if (!takeIfDue(held, isDeposed || isOrphan(held.lock.stream, withinMs) ? 0 : leaseMs, nowMs)) continue;
+    if (!takeIfDue(held, isDeposed || isOrphan(held.lock.stream) ? 0 : leaseMs, nowMs)) continue;
     if (held.state === "hold") {
       table.release(held);
       locks.changed();

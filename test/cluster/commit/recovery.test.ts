@@ -32,35 +32,13 @@ test("the lock of a disconnected coordinator is taken up at once, and any other 
   const asked: number[] = [];
   const dispatcher = { submit: (_: unknown, home: number) => asked.push(coordinators[home]) };
   const takenUpAt = (nowMs: number, absent: number[]): number[] => {
-    recoverCommits({ shard: 0, locks }, dispatcher, NODE, nowMs, new Map(absent.map((id) => [id, nowMs])));
+    recoverCommits({ shard: 0, locks }, dispatcher, NODE, nowMs, absent);
     return asked.splice(0);
   };
   expect(takenUpAt(0, [3])).toEqual([]);
   expect(takenUpAt(1, [2, 65_535])).toEqual([2, 65_535]);
   expect(takenUpAt(1_999, [])).toEqual([]);
   expect(takenUpAt(2_000, [])).toEqual([1]);
-});
-
-test("an earlier leader's lock is taken up at once if its coordinator has just been absent", () => {
-  const locks = new LockGate({ term: 1 });
-  const random = new Random(1);
-  for (const [home, coordinator] of [1, 1, 2].entries()) {
-    const stream = newStream(coordinator, random);
-    const terms = { sequence: 1, part: 0, leaseMs: 2_000, waitPolicy: WaitPolicy.sole };
-    const value = encodeLock({ ...terms, stream, home, keys: [], ranges: [], staged: [] });
-    // This leader has admitted the second lock itself.
-    locks.current().add(commitKey(stream, 0), value, "applied").sinceMs = home === 1 ? 7 : 0;
-  }
-  const asked: number[] = [];
-  const absentMs = new Map([1, 2].map((id) => [id, id === 1 ? 4_000 : 3_999]));
-  recoverCommits(
-    { shard: 0, locks },
-    { submit: (_: unknown, home: number) => asked.push(home) },
-    NODE,
-    5_000,
-    absentMs,
-  );
-  expect(asked).toEqual([0]);
 });
 
 test("the lock of a move is taken up as soon as shard 0 has a later term, and no other lock is", () => {
@@ -93,7 +71,7 @@ test("the decision of a disconnected coordinator is completed at once, and any o
   const finishedShards: number[] = [];
   const dispatcher = { submit: (_: unknown, shard: number) => finishedShards.push(shard) };
   const finishedAt = (nowMs: number, absent: number[]): number[] => {
-    recoverCommits({ shard: 0, locks }, dispatcher, NODE, nowMs, new Map(absent.map((id) => [id, nowMs])));
+    recoverCommits({ shard: 0, locks }, dispatcher, NODE, nowMs, absent);
     return finishedShards.splice(0);
   };
   expect(finishedAt(0, [2])).toEqual([2]);
