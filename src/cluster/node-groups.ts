@@ -1,6 +1,6 @@
 /** Connects the Raft groups of a node to its settings, its ticks and its peers. Main thread only. */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
-import type { NodeId } from "../core/ids.ts";
+import { NO_NODE, type NodeId } from "../core/ids.ts";
 import type { RaftMessage } from "../raft/messages.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
@@ -112,6 +112,7 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
         if (number % times.heartbeatTicks === 0) group.beat();
       }
       if (group.accepting) recoverCommits(group, dispatcher, node, nowMs, absent);
+      if (group.accepting || (group.role === "follower" && group.leader !== NO_NODE)) group.locks.ledMs = nowMs;
       if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);
     }
     endAnswers();

@@ -71,8 +71,9 @@ test("writes do not wait for the lock of a mover that was back before its absenc
   expect((await runClusterSim(829, "growth")).violations).toEqual([]);
 });
 
-test("a transaction does not wait for the locks of a coordinator that has restarted during an election", async () => {
+test("a transaction does not wait for locks whose lease has ended while their shard had no leader", async () => {
   expect((await runClusterSim(53_012, "everything")).violations).toEqual([]);
+  expect((await runClusterSim(483, "growth")).violations).toEqual([]);
 });
 
 test.each([
@@ -80,6 +81,10 @@ test.each([
   ["a change of the leader", 290],
 ])("reads that wait for memory through %s make no request fail", async (_, seed) => {
   expect((await runClusterSim(seed, "growth")).violations).toEqual([]);
+});
+
+test("a transaction that only reads takes locks after its collection has changed under it", async () => {
+  expect((await runClusterSim(414, "growth")).violations).toEqual([]);
 });
 
 test("a session does not keep the failed read of a page as the outcome of its transaction", async () => {

@@ -50,6 +50,8 @@ export function recoverCommits(
 ): void {
   const table = locks.current();
   const isOrphan = (stream: number): boolean => absent.some((member) => mayCoordinate(member, stream));
+  // An earlier leader has admitted these locks. Their leases do not begin again after an outage.
+  for (const held of table.held.owners) if (held.state === "applied" && held.sinceMs === 0) held.seenMs ??= locks.ledMs;
   renewLeases(table.held.owners, nowMs);
   for (const held of table.held.owners) {
     // A question about a lock whose end is proposed would raise the home's epoch, and so abort other attempts.

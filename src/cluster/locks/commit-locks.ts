@@ -21,7 +21,7 @@ const DECODED_KEYS_MAX = 64;
 
 /** The notes of recovery.ts about a record. */
 export interface Aging {
-  /** The first tick at which a leader saw it; null: none yet. */
+  /** The tick from which its age counts; null until a leader has seen it. */
   seenMs: number | null;
   isRecovering: boolean;
 }

@@ -69,6 +69,8 @@ export interface Parked {
 }
 
 export class LockGate {
+  /** The last tick at which this node knew a working leader of the shard; null if it has not. */
+  ledMs: number | null = null;
   /** While this is false, no operation needs to be checked. */
   any = false;
   /** Asks for a turn in which `pump` is called. */

@@ -41,6 +41,25 @@ test("the lock of a disconnected coordinator is taken up at once, and any other 
   expect(takenUpAt(2_000, [])).toEqual([1]);
 });
 
+test("the lease of an earlier leader's lock counts from the last tick with that leader", () => {
+  const locks = new LockGate({ term: 1 });
+  const random = new Random(1);
+  for (const home of [0, 1]) {
+    const stream = newStream(1, random);
+    const terms = { sequence: 1, part: 0, leaseMs: 2_000, waitPolicy: WaitPolicy.sole };
+    const value = encodeLock({ ...terms, stream, home, keys: [], ranges: [], staged: [] });
+    // This leader has admitted the second lock itself.
+    locks.current().add(commitKey(stream, 0), value, "applied").sinceMs = 7 * home;
+  }
+  locks.ledMs = 100;
+  const asked: number[] = [];
+  const takenUpAt = (nowMs: number): number[] => {
+    recoverCommits({ shard: 0, locks }, { submit: (_: unknown, home: number) => asked.push(home) }, NODE, nowMs);
+    return asked.splice(0);
+  };
+  expect([2_000, 2_100, 3_999, 4_000].map(takenUpAt)).toEqual([[], [0], [], [1]]);
+});
+
 test("the lock of a move is taken up as soon as shard 0 has a later term, and no other lock is", () => {
   const locks = new LockGate({ term: 1 });
   const random = new Random(1);
