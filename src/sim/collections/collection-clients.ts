@@ -124,10 +124,21 @@ export class CollectionClients {
       const isClean = all.flat().every((survey) => !survey?.garbageCount);
       const differs = (survey: Survey | null, shard: number): boolean =>
         survey !== null && all.some((other) => (other[shard] ?? survey).checksum !== survey.checksum);
-      if (all.some((surveys) => surveys.some(differs))) violations.push("replicas have different heads or pages");
+      const differing = all.flatMap((surveys) => surveys.flatMap((one, shard) => (differs(one, shard) ? [shard] : [])));
+      // The collector still writes, so a replica may be one step behind the others.
+      if (differing.some((shard) => this.#isEven(shard) || ms > COLLECTION_MS))
+        violations.push("replicas have different heads or pages");
       else if (!isClean && ms > COLLECTION_MS) violations.push(`garbage is not collected: ${JSON.stringify(all)}`);
-      if (!advance(isClean ? 0 : SURVEY_MS) || isClean) return;
+      const isOver = isClean && differing.length === 0;
+      if (!advance(isOver ? 0 : SURVEY_MS) || isOver) return;
     }
+  }
+
+  /** Whether all replicas of the shard have applied the same entries. */
+  #isEven(shard: number): boolean {
+    const staying = this.#nodes.filter(({ isRetired }) => !isRetired);
+    const indexes = staying.map(({ coordinator }) => coordinator?.status.shards()[shard]?.appliedIndex ?? 0);
+    return new Set(indexes.filter((index) => index !== 0)).size === 1;
   }
 }
 
