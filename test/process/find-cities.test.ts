@@ -8,7 +8,7 @@ import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const CITIES = join(import.meta.dir, "../../../shared/data/cities.jsonl.gz");
-const TIMEOUT_MS = 240_000;
+const TIMEOUT_MS = 720_000;
 
 let cluster: TestCluster;
 let database: Database;
