@@ -21,8 +21,9 @@ export function addDataOptions(command: Command): Command {
 export async function withData<Flags extends DataFlags, Result>(
   flags: Flags,
   run: (flags: Flags) => Promise<Result>,
+  { mayCreate }: { readonly mayCreate: boolean } = { mayCreate: false },
 ): Promise<Result> {
   if (flags.data === undefined) return run(flags);
   const { withOpenDirectory } = await import("./open-directory.ts");
-  return withOpenDirectory(flags.data, flags, (target) => run({ ...flags, target: [target] }));
+  return withOpenDirectory(flags.data, flags, mayCreate, (target) => run({ ...flags, target: [target] }));
 }

@@ -2,7 +2,7 @@
  * Opens a data directory for a tool, as an embedded database. The tool speaks its usual protocols to it through
  * connections in memory, so nothing listens on a port.
  */
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { resolve } from "node:path";
 import { Duplex } from "node:stream";
@@ -24,9 +24,10 @@ const ADDRESS = "localhost:1";
 export async function withOpenDirectory<Result>(
   directory: string,
   keys: KeySettings,
+  mayCreate: boolean,
   run: (target: Target) => Promise<Result>,
 ): Promise<Result> {
-  await using database = await openExisting(directory, keys);
+  await using database = await openDirectory(directory, keys, mayCreate);
   const network = await serveInProcess(database, ADDRESS);
   // Connections in memory do not keep the process alive while a command waits.
   const release = holdProcess();
@@ -38,13 +39,14 @@ export async function withOpenDirectory<Result>(
   }
 }
 
-/** `open` would create a database under a misspelt name. */
-async function openExisting(directory: string, keys: KeySettings): Promise<EmbeddedDatabase> {
+/** `open` alone would create a database under a misspelt name, or among other files. */
+async function openDirectory(directory: string, keys: KeySettings, mayCreate: boolean): Promise<EmbeddedDatabase> {
   if (directory === "") throw new EnvelopeError("CONFIG", "--data is empty; it must name a data directory");
   const path = resolve(homePath(directory));
-  if (!hasIdentity(new RealDisk(), path)) {
+  if (!hasIdentity(new RealDisk(), path) && !(mayCreate && isVacant(path))) {
     const problem = existsSync(path) ? "is not a data directory" : "does not exist";
-    throw new EnvelopeError("CONFIG", `${path} ${problem}; --data needs one that open() or a node has created`);
+    const needed = `one that open() or a node has created${mayCreate ? ", or a new or empty one" : ""}`;
+    throw new EnvelopeError("CONFIG", `${path} ${problem}; --data needs ${needed}`);
   }
   const encryptionKey = masterKeyOf(keys, path);
   try {
@@ -52,6 +54,12 @@ async function openExisting(directory: string, keys: KeySettings): Promise<Embed
   } catch (cause) {
     throw cause instanceof EnvelopeError ? new EnvelopeError(cause.code, cause.message + adviceFor(cause)) : cause;
   }
+}
+
+/** The root of a new file system has `lost+found`. */
+function isVacant(path: string): boolean {
+  if (!existsSync(path)) return true;
+  return statSync(path).isDirectory() && readdirSync(path).every((name) => name === "lost+found");
 }
 
 function adviceFor({ code, message }: EnvelopeError): string {

@@ -20,6 +20,30 @@ test("import, cli, export and backup work on a directory, which the program open
   expect((await tool("cli", "-c", "PING")).err).toMatch(/DIRECTORY_IN_USE.*--target/);
 });
 
+test("restore creates a directory, but not without a backup and not among other files", async () => {
+  using scratch = temporaryDirectory();
+  const [path, saved, copy] = ["db", "saved", "copy"].map((name) => join(scratch.path, name));
+  const restore = (directory: string, ...args: string[]) => runMain(["restore", saved, "--data", directory, ...args]);
+  expect((await restore(copy)).code).not.toBe(0);
+  expect(existsSync(copy)).toBe(false);
+  {
+    await using db = await open({ path, shards: 2 });
+    await db.buckets.create("users");
+    await db.bucket("users").indexes.create("byName", { fields: { name: "words" } });
+    await db.bucket("users").put("ann", { name: "Ann Müller" });
+    await db.bucket("0").asList("jobs").push("welcome");
+    await db.backup(saved);
+  }
+  expect(await restore(scratch.path)).toMatchObject({ code: 2, err: expect.stringContaining("new or empty") });
+  expect(await restore(copy)).toMatchObject({ code: 0 });
+  expect((await restore(copy)).err).toContain("BUCKET_EXISTS");
+  expect(await restore(copy, "--replace")).toMatchObject({ code: 0 });
+  await using db = await open({ path: copy });
+  const { entries } = await db.bucket("users").find({ where: { name: { search: "mul" } } });
+  expect(entries.map(({ key }) => key)).toEqual(["ann"]);
+  expect(await db.bucket("0").asList("jobs").pop()).toBe("welcome");
+});
+
 test("an absent directory is not created, and an encrypted one needs its key and gets no socket", async () => {
   using scratch = temporaryDirectory();
   const [path, keyFile] = ["db", "key"].map((name) => join(scratch.path, name));
@@ -34,7 +58,12 @@ test("an absent directory is not created, and an encrypted one needs its key and
   try {
     child.stdin.write("PING\n");
     await child.stdin.flush();
-    expect(Buffer.from((await child.stdout.getReader().read()).value).toString()).toBe("PONG\n");
+    let printed = "";
+    for await (const chunk of child.stdout.values({ preventCancel: true })) {
+      printed += Buffer.from(chunk).toString();
+      if (printed.includes("\n")) break;
+    }
+    expect(printed).toBe("PONG\n");
     const links = readdirSync(`/proc/${child.pid}/fd`).map((fd) => readlinkSync(`/proc/${child.pid}/fd/${fd}`));
     const tcp = readFileSync("/proc/net/tcp", "utf8")
       .split("\n")

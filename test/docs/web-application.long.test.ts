@@ -102,6 +102,7 @@ test("the data stays through a reload, a bundle, a backup, a server and three no
   expect(await namesIn(bundled, cookie)).toEqual(["ann", "bob"]);
   await kill(bundled.child);
   expect(succeed(typed("backup ./backups"), project)).toMatch(/\b5 keys/);
+  expect(succeed(typed("restore ./backups"), project)).toMatch(/\b5 writes/);
 
   const base = await freeBasePort();
   const slowMachine = { ENVELOPEDB_ELECTION_MS: "1500" };

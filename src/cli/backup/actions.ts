@@ -1,6 +1,7 @@
 /** Runs `restore` and the subcommands of `backup`, and prints their results. Each function returns its exit code. */
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
+import { type DataFlags, withData } from "../data-option.ts";
 import { ProgressLine } from "../progress.ts";
 import { homePath, printWarning } from "../surroundings.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
@@ -41,6 +42,8 @@ interface ScheduledFlags extends CommonFlags, TargetFlags {
   readonly every?: number;
   readonly schedule?: Schedule;
 }
+
+type RestoreFlags = CommonFlags & DataFlags & RestoreRequest;
 
 export async function runBackup(
   flags: ScheduledFlags & Retention & { bucket: string[]; full: boolean },
@@ -89,11 +92,16 @@ export async function runArchive(flags: ScheduledFlags & { hold: number; stop: b
   return 0;
 }
 
-export async function runRestore(flags: CommonFlags & TargetFlags & RestoreRequest): Promise<number> {
+export async function runRestore(flags: RestoreFlags): Promise<number> {
   if (flags.as !== undefined && flags.bucket.length !== 1)
     throw new EnvelopeError("INVALID_ARGUMENT", "--as needs exactly one --bucket");
   using task = await taskOf("restore", flags);
   const point = await RestorePoint.find(task.repository, flags);
+  await withData(flags, (own) => restoreInto(own, task, point), { mayCreate: true });
+  return 0;
+}
+
+async function restoreInto(flags: RestoreFlags, task: Task, point: RestorePoint): Promise<void> {
   const options = { id: newBackupId(), kind: "restore", nextMs: null, targets: targetsOf(flags) } as const;
   await Run.perform(task, options, async (run) => {
     const restored = await restore(run, point, flags);
@@ -108,7 +116,6 @@ export async function runRestore(flags: CommonFlags & TargetFlags & RestoreReque
     ];
     print(flags, { id, moment, writes: run.keys, ...restored }, lines.join("\n"));
   });
-  return 0;
 }
 
 export async function runList(flags: CommonFlags): Promise<number> {

@@ -44,8 +44,8 @@ export function addBackup(parent: Command, finish: Finish): void {
 }
 
 export function addRestore(parent: Command, finish: Finish): void {
-  addTargetOptions(onLocation(parent.command("restore"), "runRestore", finish))
-    .description("restore a backup into a running database with any number of shards and nodes")
+  const restore = addTargetOptions(onLocation(parent.command("restore"), "runRestore", finish))
+    .description("restore a backup into a database with any number of shards and nodes")
     .option("--backup <id>", "the backup to restore (default: the newest)")
     .option("--to-time <time>", "continue with the archived log: 2030-01-31T12:00:00Z, or latest", pointInTime)
     .addOption(bucketOption())
@@ -54,6 +54,7 @@ export function addRestore(parent: Command, finish: Finish): void {
     .option("--force", "with --replace: delete the records of ledgers too", false)
     .option("--confirmed", "replace a quorum bucket only while all its nodes answer", false)
     .option("--no-users", "leave out users and roles");
+  addDataOptions(restore);
 }
 
 function onLocation(command: Command, action: Action, finish: Finish): Command {
@@ -78,7 +79,9 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
       const key = loadKey({ file: flags.keyFile, command: flags.keyCommand, directory: location });
       const isEndpointOfVariable = command.getOptionValueSource("s3Endpoint") === "env";
       const all = { ...flags, isEndpointOfVariable, key, location, signal: stopSignals() };
-      finish(await withData<typeof all, number>(all, actions[action]));
+      // A restore opens its directory only when it has found the backup, because it may create the directory.
+      const run = actions[action];
+      finish(await (action === "runRestore" ? run(all) : withData<typeof all, number>(all, run)));
     });
 }
 
