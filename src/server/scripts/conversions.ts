@@ -1,4 +1,5 @@
 /** Converts replies to Lua values and back, by the rules of Redis's "Lua API reference", and bytes to Lua's strings. */
+import { assert } from "../../core/assert.ts";
 import { byteString, writeLatin1 } from "../../core/bytes/bytes.ts";
 import type { Task } from "../../lua/functions.ts";
 import { shapeOf } from "../../lua/library/table.ts";
@@ -16,6 +17,8 @@ const SHORT_ITEMS_MAX = 16;
 /** Longer errors and statuses are cut. */
 const LINE_BYTES_MAX = 64 * 1024;
 const CR = 0x0d;
+/** A verbatim string begins with three letters for its format, and a colon. */
+const FORMAT_LENGTH = 3;
 /** Enough to read a double back exactly. */
 export const EXACT_DIGITS = 17;
 
@@ -57,7 +60,7 @@ export function luaValue(reply: Reply, version: RespVersion): Value {
   return isWrapped ? LuaTable.with(form === "set" ? "set" : "map", table) : table;
 }
 
-/** Decodes a reply of a command on keys. */
+/** Decodes a reply that a handler has written for a script. */
 export function valueOfReply(bytes: Uint8Array, cursor = { at: 0 }): Value {
   const type = String.fromCharCode(bytes[cursor.at]!);
   const start = cursor.at + 1;
@@ -68,17 +71,26 @@ export function valueOfReply(bytes: Uint8Array, cursor = { at: 0 }): Value {
   if (type === "+") return statusTable(line);
   if (type === "-") return errorTable(line);
   if (type === "_") return undefined;
+  if (type === ",") return LuaTable.with("double", scoreOfText(line));
   const count = Number(line);
   if (type === ":") return count;
   if (count < 0) return false;
-  if (type === "$") {
+  if (type === "$" || type === "=") {
     cursor.at += count + 2;
-    return luaString(bytes, end + 2, end + 2 + count);
+    const text = luaString(bytes, end + 2, end + 2 + count);
+    return type === "$" ? text : verbatimTable(text);
   }
+  assert("*%~".includes(type), "a reply to a script has a type that can be converted");
   const table = new LuaTable();
   for (let i = 1; i <= count; i++)
     table.set(type === "%" ? valueOfReply(bytes, cursor) : i, valueOfReply(bytes, cursor));
   return type === "%" ? LuaTable.with("map", table) : table;
+}
+
+function verbatimTable(text: string): LuaTable {
+  const parts = LuaTable.with("format", text.slice(0, FORMAT_LENGTH));
+  parts.set("string", text.slice(FORMAT_LENGTH + 1));
+  return LuaTable.with("verbatim_string", parts);
 }
 
 /** A text that cannot end its line. */
