@@ -77,7 +77,13 @@ export interface CommandClient {
     expiryMs: number,
     shape: ReplyShape,
   ): void;
-  writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void;
+  writeValue(
+    type: CommandType,
+    request: RequestArguments,
+    keyIndex: number,
+    value: ByteRange,
+    shape?: ReplyShape,
+  ): void;
   /** Reads one of several keys for a waiter, which replies when it has them all. */
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void;
   writeFor(write: Write, waiter: Waiter, tag: number): void;

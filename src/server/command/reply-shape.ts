@@ -4,7 +4,9 @@
  * no object.
  */
 import { unreachable } from "../../core/assert.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import type { ErrorCode } from "../../core/errors.ts";
+import { I64_MAX, I64_MIN } from "../../core/text/integer.ts";
 import { WRONG_TYPE } from "../../keys/key-context.ts";
 import { isFormed, type Reply, replyBytes } from "../../record/collections/reply-format.ts";
 import { typeName } from "../../record/version.ts";
@@ -27,6 +29,8 @@ export const ReplyShape = {
   only: 8,
   /** 1 if the transaction was executed, 0 if a condition did not hold. */
   allOrNone: 9,
+  /** A JSON number, or a JSON array of numbers and nulls. RESP2 gets this text, and RESP3 an array. */
+  numbers: 10,
 } as const;
 export type ReplyShape = (typeof ReplyShape)[keyof typeof ReplyShape];
 
@@ -47,6 +51,7 @@ export function writeResult(reply: RespWriter, shape: number, result: Result, no
     case "integer":
       return reply.integer(result.value);
     case "bytes":
+      if (shape === ReplyShape.numbers && reply.version === 3) return writeNumbers(reply, byteString(result.bytes));
       return reply.bulk(result.bytes);
     case "reply":
       // A long reply would otherwise be copied at each doubling of the buffer.
@@ -85,6 +90,18 @@ function writeResults(reply: RespWriter, shape: number, results: readonly Result
   if (shape === ReplyShape.allOrNone) return reply.integer(1);
   if (shape !== ReplyShape.only) reply.array(results.length);
   for (const result of results) writeResult(reply, ReplyShape.plain, result, nowMs);
+}
+
+/** An integer beyond 64 bits is sent as a double, with all its digits. */
+function writeNumbers(reply: RespWriter, json: string): void {
+  const items = json.match(/[^[\],]+/g) ?? [];
+  reply.array(items.length);
+  for (const item of items) {
+    const integer = /^-?\d+$/.test(item) ? BigInt(item) : null;
+    if (integer !== null && integer >= I64_MIN && integer <= I64_MAX) reply.integer(integer);
+    else if (item === "null") reply.nil();
+    else reply.double(item);
+  }
 }
 
 /** record/collections/reply-format.ts shows the forms. */

@@ -25,14 +25,15 @@ export function rowCommand(
   return keyCommand(syntax, call.arity, summary, handler, { rights: { kind: "keys", rights }, ...facts });
 }
 
-export function rowHandler(name: string): KeyHandler {
+/** `shape` is that of the reply to a write. */
+export function rowHandler(name: string, shape?: ReplyShape): KeyHandler {
   const row = rowNamed(name);
   return (client, request) => {
     const parsed = parseCall(row, request, client.limits.valueBytesMax);
     if ("kind" in parsed) replyFailure(client, parsed);
     else if ("run" in parsed) client.query(request, parsed);
     else if (!isCommandAgreed(row.number, client)) replyFailure(client, NOT_UPGRADED_FOR_COMMAND);
-    else client.writeValue(row.number as CommandType, request, 1, rangeOf(parsed));
+    else client.writeValue(row.number as CommandType, request, 1, rangeOf(parsed), shape);
   };
 }
 

@@ -352,8 +352,14 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value, modifiers, expiryMs), this, tag);
   }
 
-  writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
-    const tag = this.#open(ReplyShape.plain, answersValue(type, 0));
+  writeValue(
+    type: CommandType,
+    request: RequestArguments,
+    keyIndex: number,
+    value: ByteRange,
+    shape?: ReplyShape,
+  ): void {
+    const tag = this.#open(shape ?? ReplyShape.plain, answersValue(type, 0));
     this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value), this, tag);
   }
 

@@ -143,8 +143,14 @@ export class ScriptClient implements CommandClient {
     this.#reply(shape, this.#write(type, keyAt(request, keyIndex), value, modifiers, expiryMs));
   }
 
-  writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
-    this.#reply(ReplyShape.plain, this.#write(type, keyAt(request, keyIndex), bytesIn(value)));
+  writeValue(
+    type: CommandType,
+    request: RequestArguments,
+    keyIndex: number,
+    value: ByteRange,
+    shape?: ReplyShape,
+  ): void {
+    this.#reply(shape ?? ReplyShape.plain, this.#write(type, keyAt(request, keyIndex), bytesIn(value)));
   }
 
   writeFor({ type, key, value, modifiers, expiryMs }: Write, waiter: Waiter, tag: number): void {

@@ -30,6 +30,18 @@ test.each([2, 3])("the json calls of node-redis work in RESP%d", async (RESP) =>
   redis.destroy();
 });
 
+test.each([2, 3])("numIncrBy of node-redis returns numbers in RESP%d", async (RESP) => {
+  const redis = await createClient({ url: `redis://${served.client}`, RESP }).connect();
+  await redis.json.set("sums", "$", { a: 1, b: 1.5, c: "x" });
+  expect(await redis.json.numIncrBy("sums", "$.*", 2)).toEqual([3, 3.5, null]);
+  expect(await redis.json.numIncrBy("sums", "$.none", 2)).toEqual([]);
+  expect(await redis.multi().json.numIncrBy("sums", ".a", 1).exec()).toEqual([RESP === 2 ? 4 : [4]]);
+  expect(await redis.json.numIncrBy("sums", "$.a", 1e20)).toEqual([1e20]);
+  const script = "redis.setresp(3) return {redis.call('json.numincrby', KEYS[1], '$.b', 1)[1].double * 2}";
+  expect(await redis.eval(script, { keys: ["sums"] })).toEqual([9]);
+  redis.destroy();
+});
+
 test("REST calls them by name", async () => {
   const call = (name, ...args) => served.ask("POST /v1/buckets/1/keys/k/call", { name, arguments: args });
   await call("json.set", "$", '{"id":9007199254740993}');
