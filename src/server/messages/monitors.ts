@@ -1,11 +1,10 @@
 /**
  * The clients that have sent MONITOR, and the lines that they get for the Redis commands of this node. A reader that
- * falls behind is closed, like a subscriber. Main thread only.
+ * falls behind is closed, like a subscriber. So is one that loses the right. Main thread only.
  */
 import { byteString, bytesOfString } from "../../core/bytes/bytes.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { Principal } from "../access/principal.ts";
 import type { Receiver } from "./push.ts";
 
 const ARGUMENTS_MAX = 64;
@@ -39,13 +38,14 @@ export class Monitors {
     let line: Uint8Array | undefined;
     const message = { bytes: () => (line ??= lineOf(command)) };
     for (const monitor of this.clients)
-      if (monitor.id !== command.clientId && maySee(monitor.login.principal, command.bucket)) monitor.push(message);
+      if (monitor.id !== command.clientId && monitor.login.principal.may(Right.read, command.bucket, null))
+        monitor.push(message);
   }
-}
 
-/** Rights may change at any time, so they are checked for each line. */
-function maySee(principal: Principal, bucket: string): boolean {
-  return principal.mayEverywhere(Right.cluster) && principal.may(Right.read, bucket, null);
+  /** The rights of a client have changed. Returns true if it was a monitor and may no longer be one. */
+  dropIfForbidden(client: Monitor): boolean {
+    return !client.login.principal.mayEverywhere(Right.cluster) && this.clients.delete(client);
+  }
 }
 
 function lineOf({ address, bucket, wallMs, request, shownCount }: MonitoredCommand): Uint8Array {

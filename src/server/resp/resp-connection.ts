@@ -9,6 +9,7 @@
  * One object is the port's connection (port-connection.ts), the waiter of its commands and the client of their
  * handlers. So no command needs an object or a closure of its own. Main thread only.
  */
+import { utf8 } from "../../core/bytes/bytes.ts";
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { NO_BYTES, Write } from "../../cluster/api/write.ts";
@@ -38,7 +39,7 @@ import { ClientPortions } from "./client-portions.ts";
 import { addPush, ReplyStream, SHAPE_LOOK_UP } from "./reply-stream.ts";
 import type { RespPort } from "./resp-port.ts";
 import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
-import { errorReply, STOPPED_BEFORE_RESULT } from "../command/texts.ts";
+import { errorReply, noPermission, STOPPED_BEFORE_RESULT } from "../command/texts.ts";
 import { selectedName } from "../access/bucket-name.ts";
 
 /** Reads are gathered up to this expected size, so large values are read one by one. */
@@ -246,6 +247,9 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.wait?.rightsChanged();
     this.#chooseTenant();
     this.#intake.parser.isRestricted = this.login.isStranger;
+    if (!this.port.monitors.dropIfForbidden(this)) return;
+    this.push({ bytes: () => utf8(`-${noPermission("command", "monitor")}\r\n`) });
+    this.finish();
   }
 
   #chooseTenant(): void {

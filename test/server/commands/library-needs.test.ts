@@ -60,11 +60,23 @@ test("a monitor needs the right cluster, and sees only buckets that it may read"
   expect(await monitor.ask("MONITOR")).toBe("OK");
   await admin.ask("SET hidden 1", "SELECT 2", "SET hidden 2", "SELECT 1", "SET shown 3");
   expect(await monitor.next()).toEndWith('"SET" "shown" "3"');
-  await admin.ask("SELECT 0");
-  await monitor.next();
-  await admin.ask("USER SET ann GRANT * * read");
-  await admin.ask("SET hidden 4");
-  expect(await monitor.ask("PING")).toBe("PONG");
+});
+
+test.each([
+  ["its user loses the right", "USER SET ann GRANT * * read", []],
+  ["it logs in as a user without the right", "PING", ["AUTH bob long-enough"]],
+])("a monitor gets an error and is closed when %s", async (_, ofAdmin, ofMonitor) => {
+  await using own = await started();
+  using admin = new RespPeer(own.port);
+  using monitor = new RespPeer(own.port);
+  await admin.ask("USER ADD root PASSWORD long-enough GRANT * * read,write,admin,cluster", "AUTH root long-enough");
+  await admin.ask("USER ADD ann PASSWORD long-enough GRANT * * cluster", "USER ADD bob PASSWORD long-enough");
+  expect(await monitor.ask("AUTH ann long-enough", "MONITOR")).toBe("OK");
+  await admin.ask(ofAdmin);
+  for (const command of ofMonitor) expect(await monitor.ask(command)).toBe("OK");
+  expect(await admin.ask("INFO clients")).toContain("monitoring_clients:0");
+  expect(await monitor.next()).toStartWith("NOPERM this user has no permissions to run the 'monitor' command");
+  await until(() => monitor.socket.readableEnded);
 });
 
 test("a monitor that does not read is closed", async () => {
@@ -103,6 +115,11 @@ test("scripts describe keys and report on the node", async () => {
   expect(await script("'INFO'")).toMatch(/run_id:[0-9a-f]{40}.*# Keyspace/s);
   expect(await script("'MEMORY','STATS'")).toContain("not allowed from script");
   expect(await script("'OBJECT','ENCODING'")).toContain("Wrong number of args");
+});
+
+test("a script that speaks RESP3 gets INFO as a verbatim string", async () => {
+  const body = "redis.setresp(3);v=redis.call('INFO','cluster').verbatim_string;return{v.format,v.string}";
+  expect(await peer.ask(`EVAL local\tv;${body} 0`)).toBe(`txt ${await peer.ask("INFO cluster")}`);
 });
 
 test("a short MAXLEN ~ is exact, and a long one removes whole groups", async () => {
