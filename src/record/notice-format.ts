@@ -55,7 +55,7 @@ export const REMOVES_EXPIRY = 4;
 /** A `set` or `del` that is part of a move, or a `set` that is a copy from another bucket. */
 export const IS_MOVE = 8;
 export const IS_COPY = 16;
-/** A further event of the write that the notice before has reported. */
+/** A further event of a write or an expiry that a neighbouring notice reports. */
 export const IS_FURTHER = 32;
 
 /**

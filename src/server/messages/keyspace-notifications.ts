@@ -24,7 +24,8 @@ type Event = KeyEvent | "new" | "move_from" | "move_to";
 const CLASSES = {
   $: ["set", "incrby", "incrbyfloat", "append", "setrange", "setbit", "pfadd"],
   g: ["del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"],
-  x: ["expired"],
+  // Redis counts hexpired among the events of hashes, and Valkey among those of expiry.
+  x: ["expired", "hexpired"],
   n: ["new"],
   h: ["hset", "hdel", "hincrby", "hincrbyfloat", "hexpire", "hpersist", "hexpired"],
   l: ["lpush", "rpush", "lpop", "rpop", "linsert", "lset", "lrem", "ltrim", "sortstore"],
@@ -38,7 +39,6 @@ const CLASSES = {
     ...["xgroup-createconsumer", "xgroup-delconsumer"],
   ],
 };
-const CLASS_OF = new Map(Object.entries(CLASSES).flatMap(([letter, events]) => events.map((event) => [event, letter])));
 
 export class KeyspaceNotifications implements KeyEventSink {
   readonly #channels: Channels;
@@ -46,6 +46,7 @@ export class KeyspaceNotifications implements KeyEventSink {
   /** The numbered databases, each of which may select another bucket. */
   readonly #numbered: readonly BucketRef[];
   #flags = "";
+  #wanted: ReadonlySet<string> = new Set();
 
   constructor(coordinator: Coordinator, channels: Channels) {
     this.#channels = channels;
@@ -56,8 +57,11 @@ export class KeyspaceNotifications implements KeyEventSink {
   configure(setting: string): void {
     const flags = expandedFlags(setting);
     const isOn = /[KE]/.test(flags) && /[g$xnlshzt]/.test(flags);
-    const wants = Want.writes | (flags.includes("x") ? Want.expiry : 0) | (flags.includes("n") ? Want.newKeys : 0);
+    const wants = Want.writes | (/[xh]/.test(flags) ? Want.expiry : 0) | (flags.includes("n") ? Want.newKeys : 0);
     this.#flags = flags;
+    this.#wanted = new Set(
+      Object.entries(CLASSES).flatMap(([letter, events]) => (flags.includes(letter) ? events : [])),
+    );
     this.#events.want(isOn ? wants : 0);
   }
 
@@ -74,8 +78,7 @@ export class KeyspaceNotifications implements KeyEventSink {
   }
 
   #notify(bucket: string, key: Uint8Array, event: Event): void {
-    const letter = CLASS_OF.get(event);
-    if (letter === undefined || !this.#flags.includes(letter)) return;
+    if (!this.#wanted.has(event)) return;
     const label = this.#numbered.find(({ selects }) => selects === bucket)?.name ?? bucket;
     const send = (channel: Uint8Array, payload: Uint8Array): void =>
       void this.#channels.deliver({ bucket, channel, payload, isSharded: false }, key, true);

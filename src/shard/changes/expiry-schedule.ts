@@ -9,7 +9,9 @@ import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/b
 import { isUserBucket } from "../../core/companions.ts";
 import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
+import { hashTimesIn } from "../../record/collections/field-expiry-format.ts";
 import { CommandType } from "../../record/command-format.ts";
+import { VersionKind } from "../../record/version.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 const BYTES_MAX = 16 * 1024 * 1024;
@@ -20,12 +22,14 @@ const STEP_KEYS_MAX = 2048;
 const POSTPONED_MAX = 4096;
 
 /** Returns false to get the expiry again in the next step, unless the key is written before. */
-type Expired = (bucket: number, key: Uint8Array, dueMs: number) => boolean;
+type Expired = (bucket: number, key: Uint8Array, dueMs: number, isOfFields: boolean) => boolean;
 
 interface Entry extends Deadline {
   readonly bucket: number;
   /** The bucket, a colon and the key. */
   readonly name: string;
+  /** The key is a hash that goes because its last field expires. */
+  readonly isOfFields: boolean;
 }
 
 interface Walk {
@@ -63,7 +67,14 @@ export class ExpirySchedule {
     if (known !== undefined && !this.#postponed.delete(name)) this.#remove(known);
     // An arriving row replaces a copy that may have been outdated before it expired.
     if (known !== undefined && known.dueMs <= nowMs && version.cause !== CommandType.arrive) this.#tell(known);
-    if (expiryMs !== 0) this.#add(bucket, name, expiryMs);
+    if (expiryMs === 0) return;
+    const { kind, valueBytes, valueStart, valueEnd } = version;
+    // A deferred version of a collection comes without its head, and never changes the expiry.
+    const isOfFields =
+      valueEnd === valueStart
+        ? kind === VersionKind.hash && known?.isOfFields === true
+        : hashTimesIn(kind, valueBytes, valueStart, valueEnd)?.lastMs === expiryMs;
+    this.#add({ bucket, name, isOfFields, dueMs: expiryMs, place: NOT_IN_HEAP });
   }
 
   /** One bounded step. True if more is to do now. Throws CORRUPTION, which ends the walk. */
@@ -96,18 +107,20 @@ export class ExpirySchedule {
       if (count === STEP_KEYS_MAX) return true;
       const isWanted = expiryMs >= walk.fromMs && expiryMs < this.#horizonMs;
       if (isWanted && compareStamps(stampHigh, stampLow, walk.stamp.high, walk.stamp.low) <= 0) {
-        const name = nameOf(bucket, walk.key);
-        if (expiryMs <= nowMs) this.#tellOrPostpone({ bucket, name, dueMs: expiryMs, place: NOT_IN_HEAP });
-        else this.#add(bucket, name, expiryMs);
+        const { kind } = cursor;
+        const isOfFields = kind === VersionKind.hash && hashTimesIn(kind, cursor.value)?.lastMs === expiryMs;
+        const entry = { bucket, name: nameOf(bucket, walk.key), isOfFields, dueMs: expiryMs, place: NOT_IN_HEAP };
+        if (expiryMs <= nowMs) this.#tellOrPostpone(entry);
+        else this.#add(entry);
       }
       while (cursor.valid && cursor.bucket === bucket && equalBytes(cursor.key, walk.key)) cursor.next();
     }
     return false;
   }
 
-  #add(bucket: number, name: string, dueMs: number): void {
+  #add(entry: Entry): void {
+    const { name, dueMs } = entry;
     if (dueMs >= this.#horizonMs || this.#entries.has(name) || this.#postponed.has(name)) return;
-    const entry = { bucket, name, dueMs, place: NOT_IN_HEAP };
     this.#entries.set(name, entry);
     this.#heap.add(entry);
     this.#byteCount += ENTRY_BYTES + name.length;
@@ -131,8 +144,8 @@ export class ExpirySchedule {
     this.#postponed.set(entry.name, entry);
   }
 
-  #tell({ bucket, name, dueMs }: Entry): boolean {
-    return this.#expired(bucket, bytesOfString(name.slice(name.indexOf(":") + 1)), dueMs) !== false;
+  #tell({ bucket, name, dueMs, isOfFields }: Entry): boolean {
+    return this.#expired(bucket, bytesOfString(name.slice(name.indexOf(":") + 1)), dueMs, isOfFields) !== false;
   }
 
   #remove(entry: Entry): void {

@@ -67,7 +67,7 @@ export class Tap implements WriteObserver {
     this.needsIsNew = (interest.wants & Want.newKeys) !== 0;
     store.observeAll(interest.wants === 0 ? null : this);
     if ((interest.wants & Want.expiry) === 0) this.schedule = null;
-    else this.schedule ??= new ExpirySchedule(store, nowMs, (bucket, key, dueMs) => this.#expired(bucket, key, dueMs));
+    else this.schedule ??= new ExpirySchedule(store, nowMs, this.#expired.bind(this));
   }
 
   /** One bounded step that reports expired keys. True if more is to do now. Throws CORRUPTION. */
@@ -85,14 +85,16 @@ export class Tap implements WriteObserver {
    * The old shards of a moved bucket report expiries up to their fence, and the new ones those after the last round's
    * pin. So a key that expires during the switch may be reported twice, but it is not missed.
    */
-  #expired(bucket: number, key: Uint8Array, dueMs: number): boolean {
+  #expired(bucket: number, key: Uint8Array, dueMs: number, isOfFields: boolean): boolean {
     const { fences, store } = this.#context;
     if (fences.has(bucket)) {
       if (bucket !== this.#movedOut.bucket || dueMs > this.#movedOut.untilMs) return true;
     } else if (this.#arrivals?.getOrInsertComputed(bucket, () => this.#isArriving(bucket)) === true) return false;
     const movedAt = store.settings.of(bucket)?.more.movedAt;
-    if (movedAt === undefined || dueMs > stampMs(movedAt))
-      endKeyNotice("expired", 0, this.#begin(NoticeKind.key, bucket, key));
+    if (movedAt !== undefined && dueMs <= stampMs(movedAt)) return true;
+    // Tracking must see the event `expired`, because it takes every other for a write.
+    if (isOfFields) endKeyNotice("hexpired", IS_FURTHER, this.#begin(NoticeKind.key, bucket, key));
+    endKeyNotice("expired", 0, this.#begin(NoticeKind.key, bucket, key));
     return true;
   }
 
