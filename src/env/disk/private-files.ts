@@ -43,18 +43,20 @@ function hasChosenGroup({ mode, gid }: Stats): boolean {
 }
 
 /**
- * Removes other users' rights to an existing data directory, and logs a warning if they had any. A directory that also
- * holds files of no node keeps its own mode: it may be a user's directory. Some mounts refuse every change, which is
- * logged too.
+ * Removes other users' rights to an existing data directory, and logs a warning if they could read files. A directory
+ * that also holds files of no node keeps its own mode: it may be a user's directory. Some mounts refuse every change,
+ * which is logged too.
  */
 export function closeToOthers(directory: string, log: Logger): void {
   const names = readdirSync(directory).filter((name) => name !== LOST_AND_FOUND);
   const own = names.filter(isNodeFile);
   const found = new OpenPaths();
   for (const name of own) found.close(join(directory, name));
+  const hadOpenFiles = found.count > 0;
   if (own.length === names.length) found.close(directory);
   const { first, count, refusal } = found;
-  if (first === null) return;
+  // If only the directory itself was open, as after a plain `mkdir`, nobody could read any data.
+  if (first === null || (!hadOpenFiles && refusal === null)) return;
   const fields = { directory, example: first, count };
   if (refusal === null)
     log.warn("other users of this machine could read the data: their rights were taken away", fields);

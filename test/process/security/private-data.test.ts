@@ -69,6 +69,14 @@ test("a new directory and everything in it is private, whatever the umask", asyn
   expect(warnings).toEqual([]);
 });
 
+test("an empty directory is closed without a warning", async () => {
+  mkdirSync(data);
+  chmodSync(data, 0o755);
+  await fill();
+  expectModes("700", "600");
+  expect(warnings).toEqual([]);
+});
+
 test("a start closes a directory that others can read, and warns once", async () => {
   await fill();
   for (const path of modesUnder(data).keys())
