@@ -63,7 +63,7 @@ function isVacant(path: string): boolean {
 }
 
 function adviceFor({ code, message }: EnvelopeError): string {
-  if (code === "DIRECTORY_IN_USE") return "; stop that program, or reach its port (db.serve) with --target";
+  if (code === "DIRECTORY_IN_USE") return "; if that program has a port (db.serve), use --target";
   if (message.includes("node of a cluster")) return "; use --target with the running cluster";
   return message.includes("no encryption key") ? "; give --encryption-key-file or --encryption-key-command" : "";
 }
