@@ -1,7 +1,10 @@
 /**
  * Checks the options of a query, and lists the plans that can answer it, the best first. A part of an index can be used
  * if the query restricts its first field or sorts by it. Equalities on the leading fields and a range on the next one
- * give the ranges of the walk. All plans find the same documents. Any thread.
+ * give the ranges of the walk. All plans find the same documents.
+ *
+ * The planner has no statistics. A search may match one value or most of them, and so may the other conditions. So a
+ * query with a search gets a *rival* for its best plan, and the two take turns until one has the page. Any thread.
  */
 import { bytesOfString, byteString } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
@@ -36,6 +39,8 @@ const DEFAULT_LIMIT = 100;
 /** No condition lists more values than this, so the first field of a part can always be used. */
 const RANGES_MAX = 10_000;
 export const NO_CURSOR = "after is not a cursor of this query, or its index has been dropped";
+/** A race begins with short steps, because one of its plans often needs very few visits. */
+export const RACE_VISITS_FIRST = 256;
 const SIGNATURE_LENGTH = 8;
 // biome-ignore format: a list
 const OPTIONS = ["where", "orderBy", "reverse", "includeMissing", "limit", "after", "keysOnly", "prefix", "index", "scan"];
@@ -49,10 +54,15 @@ export interface IndexPlan {
 export interface Query extends PageTerms {
   /** There is at least one. */
   readonly plans: readonly IndexPlan[];
+  /** One of the later plans. */
+  readonly rival: IndexPlan | undefined;
 }
 
 interface ScoredPlan extends IndexPlan {
   readonly score: number;
+  /** Whether a condition restricts the walk, and whether a search does. */
+  readonly isRestricted: boolean;
+  readonly walksWords: boolean;
 }
 
 interface Ranges {
@@ -121,24 +131,52 @@ export function planQuery(
   const order = orderOf(named, sorting, filter, isReverse);
   const terms = { filter, order, isReverse, prefixes, hashFields, grouped };
   const mayScan = flagOf(options, "scan");
+  const scored = plansOn(indexes, terms, mayScan);
+  const mayRace = name === undefined && scored.some(({ walksWords }) => walksWords);
+  // An index that only gives the order soon fills a page if the search has many matches.
+  if (mayRace && order !== null && !mayScan)
+    scored.push(...plansOn(indexes, terms, true).filter(({ isRestricted }) => !isRestricted));
+  const scans: readonly IndexPlan[] = mayScan ? [{ plan: scanPlan(terms), index: null }] : [];
+  if (scored.length + scans.length === 0) throw noPlan(indexes, terms);
+  const limit = countOf(options, "limit", [1, LIMIT_MAX], DEFAULT_LIMIT);
+  const keysOnly = flagOf(options, "keysOnly");
+  const cursor = after === undefined || after === null ? null : cursorText(after);
+  const fits = ({ plan }: IndexPlan): boolean => cursor === null || cursor.startsWith(signatureOf(plan));
+  const fitting = scored.filter(fits);
+  const plans = mayScan ? [...fitting, ...scans.filter(fits)] : fitting;
+  if (plans.length === 0) throw invalidArgument(NO_CURSOR);
+  const rival = mayRace ? rivalAmong(fitting, terms) : undefined;
+  return { plans, rival, after: cursor?.slice(SIGNATURE_LENGTH) ?? null, limit, keysOnly };
+}
+
+function cursorText(after: unknown): string {
+  return typeof after === "string" ? byteString(Buffer.from(after, "base64url")) : "";
+}
+
+/** The best plan comes first. */
+function plansOn(indexes: readonly IndexDefinition[], terms: Terms, mayScan: boolean): ScoredPlan[] {
   const scored: ScoredPlan[] = [];
   for (const index of indexes) {
-    if (!prefixes.every((prefix) => covers(index.prefixes, prefix))) continue;
+    if (!terms.prefixes.every((prefix) => covers(index.prefixes, prefix))) continue;
     for (const part of partsOf(index)) {
       const planned = planOn(part, terms, mayScan);
       if (planned !== null) scored.push(planned);
     }
   }
-  const plans: IndexPlan[] = scored.length > 1 ? scored.sort((a, b) => b.score - a.score) : scored;
-  if (mayScan) plans.push({ plan: scanPlan(terms), index: null });
-  if (plans.length === 0) throw noPlan(indexes, terms);
-  const limit = countOf(options, "limit", [1, LIMIT_MAX], DEFAULT_LIMIT);
-  const keysOnly = flagOf(options, "keysOnly");
-  if (after === undefined || after === null) return { plans, after: null, limit, keysOnly };
-  const cursor = typeof after === "string" ? byteString(Buffer.from(after, "base64url")) : "";
-  const fitting = plans.filter(({ plan }) => cursor.startsWith(signatureOf(plan)));
-  if (fitting.length === 0) throw invalidArgument(NO_CURSOR);
-  return { plans: fitting, after: cursor.slice(SIGNATURE_LENGTH), limit, keysOnly };
+  return scored.length > 1 ? scored.sort((a, b) => b.score - a.score) : scored;
+}
+
+/**
+ * Of the best plan and its rival, exactly one walks the words. A count of groups gains nothing from an order. An index
+ * without strays may leave out other values when it sorts, and the winner must not decide the result.
+ */
+function rivalAmong(plans: readonly ScoredPlan[], { order, grouped }: Terms): ScoredPlan | undefined {
+  const [best] = plans;
+  const isComplete = ({ index }: ScoredPlan): boolean => order === null || index!.listsStrays === true;
+  if (best === undefined || (best.plan.isExact && best.plan.sorted === null) || !isComplete(best)) return undefined;
+  return plans.find(
+    (other) => other.walksWords !== best.walksWords && (other.isRestricted || grouped === null) && isComplete(other),
+  );
 }
 
 /** The text that continues a query after a position. It only fits plans with the same order. */
@@ -220,7 +258,13 @@ function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): 
   const { number } = index;
   // biome-ignore format: a list
   const plan = { number, head, ranges, walked, sorted, isReverse, filter, isExact, prefixes, hashFields, marks, merge, grouping };
-  return { plan: index.listsStrays && walk.strayField >= 0 ? withStrays(plan, walk.strayField) : plan, index, score };
+  return {
+    plan: index.listsStrays && walk.strayField >= 0 ? withStrays(plan, walk.strayField) : plan,
+    index,
+    score,
+    isRestricted: usedCount > 0,
+    walksWords: walked.some(({ field, intervals }) => intervals !== null && hasWords(field)),
+  };
 }
 
 /** Each combination of the intervals of the leading fields is a range. */
@@ -329,7 +373,8 @@ function signatureOf({ walked, sorted, isReverse }: Plan): string {
 
 function noPlan(indexes: readonly IndexDefinition[], terms: Terms): EnvelopeError {
   const partial = indexes.find((index) => partsOf(index).some((part) => planOn(part, terms, false) !== null));
-  const [first] = conjunctsOf(terms.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
+  const restricted = conjunctsOf(terms.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
+  const first = restricted[0] ?? terms.order?.field;
   const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
   let why = "no index begins with a field that the query restricts to values or a range";
   const special = indexes.find(({ fields }) =>

@@ -31,7 +31,7 @@ let rules: Rules | undefined;
 const REMEMBERED = new Array<string | null | undefined>(REMEMBERED_CODES);
 
 /** Each word as the value of a string (value-format.ts), until `visit` returns false. Returns where it has stopped. */
-export function visitWords(text: string, start: number, visit: (value: string) => boolean): number {
+function visitWords(text: string, start: number, visit: (value: string) => boolean): number {
   let word = "";
   for (let at = start; at <= text.length; at++) {
     const code = at < text.length ? text.codePointAt(at)! : 0;

@@ -10,7 +10,7 @@ import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { isRawNumber } from "../core/text/exact-json.ts";
 import { type Field, hasWords, isRecord, quoted } from "./definition.ts";
 import { EVERYTHING, type Filter, type Within } from "./filter.ts";
-import { visitWords } from "./search-words.ts";
+import { distinctWords } from "./search-words.ts";
 import {
   ABOVE_ALL,
   endOf,
@@ -138,11 +138,8 @@ class WhereParser {
 
   /** The longest term comes first. An index walks its range, which is probably the shortest. */
   #search(field: Field, operand: unknown, place: string): Filter {
-    const starts: string[] = [];
-    visitWords(this.#text(field, operand, place), 0, (value) => {
-      if (starts.push(value.slice(0, -1)) > 1) this.#count(place);
-      return true;
-    });
+    const starts = distinctWords(this.#text(field, operand, place), CONDITIONS_MAX + 1).map((one) => one.slice(0, -1));
+    for (let further = 1; further < starts.length; further++) this.#count(place);
     if (starts.length <= 1) return within(field, starts.map(intervalOf));
     return allOf(starts.sort((a, b) => b.length - a.length).map((start) => within(field, [intervalOf(start)])));
   }

@@ -13,7 +13,7 @@ import { recoverCommits } from "../cluster/commit/recovery.ts";
 import { expiryBy } from "../cluster/routing/own-times.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import { isUnready } from "../indexing/index-reads.ts";
-import { planQuery } from "../indexing/planner.ts";
+import { planQuery, RACE_VISITS_FIRST } from "../indexing/planner.ts";
 import { runQuery, type ShardStep } from "../indexing/query-run.ts";
 import type { QueryAnswer } from "../indexing/query-step.ts";
 import { type Found, foundOf } from "../server/find/queries.ts";
@@ -108,8 +108,12 @@ export class LocalReads {
     if (shards === null || query instanceof EnvelopeError) return NOT_NOW;
     const { plan, index } = query.plans[0]!;
     const steps = runQuery(plan, shardsOf(bucket), query);
+    const visitsMax = Math.min(
+      coordinator.indexes.visitsMax,
+      query.rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY,
+    );
     const answers = (steps.next([]).value as readonly ShardStep[]).map(({ shard, step }) =>
-      readQuery(shards[shard]!, id, { ...step, visitsMax: coordinator.indexes.visitsMax }, time),
+      readQuery(shards[shard]!, id, { ...step, visitsMax }, time),
     );
     const next = answers.some(isUnready) ? null : steps.next(answers as QueryAnswer[]);
     return next?.done === true ? foundOf({ page: next.value, plan, index: index?.name ?? null }, coordinator) : NOT_NOW;

@@ -326,6 +326,8 @@ test("the best plan has the most equalities, and then the order", () => {
   expect(best({ orderBy: "n" }).index.number).toBe(2);
   expect(() => best({ where: { other: 1 }, orderBy: "n" })).toThrow("With the option scan");
   expect(() => best({ where: { n: "1" } })).toThrow("has $.n as a number, and the query has another type");
+  const tags = { ...parseDefinition("byTag", { fields: { tags: { type: "string", separator: "," } } }), number: 1 };
+  expect(() => planQuery([tags], {}, [""], [], "tags")).toThrow("name it in the option index");
   const after = cursorAt(best({ orderBy: "n" }).plan, "position");
   expect(() => best({ orderBy: "n", reverse: true, after })).toThrow("not a cursor of this query");
 });

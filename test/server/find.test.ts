@@ -127,6 +127,34 @@ longTest("verify compares the tables of a stopped database, which keep no entry 
   });
 });
 
+test("a search and another condition, or an order, use the index that finds the page first", async () => {
+  await using db = await open({ path: ":memory:" });
+  const recipes = db.bucket("0");
+  await recipes.indexes.create("byKind", { fields: { kind: "string" } });
+  await recipes.indexes.create("byRank", { fields: { rank: "number" } });
+  await recipes.indexes.create("byTitle", { fields: { title: "words" } });
+  const recipe = (rank) => ({ rank, kind: rank < 2990 ? "common" : "rare", title: `soup ${rank}` });
+  await recipes.putMany(Array.from({ length: 3000 }, (_, rank) => [`k${1000 + rank}`, recipe(rank)]));
+  const pagesOf = async (query) => {
+    const first = await recipes.find({ ...query, limit: 2 });
+    const second = await recipes.find({ ...query, limit: 2, after: first.cursor });
+    return [first, second].map(({ index, entries }) => `${index} ${entries.map(({ value }) => value.rank)}`);
+  };
+  const rareWord = { where: { kind: "common", title: { search: "298" } } };
+  expect(await pagesOf({ ...rareWord, orderBy: "rank" })).toEqual(["byTitle 298,2980", "byTitle 2981,2982"]);
+  expect(await recipes.find(rareWord).count()).toBe(11);
+  const rareKind = { where: { kind: { gte: "r" }, title: { search: "s" } } };
+  expect(await pagesOf({ ...rareKind, orderBy: "rank" })).toEqual(["byKind 2990,2991", "byKind 2992,2993"]);
+  const commonWord = { where: { title: { search: "s ".repeat(300) } }, orderBy: "rank", reverse: true };
+  expect(await pagesOf(commonWord)).toEqual(["byRank 2999,2998", "byRank 2997,2996"]);
+  expect(await recipes.find({ where: { kind: "common", title: { search: "2989" } } })).toMatchObject({
+    index: "byTitle",
+    entries: [{ key: "k3989" }],
+  });
+  await recipes.indexes.drop("byTitle");
+  await expect(Promise.resolve(recipes.find(commonWord))).rejects.toThrow("as a field of the type words");
+});
+
 test("an index with an alias or without case changes only the queries that name it", async () => {
   await served.database.buckets.create("aliases");
   const bucket = served.database.bucket("aliases");

@@ -5,11 +5,12 @@ import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { EnvelopeError } from "../../core/errors.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import { cursorAt, planQuery, type Query } from "../../indexing/planner.ts";
-import { type Page, type PageTerms, runQuery } from "../../indexing/query-run.ts";
+import { cursorAt, type IndexPlan, planQuery, type Query, RACE_VISITS_FIRST } from "../../indexing/planner.ts";
+import { type Page, runQuery, type ShardStep } from "../../indexing/query-run.ts";
 import type { Plan, QueryAnswer } from "../../indexing/query-step.ts";
 import { jsonOfValue } from "../../indexing/value-format.ts";
 import type { ScanEntry } from "../../record/result.ts";
+import { Right } from "../../record/system/access-format.ts";
 import type { Task } from "../admin/actor.ts";
 import {
   type Asker,
@@ -48,6 +49,15 @@ interface Answered {
   readonly index: string | null;
 }
 
+/** A plan that is under way. */
+interface Run {
+  readonly planned: IndexPlan;
+  readonly steps: ReturnType<typeof runQuery>;
+  next: IteratorResult<readonly ShardStep[], Page>;
+  /** Bounds the next step, besides the node's own bound. */
+  visitsMax: number;
+}
+
 /** One page. indexing/planner.ts checks the options. */
 export function find(asker: Asker, options: unknown): Waiting<Found> {
   return performing(asker, readingTask(asker, "find"), function* (bucket) {
@@ -80,7 +90,8 @@ export function countFoundBy(asker: Asker, field: string, options: object): Wait
 
 /** Needs the right to read some keys of the bucket. */
 export function readingTask({ bucket }: Asker, command: string): Task {
-  return { command, permits: (principal) => principal.readablePrefixes(bucket).length > 0, isAct: false };
+  const permits: Task["permits"] = (principal) => principal.readablePrefixes(bucket).length > 0;
+  return { command, permits, rights: Right.read, isAct: false };
 }
 
 function answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boolean, by?: string): Waiting<Answered> {
@@ -89,30 +100,42 @@ function answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boole
   return withDefinitions(asker, bucket, plan, (query) => tryPlans(asker, bucket, query, counts));
 }
 
-/** Returns an error if each plan has an index that some shard cannot use. */
+/**
+ * The best plan and its rival take one round of steps in turn. If some shard cannot use their indexes, the other plans
+ * follow one after the other. Returns an error if none is usable.
+ */
 function* tryPlans(asker: Asker, bucket: BucketRef, query: Query, counts: boolean): Waiting<Answered | EnvelopeError> {
-  checkFilter(asker, query.plans[0]!.plan.filter);
+  const { plans, rival } = query;
+  checkFilter(asker, plans[0]!.plan.filter);
+  const begin = (planned: IndexPlan): Run => {
+    const steps = runQuery(planned.plan, shardsOf(bucket), counts ? { ...query, limit: 0 } : query);
+    return { planned, steps, next: steps.next([]), visitsMax: rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY };
+  };
+  const [best, ...spare] = plans.filter((one) => one !== rival);
+  const runs = rival === undefined ? [begin(best!)] : [begin(best!), begin(rival)];
   let error: EnvelopeError | null = null;
-  for (const { plan, index } of query.plans) {
-    const page = yield* runPlan(asker, bucket, plan, counts ? { ...query, limit: 0 } : query);
-    if (!isUnready(page)) return { page, plan, index: index?.name ?? null };
-    error ??= unreadyError(index!, page);
+  for (let run = runs.shift(); run !== undefined; run = runs.shift()) {
+    const { plan, index } = run.planned;
+    const unready = yield* advance(asker, bucket, run, runs.length + 1);
+    if (run.next.done === true) return { page: run.next.value, plan, index: index?.name ?? null };
+    if (unready === undefined) runs.push(run);
+    else error ??= unreadyError(index!, unready);
+    if (runs.length === 0 && spare.length > 0) runs.push(begin(spare.shift()!));
   }
   return error!;
 }
 
-function* runPlan(asker: Asker, bucket: BucketRef, plan: Plan, terms: PageTerms): Waiting<Page | Unready> {
-  const steps = runQuery(plan, shardsOf(bucket), terms);
-  let next = steps.next([]);
-  while (next.done !== true) {
-    const queries = next.value.map(({ shard, step }) => ({
-      shard,
-      query: (visitsMax: number) => ({ kind: "query", step: { ...step, visitsMax } }) as const,
-    }));
-    const answers = yield* readShards(asker, bucket, queries);
-    const unready = answers.find(isUnready);
-    if (unready !== undefined) return unready;
-    next = steps.next(answers as readonly QueryAnswer[]);
-  }
-  return next.value;
+/** Takes the next round of steps. Each of the `runCount` runs of the request keeps a page. */
+function* advance(asker: Asker, bucket: BucketRef, run: Run, runCount: number): Waiting<Unready | undefined> {
+  if (run.next.done === true) return undefined;
+  const { visitsMax } = run;
+  run.visitsMax *= 2;
+  const queries = run.next.value.map(({ shard, step }) => ({
+    shard,
+    query: (bound: number) => ({ kind: "query", step: { ...step, visitsMax: Math.min(bound, visitsMax) } }) as const,
+  }));
+  const answers = yield* readShards(asker, bucket, queries, runCount);
+  const unready = answers.find(isUnready);
+  if (unready === undefined) run.next = run.steps.next(answers as readonly QueryAnswer[]);
+  return unready;
 }

@@ -84,11 +84,15 @@ function* planAndRun<Planned, Value>(
   return second;
 }
 
-/** Sends the reads at once, when the user has a share of the node. Throws the first error. */
+/**
+ * Sends the reads at once, when the user has a share of the node. The request is filling `pageCount` pages. Throws the
+ * first error.
+ */
 export function* readShards<Query extends IndexQuery>(
   asker: Asker,
   bucket: BucketRef,
   queries: readonly ShardQuery<Query>[],
+  pageCount = 1,
 ): Waiting<readonly IndexAnswer<Query>[]> {
   const { coordinator, pace } = asker.actor;
   const { grant } = asker;
@@ -104,7 +108,7 @@ export function* readShards<Query extends IndexQuery>(
   const { seed } = bucket;
   const { indexes } = coordinator;
   // The pages that earlier steps have brought are merged into one by now.
-  grant.keep(Math.min(0, keptBytes + MERGED_BYTES_MAX - grant.keptBytes));
+  grant.keep(Math.min(0, keptBytes + pageCount * MERGED_BYTES_MAX - grant.keptBytes));
   const answers = yield* runAll(
     queries.map((one) => indexes.read(bucket, one.shard, one.query(pagedKeys(pace, indexes.visitsMax)), grant)),
   );
