@@ -1,10 +1,11 @@
 /**
  * The command that starts this checkout's program in tests. It runs the source, unless `EDB_PROGRAM` names the single
- * program, which starts in a third of the processor time. `test:process` builds it and sets the variable.
+ * program, which starts in a third of the processor time. `test:process` and `.ci/run` build it and set the variable.
  */
 import { join, resolve } from "node:path";
 
 const BUILT = process.env["EDB_PROGRAM"];
 
 export const MAIN: string = join(import.meta.dir, "../src/main.ts");
-export const PROGRAM: readonly string[] = BUILT ? [resolve(import.meta.dir, "..", BUILT)] : [process.execPath, MAIN];
+export const SOURCE: readonly string[] = [process.execPath, MAIN];
+export const PROGRAM: readonly string[] = BUILT ? [resolve(import.meta.dir, "..", BUILT)] : SOURCE;

@@ -10,7 +10,7 @@ import type { Result, Row } from "../../bench/compare/row.ts";
 import { Workload } from "../../bench/compare/workload.ts";
 import { takeTurns } from "../../bench/support/turns.ts";
 import { open } from "../../src/embedded.ts";
-import { runMain, temporaryDirectory } from "../cli/run-main.ts";
+import { runSource, temporaryDirectory } from "../cli/run-main.ts";
 
 const docs = (name: string) => Bun.file(new URL(`../../docs/reference/${name}`, import.meta.url)).text();
 
@@ -113,7 +113,7 @@ describe("the generator", () => {
 describe("the commands", () => {
   async function rowsOf(args: string): Promise<string[]> {
     using directory = temporaryDirectory();
-    const run = await runMain(["bench", ...args.split(" ")], "", { TMPDIR: directory.path });
+    const run = await runSource(["bench", ...args.split(" ")], { TMPDIR: directory.path });
     expect(run).toMatchObject({ code: 0 });
     expect(readdirSync(directory.path)).toEqual([]);
     return run.out.trim().split("\n").slice(2);
@@ -136,7 +136,7 @@ describe("the commands", () => {
     ["--only nonsense", "No row matches"],
     ["--list --write --short", "cannot be used with"],
   ])("compare refuses %s", async (flags, message) => {
-    const run = await runMain(["bench", "compare", ...flags.split(" ")]);
+    const run = await runSource(["bench", "compare", ...flags.split(" ")]);
     expect(run).toMatchObject({ code: 2, err: expect.stringContaining(message) });
   });
 });

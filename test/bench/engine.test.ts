@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runMain } from "../cli/run-main.ts";
+import { runSource } from "../cli/run-main.ts";
 
 const KEYS = 2000;
 
@@ -22,7 +22,7 @@ test("every measure ends and finds what was written", async () => {
   try {
     const small = ["--keys", String(KEYS), "--reads", String(KEYS), "--syncs", "5", "--seconds", "1", "--rounds", "1"];
     const place = ["--peers", "none", "--json", "--directory", directory];
-    const run = await runMain(["bench", "engine", ...small, ...place]);
+    const run = await runSource(["bench", "engine", ...small, ...place]);
     expect(run.err).not.toContain("failed");
     expect(run.code).toBe(0);
     const rows = new Map((JSON.parse(run.out) as Row[]).map((row) => [row.measure, row]));
@@ -48,7 +48,7 @@ test("every measure ends and finds what was written", async () => {
 });
 
 test("a measure that does not exist is refused by name", async () => {
-  const run = await runMain(["bench", "engine", "--only", "fillrandom,nonsense"]);
+  const run = await runSource(["bench", "engine", "--only", "fillrandom,nonsense"]);
   expect(run.code).toBe(2);
   expect(run.out).toContain("nonsense");
 });

@@ -6,7 +6,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { formatChildLine } from "../../src/cli/cluster/cluster.ts";
 import { layOutCluster, nodeFlags } from "../../src/cli/cluster/cluster-layout.ts";
 import { FakeServer } from "./fake-server.ts";
-import { runMain, temporaryDirectory } from "./run-main.ts";
+import { runMain, runSource, temporaryDirectory } from "./run-main.ts";
 
 async function takePort(): Promise<{ port: number; release: () => void }> {
   const server = createServer();
@@ -81,7 +81,7 @@ describe("the command line", () => {
     using directory = temporaryDirectory();
     const names = (await runMain(["complete", "--", ""])).out.trim().split("\n");
     expect(names.filter((name) => !(name in packageJson.scripts))).toEqual(["version", "help"]);
-    expect((await runMain(["certs", "--out", directory.path])).out).toContain("  npx bun run cli --tls-authority");
+    expect((await runSource(["certs", "--out", directory.path])).out).toContain("  npx bun run cli --tls-authority");
   });
 
   test("a setting from the environment is blamed on its variable", async () => {

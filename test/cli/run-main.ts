@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PROGRAM } from "../program.ts";
+import { PROGRAM, SOURCE } from "../program.ts";
 
 export interface Finished {
   readonly code: number;
@@ -10,8 +10,8 @@ export interface Finished {
   readonly err: string;
 }
 
-export function spawnMain(args: readonly string[], env: Record<string, string> = {}) {
-  return Bun.spawn([...PROGRAM, ...args], {
+export function spawnMain(args: readonly string[], env: Record<string, string> = {}, program = PROGRAM) {
+  return Bun.spawn([...program, ...args], {
     stdin: "pipe",
     stdout: "pipe",
     stderr: "pipe",
@@ -23,8 +23,9 @@ export async function runMain(
   args: readonly string[],
   input: string | Uint8Array = "",
   env: Record<string, string> = {},
+  program = PROGRAM,
 ): Promise<Finished> {
-  const child = spawnMain(args, env);
+  const child = spawnMain(args, env, program);
   child.stdin.write(input);
   await child.stdin.end();
   const [out, err, code] = await Promise.all([
@@ -33,6 +34,11 @@ export async function runMain(
     child.exited,
   ]);
   return { code, out, err };
+}
+
+/** Runs a command that needs a checkout, so never from the single program. */
+export function runSource(args: readonly string[], env: Record<string, string> = {}): Promise<Finished> {
+  return runMain(args, "", env, SOURCE);
 }
 
 /** A directory of the test's own, removed by `using`. */

@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { authorityFile, certificateFlags } from "../../src/cli/security/certs.ts";
 import { TestCluster } from "../process/test-cluster.ts";
+import { PROGRAM } from "../program.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const GUIDES = [
@@ -32,7 +33,7 @@ const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((n
 /** Sends the commands of examples to the test's node instead of the default port. */
 const SHELL_PRELUDE = `envelopedb() {
   case $1 in cli|import|export|backup|restore|trust|ledger) set -- "$@" --target "$ENVELOPEDB";; esac
-  "${process.execPath}" "${ROOT}/src/main.ts" "$@"
+  ${PROGRAM.map((word) => `"${word}"`).join(" ")} "$@"
 }
 `;
 const PRINTED = /console\.log\(.*\); \/\/ (.*)$/gm;

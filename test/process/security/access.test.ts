@@ -10,7 +10,8 @@ import { runAuditVerify } from "../../../src/cli/security/audit.ts";
 import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { type Login, parseTargets } from "../../../src/client/target.ts";
-import { MAIN, TestCluster } from "../test-cluster.ts";
+import { PROGRAM } from "../../program.ts";
+import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 
 const ROOT: Login = { user: "root", password: "the-root-password" };
@@ -161,7 +162,7 @@ test("no password and no token lies in the data directory or in the log", async 
 function startAlone(...flags: string[]): ReturnType<typeof Bun.spawn<"ignore", "pipe", "pipe">> {
   const ports = ["--peer", "127.0.0.1:0", "--http", "127.0.0.1:0"];
   const base = ["--data", join(directory, "data"), ...ports, "--shards", "1", "--workers", "0"];
-  const command = [process.execPath, MAIN, "node", ...base, ...flags];
+  const command = [...PROGRAM, "node", ...base, ...flags];
   const started = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   child = started;
   return started;
