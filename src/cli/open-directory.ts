@@ -28,12 +28,14 @@ export async function withOpenDirectory<Result>(
   run: (target: Target) => Promise<Result>,
 ): Promise<Result> {
   await using database = await openDirectory(directory, keys, mayCreate);
-  const network = await serveInProcess(database, ADDRESS);
+  const { network, hasUsers } = await serveInProcess(database, ADDRESS);
+  // The login that has taken a backup is usually still set when the backup is restored into a new directory.
+  const login = hasUsers ? loginFromEnvironment(process.env) : null;
   // Connections in memory do not keep the process alive while a command waits.
   const release = holdProcess();
   OWN_SERVERS.set(ADDRESS, () => new MemorySocket(network) as Duplex as Socket);
   try {
-    return await run({ ...parseTarget(ADDRESS, loginFromEnvironment(process.env)), shown: visibleText(directory) });
+    return await run({ ...parseTarget(ADDRESS, login), shown: visibleText(directory) });
   } finally {
     release();
   }

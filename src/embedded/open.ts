@@ -75,8 +75,13 @@ export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> 
   }
 }
 
+interface ServedInProcess {
+  readonly network: Network;
+  readonly hasUsers: boolean;
+}
+
 /** Serves a database of `open` on a network inside the process, so that the command line needs no port. */
-export async function serveInProcess(database: EmbeddedDatabase, client: string): Promise<Network> {
+export async function serveInProcess(database: EmbeddedDatabase, client: string): Promise<ServedInProcess> {
   assert(database instanceof OpenDatabase, "the database comes from open");
   return database.serveInProcess(client);
 }
@@ -173,11 +178,11 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
     return this.#serve(options, this.#core.environment.network);
   }
 
-  async serveInProcess(client: string): Promise<Network> {
+  async serveInProcess(client: string): Promise<ServedInProcess> {
     const { MemoryNetwork } = await import("../env/network/memory-network.ts");
     const network = new MemoryNetwork(this.#core.environment.clock);
     await this.#serve({ client }, network);
-    return network;
+    return { network, hasUsers: (await this.#ports!).hasUsers() };
   }
 
   async #serve(options: ServeOptions, network: Network): Promise<ServedAddresses> {

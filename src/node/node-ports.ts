@@ -51,6 +51,7 @@ export interface PortAddresses {
 export interface OpenPorts {
   readonly addresses: PortAddresses;
   status(): NodeStatus;
+  hasUsers(): boolean;
   /** Runs when a client requests the node's shutdown. Without a listener such requests are refused. */
   onShutdown(run: () => void): void;
   /** Accepts no more clients, and resolves when the commands that have begun are answered (server/port/drain.ts). */
@@ -122,7 +123,8 @@ export async function openPorts(
     status = () => statusOf(core.node, settings, state());
     monitor.start(clients, state);
     log.info("serving", { ...addresses, shards: settings.shards });
-    return { addresses, status, onShutdown, close, end };
+    const hasUsers = (): boolean => door.access.content.users.size > 0;
+    return { addresses, status, hasUsers, onShutdown, close, end };
   } catch (cause) {
     await close();
     await door.stop();

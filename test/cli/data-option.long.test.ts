@@ -44,6 +44,24 @@ test("restore creates a directory, but not without a backup and not among other 
   expect(await db.bucket("0").asList("jobs").pop()).toBe("welcome");
 });
 
+test("a login counts only if the directory has users", async () => {
+  using scratch = temporaryDirectory();
+  const [path, saved, copy] = ["db", "saved", "copy"].map((name) => join(scratch.path, name));
+  const asRoot = (password: string, ...args: string[]) =>
+    runMain(args, "", { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: password });
+  await (await open({ path })).close();
+  await runMain(["cli", "--data", path, "-c", "USER ADD root PASSWORD battery-staple ROLES admin,cluster"]);
+  expect(await asRoot("battery-staple", "backup", saved, "--data", path)).toMatchObject({ code: 0 });
+  expect((await asRoot("battery-staple", "restore", saved, "--data", copy)).out).toContain("1 users and roles");
+  expect((await asRoot("another-word", "export", "--data", copy)).err).toContain("BAD_CREDENTIALS");
+});
+
+test("the subcommands of backup refuse --data instead of ignoring it", async () => {
+  using scratch = temporaryDirectory();
+  const refused = await runMain(["backup", "--data", scratch.path, "list", scratch.path]);
+  expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("backup list does not take --data") });
+});
+
 test("an absent directory is not created, and an encrypted one needs its key and gets no socket", async () => {
   using scratch = temporaryDirectory();
   const [path, keyFile] = ["db", "key"].map((name) => join(scratch.path, name));

@@ -20,7 +20,10 @@ export function addBackup(parent: Command, finish: Finish): void {
     .option("--full", "write every file again, even if the location has it", false)
     .addOption(everyOption().conflicts("schedule"))
     .option("--schedule <cron>", 'keep running, and repeat at these times, for example "0 3 * * *"', cronSchedule);
-  addDataOptions(backup);
+  // A subcommand would ignore the option, and `archive` would then connect to the default target.
+  addDataOptions(backup).hook("preSubcommand", (_, subcommand) => {
+    if (backup.opts()["data"] !== undefined) backup.error(`error: backup ${subcommand.name()} does not take --data`);
+  });
   addTargetOptions(onLocation(backup.command("archive"), "runArchive", finish))
     .description("archive the log up to now, for restores to a point in time; begins with a backup")
     .addOption(everyOption().conflicts("stop"))
