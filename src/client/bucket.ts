@@ -2,7 +2,7 @@
 import type { Head, Proof, VerifiedHead } from "../proofs/proof.ts";
 import type { OperationReply, ScanReplyEntry } from "../wire/binary-messages.ts";
 import { WriteBatch } from "./batch.ts";
-import { addCallerFrames, addCallerFramesTo, callOrigin, framedPages, withFrames } from "./transport/caller-frames.ts";
+import { addCallerFrames, addCallerFramesTo, callOrigin, withFrames } from "./transport/caller-frames.ts";
 import type { ReplyOf } from "./transport/retrying-caller.ts";
 import { bytes, checkedText, decodeJson } from "./codec.ts";
 import type { CollectionOptions, Hash, List, MemberSet, SortedSet, Stream } from "./collections/collection-types.ts";
@@ -90,7 +90,9 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     // A wrapper would be a noticeable part of the shortest calls.
     addCallerFrames(TypedBucket.prototype, ["get", "put"]);
     addCallerFramesTo(TypedBucket.prototype, "getManyVersioned", "scanPage", "count", "root", "update", "setPath");
+    addCallerFramesTo(TypedBucket.prototype, "versions", "changes");
     addCallerFramesTo(QueriedBucket.prototype, "find", "nearest");
+    addCallerFramesTo(BucketLedger.prototype, "records", "blocks");
     for (const part of [BucketQuery, BucketIndexes, BucketSchemas, BucketLedger, WriteBatch])
       addCallerFrames(part.prototype);
   }
@@ -189,8 +191,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   scan(options: ScanOptions & { readonly versions: true }): AsyncGenerator<VersionedEntry<T>, void, undefined>;
   scan(options?: ScanOptions & { readonly keysOnly?: false }): AsyncGenerator<Entry<T>, void, undefined>;
   scan(options: ScanOptions = {}): AsyncGenerator<KeyEntry, void, undefined> {
-    const origin = callOrigin();
-    const plain = (range: ScanOptions) => (origin ? framedPages(this.pages(range), origin) : this.pages(range));
+    const plain = (range: ScanOptions) => this.pages(range);
     const versioned = (range: ScanOptions) => versionedPages(this.calls, plain, range);
     return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
   }

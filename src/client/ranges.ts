@@ -15,6 +15,7 @@ import { dateOf } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
 import { wireScan } from "./scan.ts";
+import { callOrigin, withFrames } from "./transport/caller-frames.ts";
 import { plainCall } from "./transport/retrying-caller.ts";
 import type { Values } from "./values.ts";
 import { withKeyType } from "../core/key-types.ts";
@@ -46,6 +47,7 @@ export function scanEntries<T>(
   values: Values<T>,
   options: ScanOptions,
 ): AsyncGenerator<KeyEntry, void, undefined> {
+  const origin = callOrigin();
   let page: readonly ScanReplyEntry[] = [];
   let place = 0;
   let keysOnly = false;
@@ -72,6 +74,8 @@ export function scanEntries<T>(
     if (versions && keysOnly) throw new InvalidArgumentError("keysOnly or versions, not both");
     try {
       for await (page of pages(options)) for (place = 0; place < page.length; ) yield nextEntry();
+    } catch (cause) {
+      throw withFrames(cause, origin);
     } finally {
       page = [];
     }

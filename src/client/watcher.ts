@@ -1,6 +1,7 @@
 /** Implements `Watcher` (database.ts): the changes of a watch one by one, with decoded values. */
 import type { WatchReplyChange } from "../wire/binary-reply-format.ts";
 import { TUPLE_ESCAPE } from "../core/text/tuple-format.ts";
+import { callOrigin, withFrames } from "./transport/caller-frames.ts";
 import { onAbort } from "./transport/patience.ts";
 import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";
@@ -17,7 +18,7 @@ export class BucketWatcher<T> implements Watcher<T> {
   token: string | undefined;
   readonly #values: Values<T>;
   readonly #pages: WatchPages;
-  readonly #events = this.#read();
+  readonly #events = this.#read(callOrigin());
   readonly #signal: AbortSignal | null;
   /** The length of a prefix that is a tuple. */
   readonly #tupleEnd: number | null;
@@ -67,7 +68,7 @@ export class BucketWatcher<T> implements Watcher<T> {
     this.#pages.end();
   }
 
-  async *#read(): AsyncGenerator<WatchEvent<T>, void, undefined> {
+  async *#read(origin: Error | null): AsyncGenerator<WatchEvent<T>, void, undefined> {
     const pages = this.#pages;
     try {
       await this.ready;
@@ -83,7 +84,7 @@ export class BucketWatcher<T> implements Watcher<T> {
         if (page.changes.length === 0) this.token = page.token;
       }
     } catch (cause) {
-      if (!pages.isEnded) throw cause;
+      if (!pages.isEnded) throw withFrames(cause, origin);
     } finally {
       this.close();
     }

@@ -77,11 +77,7 @@ class WhereParser {
     const isOperators = isRecord(given) && !isRawNumber(given) && !(given instanceof Date);
     if (!isOperators) return void all.push(this.#operator(field, "eq", given, place));
     const names = Object.keys(given).filter((name) => given[name] !== undefined);
-    if (names.length === 0) {
-      const [name] = Object.keys(given);
-      if (name !== undefined) throw invalidArgument(`${place}.${name.slice(0, 64)} is undefined`);
-      throw invalidArgument(`${place} has no operator; there are ${OPERATORS}`);
-    }
+    if (names.length === 0) throw invalidArgument(`${place} has no operator; there are ${OPERATORS}`);
     // One value of an array has to meet all bounds.
     let range: Interval | null = null;
     for (const name of names) {

@@ -1,6 +1,6 @@
 /** The stack of an error names the function that made the call. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { connect } from "../../src/client.ts";
+import { connect, text } from "../../src/client.ts";
 import { callOrigin } from "../../src/client/transport/caller-frames.ts";
 import { serve } from "../server/http/served.ts";
 
@@ -9,6 +9,7 @@ const databases = {};
 beforeAll(async () => {
   const { database, client } = await serve();
   await database.bucket("0").put("text", "x");
+  await database.bucket("0", { codec: text }).put("words", "no JSON");
   Object.assign(databases, { embedded: database, network: await connect({ nodes: [client] }) });
 });
 afterAll(async () => {
@@ -32,7 +33,14 @@ const OTHERS = {
   push: (db) => db.bucket("0").asList("text").push(1),
   pop: (db) => db.bucket("0").asList("text").pop(),
   scan: (db) => db.bucket("none").scan().next(),
+  decodedScan: (db) => db.bucket("0").scan({ prefix: "words" }).next(),
+  pastScan: (db) => db.bucket("none").at(Date.now()).scan().next(),
   find: (db) => db.bucket("none").find({ where: { a: 1 } }),
+  findLoop: (db) => db.bucket("none").find({})[Symbol.asyncIterator]().next(),
+  versions: (db) => db.bucket("none").versions("a").next(),
+  changes: (db) => db.bucket("none").changes(Date.now()).next(),
+  records: (db) => db.bucket("none").ledger.records().next(),
+  watch: (db) => db.bucket("none").watch("a").next(),
 };
 
 describe.each(["embedded", "network"])("%s", (name) => {

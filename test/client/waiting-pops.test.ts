@@ -149,4 +149,5 @@ test("closing ends a wait, and the error says what has closed the database", asy
   }
   await expect(bucket.put("a", 1)).rejects.toThrow(/`await using`.*`const`/);
   expect(() => bucket.getSync("a")).toThrow("`await using`");
+  await expect(bucket.scanPage()).rejects.toThrow("`await using`");
 });

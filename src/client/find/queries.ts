@@ -6,6 +6,7 @@ import type { KeyEntry } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
 import { keyEntry, valueEntry } from "../ranges.ts";
+import { callOrigin, withFrames } from "../transport/caller-frames.ts";
 import { plainCall } from "../transport/retrying-caller.ts";
 import type { Values } from "../values.ts";
 import type { FilterOptions, FindOptions, FoundPage, NearestOptions, Neighbour, Query } from "./find-types.ts";
@@ -58,14 +59,19 @@ export class BucketQuery<T> implements Query<KeyEntry> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<KeyEntry, void, undefined> {
-    const options = this.#checked();
-    let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
-    for (let size = LOOP_ENTRIES_MIN; ; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
-      const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
-      for (const entry of entries) yield entryOf(this.#values, entry, options);
-      left -= entries.length;
-      if (cursor === null || left <= 0) return;
-      after = cursor;
+    const origin = callOrigin();
+    try {
+      const options = this.#checked();
+      let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
+      for (let size = LOOP_ENTRIES_MIN; ; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
+        const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
+        for (const entry of entries) yield entryOf(this.#values, entry, options);
+        left -= entries.length;
+        if (cursor === null || left <= 0) return;
+        after = cursor;
+      }
+    } catch (cause) {
+      throw withFrames(cause, origin);
     }
   }
 

@@ -34,6 +34,10 @@ function jsonOf(value: unknown, place: string, depth: number): string {
     throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
   }
   const hasConditions = /^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
-  const fields = Object.entries(value as object).filter(([, field]) => hasConditions || field !== undefined);
+  const given = Object.entries(value as object);
+  const fields = given.filter(([, field]) => hasConditions || field !== undefined);
+  // The node would see only a condition without operators.
+  if (place.startsWith(".where.") && fields.length === 0 && given.length > 0)
+    throw new InvalidArgumentError(`${place.slice(1)}.${given[0]![0].slice(0, 64)} is undefined`);
   return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
 }

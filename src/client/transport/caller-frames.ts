@@ -51,23 +51,26 @@ export function addCallerFrames<Instance extends object>(prototype: Instance, ex
   }
 }
 
-/** Wraps methods that return a promise or a query. */
+/** Wraps methods that return a promise, a query or an asynchronous generator. */
 export function addCallerFramesTo<Instance extends object>(prototype: Instance, ...names: (keyof Instance)[]): void {
   for (const name of names) {
     const method = prototype[name] as Method;
     const value: Method = function (...args) {
       const origin = callOrigin();
       const result = method.apply(this, args);
-      return result instanceof Promise ? awaited(result, origin) : framedQuery(result as PromiseLike<unknown>, origin);
+      if (result instanceof Promise) return awaited(result, origin);
+      if (origin === null) return result;
+      const other = result as PromiseLike<unknown> | AsyncIterable<unknown>;
+      return "then" in other ? framedQuery(other, origin) : framedItems(other, origin);
     };
     Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
   }
 }
 
-/** The pages of a scan that began at `origin`. */
-export async function* framedPages<Page>(pages: AsyncIterable<Page>, origin: Error): AsyncGenerator<Page> {
+/** This adds a step to each item, so scans and queries call `withFrames` themselves. */
+async function* framedItems(items: AsyncIterable<unknown>, origin: Error): AsyncGenerator<unknown> {
   try {
-    yield* pages;
+    yield* items;
   } catch (cause) {
     throw withFrames(cause, origin);
   }
@@ -81,8 +84,7 @@ async function awaited(result: Promise<unknown>, origin: Error | null): Promise<
   }
 }
 
-function framedQuery(query: PromiseLike<unknown>, origin: Error | null): unknown {
-  if (origin === null) return query;
+function framedQuery(query: PromiseLike<unknown>, origin: Error): unknown {
   const start = query.then.bind(query);
   const fail = (cause: unknown): Promise<never> => Promise.reject(withFrames(cause, origin));
   const value: typeof start = (fulfilled, rejected) => start(null, fail).then(fulfilled, rejected);

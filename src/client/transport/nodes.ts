@@ -9,7 +9,7 @@ import type { EnvelopeError } from "../../core/errors.ts";
 import { Random } from "../../core/random.ts";
 import type { Topology } from "../../wire/binary-reply-format.ts";
 import type { Channel, OpenChannel } from "./channel.ts";
-import { ShuttingDownError, UnavailableError } from "../errors.ts";
+import { type ShuttingDownError, UnavailableError } from "../errors.ts";
 import { NodePool, type PoolEvents } from "./node-pool.ts";
 import type { Patience } from "./patience.ts";
 import type { Settings } from "../settings.ts";
@@ -38,7 +38,8 @@ export class Nodes {
   #members: Topology["members"] = [];
   /** The members in the racks of the nodes that the settings name. */
   #near: readonly NodePool[] = [];
-  #isClosed = false;
+  /** Set by `close`. Each call gets an error of its own. */
+  #closedError: (() => ShuttingDownError) | null = null;
 
   constructor(settings: Settings, open: OpenChannel, learned: (topology: Topology) => void) {
     this.#settings = settings;
@@ -102,7 +103,7 @@ export class Nodes {
    * example for its password, or if `isHasty` and one attempt to reach each node has failed.
    */
   wait(patience: Patience, isHasty: boolean): Promise<Found | null> {
-    if (this.#isClosed) return Promise.resolve(new ShuttingDownError("the database was closed"));
+    if (this.#closedError !== null) return Promise.resolve(this.#closedError());
     let waiter: Waiter | null = null;
     const found = patience.until<Found>((finish) => {
       waiter = { finish, isHasty };
@@ -114,11 +115,11 @@ export class Nodes {
     });
   }
 
-  close(): void {
-    this.#isClosed = true;
+  close(closedError: () => ShuttingDownError): void {
+    this.#closedError = closedError;
     if (this.#timer !== null) clearTimeout(this.#timer);
     for (const pool of this.#pools) pool.close("the database was closed");
-    this.#resolveWaiters(new ShuttingDownError("the database was closed"), () => true);
+    this.#resolveWaiters(closedError(), () => true);
   }
 
   /** An open channel that satisfies `fits`, in rotation; null if there is none. */
@@ -185,7 +186,7 @@ export class Nodes {
 
   /** Schedules the next attempt to connect. */
   #tryLater(): void {
-    if (this.#timer !== null || this.#isClosed || this.#waiters.size === 0) return;
+    if (this.#timer !== null || this.#closedError !== null || this.#waiters.size === 0) return;
     const soonest = Math.min(...this.#pools.map((pool) => pool.retryAt));
     this.#timer = setTimeout(
       () => {

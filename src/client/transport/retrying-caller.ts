@@ -184,7 +184,7 @@ export class RetryingCaller {
     this.#closing.abort();
     await this.admission.drained();
     await this.sessions.close();
-    this.nodes.close();
+    this.nodes.close(() => this.closedError());
   }
 
   /** Writes under a session. If the session is lost and the write was certainly not executed, uses a new one. */
