@@ -109,14 +109,17 @@ describe.each(["embedded", "network"])("%s", (name) => {
     for (const options of [{ waitMs: -1 }, { waitMs: "5" }, { waitMs: Number.NaN }, { signal: 1 }, null])
       await expect(bucket().asList("a").pop(options)).rejects.toBeInstanceOf(InvalidArgumentError);
   });
+});
 
+// A transaction over shards adds log entries some time after its end, so it follows the tests that count them.
+describe.each(["embedded", "network"])("%s", (name) => {
   test("a transaction has collections but no waits, and finds a duplicate at its commit", async () => {
     await databases[name].transaction(async (tx) => {
       await tx.bucket(name).asStream("outbox").add({ n: 1 });
       expect(await tx.bucket(name).asSortedSet("none").popMin()).toBeUndefined();
       await expect(tx.bucket(name).asList("a").pop(FOR_EVER)).rejects.toThrow("cannot wait");
     });
-    expect(await bucket().asStream("outbox").size()).toBe(1);
+    expect(await databases[name].bucket(name).asStream("outbox").size()).toBe(1);
     await databases[name].buckets.create(`${name}-users`, { placement: "single" });
     const users = databases[name].bucket(`${name}-users`);
     await users.indexes.create("email", { fields: { email: "string" }, unique: true });

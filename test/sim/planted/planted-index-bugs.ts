@@ -32,8 +32,8 @@ export const PLANTED_INDEX_BUGS = {
   "an index is used before every shard has it": bug(
     200,
     "server/find/queries",
-    "const unready = answers.find(isUnready);\n    if (unready !== undefined) return unready;\n    next = steps.next(answers as readonly QueryAnswer[]);",
-    "if (answers.every(isUnready)) return answers[0];\n    next = steps.next(answers.map((one) => (isUnready(one) ? { hits: [], matchCount: 0, reached: null } : one)));",
+    "const unready = answers.find(isUnready);\n  if (unready === undefined) run.next = run.steps.next(answers as readonly QueryAnswer[]);",
+    "const unready = answers.every(isUnready) ? answers[0] : undefined;\n  if (unready === undefined) run.next = run.steps.next(answers.map((one) => (isUnready(one) ? { hits: [], matchCount: 0, reached: null } : one)));",
   ),
   "a search for the nearest ends although its candidates have failed": bug(
     20,
