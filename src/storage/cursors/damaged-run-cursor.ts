@@ -155,6 +155,8 @@ export class DamagedRunCursor implements TwoWayCursor {
   #stopBefore(table: Table, target: Uint8Array): void {
     const { largest } = table.footer;
     const isBehind = compareBytes(largest, target) < 0;
+    // The target is the start of a bucket. A walk of the bucket before it would take a barrier there for its own end.
+    if (!isBehind && target.length === BUCKET_BYTES) throw table.damage;
     const place = isBehind ? largest : target;
     this.#barrier = { table, bucket: tableKeyBucket(place, 0), key: place.subarray(BUCKET_BYTES), isBehind };
   }

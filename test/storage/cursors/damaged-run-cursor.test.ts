@@ -9,12 +9,12 @@ import { TableWriter } from "../../../src/storage/table/table-writer.ts";
 import { MemoryDisk } from "../support/memory-disk.ts";
 import { IDENTITY, put, SMALL } from "../support/versions.ts";
 
-function table(disk: MemoryDisk, number: number, keys: readonly string[]): Table {
+function table(disk: MemoryDisk, number: number, keys: readonly string[], buckets: readonly number[] = []): Table {
   const path = `d/${number}.sst`;
   const writer = new TableWriter(SMALL, IDENTITY, fileNumber(number), path);
-  for (const one of keys) {
+  for (const [at, one] of keys.entries()) {
     const { bucket, key, kind, stampHigh, stampLow, origin, expiryMs, value } = put(one, 5, `value of ${one}`);
-    writer.add(bucket, key, kind, stampHigh, stampLow, origin, expiryMs, value);
+    writer.add(buckets[at] ?? bucket, key, kind, stampHigh, stampLow, origin, expiryMs, value);
   }
   writer.seal(disk);
   while (writer.writeStep(1000)) {}
@@ -73,6 +73,19 @@ test.each([
   const cursor = damagedRun();
   cursor.seekBefore(1, utf8(before));
   expect(steps(cursor, () => cursor.previous())).toEqual(expected);
+});
+
+test("backwards from the end of a bucket, the walk meets a table that reaches into the next bucket", () => {
+  const disk = new MemoryDisk();
+  const run = [table(disk, 1, ["a"]), table(disk, 2, ["h", "k"], [1, 3]), table(disk, 3, ["x"], [4])];
+  run[1]!.damage = corruption("d/2.sst", 0, "planned");
+  const cursor = new DamagedRunCursor(run);
+  const lastIn = (bucket: number): string | null => {
+    cursor.seekBefore(bucket + 1, utf8(""));
+    return cursor.valid && cursor.bucket === bucket ? text(cursor.value) : null;
+  };
+  for (const bucket of [1, 2, 3]) expect(() => lastIn(bucket)).toThrow("planned");
+  expect([lastIn(0), lastIn(4), lastIn(5)]).toEqual([null, "value of x", null]);
 });
 
 test("turning round", () => {
