@@ -56,8 +56,14 @@ test("a login counts only if the directory has users", async () => {
   expect((await asRoot("another-word", "export", "--data", copy)).err).toContain("BAD_CREDENTIALS");
 });
 
-test("the subcommands of backup refuse --data instead of ignoring it", async () => {
+test("a subcommand of backup refuses --data before its name, and uses a key there", async () => {
   using scratch = temporaryDirectory();
+  const [saved, keyFile] = ["saved", "key"].map((name) => join(scratch.path, name));
+  const encryptionKey = Buffer.alloc(32, 7).toString("base64");
+  writeFileSync(keyFile, encryptionKey, { mode: 0o600 });
+  await using db = await open({ path: ":memory:" });
+  const { id } = await db.backup(saved, { encryptionKey });
+  expect((await runMain(["backup", "--key-file", keyFile, "list", saved])).out).toContain(id);
   const refused = await runMain(["backup", "--data", scratch.path, "list", scratch.path]);
   expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("backup list does not take --data") });
 });

@@ -20,10 +20,7 @@ export function addBackup(parent: Command, finish: Finish): void {
     .option("--full", "write every file again, even if the location has it", false)
     .addOption(everyOption().conflicts("schedule"))
     .option("--schedule <cron>", 'keep running, and repeat at these times, for example "0 3 * * *"', cronSchedule);
-  // A subcommand would ignore the option, and `archive` would then connect to the default target.
-  addDataOptions(backup).hook("preSubcommand", (_, subcommand) => {
-    if (backup.opts()["data"] !== undefined) backup.error(`error: backup ${subcommand.name()} does not take --data`);
-  });
+  addDataOptions(backup).hook("preSubcommand", handDownOptions);
   addTargetOptions(onLocation(backup.command("archive"), "runArchive", finish))
     .description("archive the log up to now, for restores to a point in time; begins with a backup")
     .addOption(everyOption().conflicts("stop"))
@@ -44,6 +41,17 @@ export function addBackup(parent: Command, finish: Finish): void {
     .description("remove one backup")
     .requiredOption("--backup <id>", "the backup to remove")
     .addOption(dryRunOption());
+}
+
+/**
+ * A subcommand does not see the options before its name. `archive` would then use the default target instead of a
+ * directory, or write without encryption.
+ */
+function handDownOptions(backup: Command, subcommand: Command): void {
+  if (backup.opts()["data"] !== undefined) backup.error(`error: backup ${subcommand.name()} does not take --data`);
+  for (const name of ["keyFile", "keyCommand"])
+    if (backup.getOptionValueSource(name) === "cli")
+      subcommand.setOptionValueWithSource(name, backup.getOptionValue(name), "cli");
 }
 
 export function addRestore(parent: Command, finish: Finish): void {
