@@ -4037,7 +4037,7 @@ class Nodes {
   #turn = 0;
   #members = [];
   #near = [];
-  #isClosed = false;
+  #closedError = null;
   constructor(settings, open, learned) {
     this.#settings = settings;
     this.#open = open;
@@ -4087,8 +4087,8 @@ class Nodes {
     }
   }
   wait(patience, isHasty) {
-    if (this.#isClosed)
-      return Promise.resolve(new ShuttingDownError("the database was closed"));
+    if (this.#closedError !== null)
+      return Promise.resolve(this.#closedError());
     let waiter = null;
     const found = patience.until((finish) => {
       waiter = { finish, isHasty };
@@ -4100,13 +4100,13 @@ class Nodes {
         this.#waiters.delete(waiter);
     });
   }
-  close() {
-    this.#isClosed = true;
+  close(closedError) {
+    this.#closedError = closedError;
     if (this.#timer !== null)
       clearTimeout(this.#timer);
     for (const pool of this.#pools)
       pool.close("the database was closed");
-    this.#resolveWaiters(new ShuttingDownError("the database was closed"), () => true);
+    this.#resolveWaiters(closedError(), () => true);
   }
   channelThat(fits) {
     this.#turn += 1;
@@ -4166,7 +4166,7 @@ class Nodes {
       this.#tryLater();
   }
   #tryLater() {
-    if (this.#timer !== null || this.#isClosed || this.#waiters.size === 0)
+    if (this.#timer !== null || this.#closedError !== null || this.#waiters.size === 0)
       return;
     const soonest = Math.min(...this.#pools.map((pool) => pool.retryAt));
     this.#timer = setTimeout(() => {
@@ -4710,7 +4710,7 @@ class RetryingCaller {
     this.#closing.abort();
     await this.admission.drained();
     await this.sessions.close();
-    this.nodes.close();
+    this.nodes.close(() => this.closedError());
   }
   async#performOnce(call, patience) {
     for (;; ) {
@@ -5135,14 +5135,19 @@ function addCallerFramesTo(prototype, ...names) {
     const value = function(...args) {
       const origin = callOrigin();
       const result = method.apply(this, args);
-      return result instanceof Promise ? awaited(result, origin) : framedQuery(result, origin);
+      if (result instanceof Promise)
+        return awaited(result, origin);
+      if (origin === null)
+        return result;
+      const other = result;
+      return "then" in other ? framedQuery(other, origin) : framedItems(other, origin);
     };
     Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
   }
 }
-async function* framedPages(pages, origin) {
+async function* framedItems(items, origin) {
   try {
-    yield* pages;
+    yield* items;
   } catch (cause) {
     throw withFrames(cause, origin);
   }
@@ -5155,8 +5160,6 @@ async function awaited(result, origin) {
   }
 }
 function framedQuery(query, origin) {
-  if (origin === null)
-    return query;
   const start = query.then.bind(query);
   const fail = (cause) => Promise.reject(withFrames(cause, origin));
   const value = (fulfilled, rejected) => start(null, fail).then(fulfilled, rejected);
@@ -6005,7 +6008,10 @@ function jsonOf(value, place, depth) {
     throw new InvalidArgumentError(`${place.slice(1)} is ${String(value).slice(0, 64)}${hint}`);
   }
   const hasConditions = /^\.where(\.\$not|\.\$(and|or)\[\d+\])*$/.test(place);
-  const fields = Object.entries(value).filter(([, field]) => hasConditions || field !== undefined);
+  const given = Object.entries(value);
+  const fields = given.filter(([, field]) => hasConditions || field !== undefined);
+  if (place.startsWith(".where.") && fields.length === 0 && given.length > 0)
+    throw new InvalidArgumentError(`${place.slice(1)}.${given[0][0].slice(0, 64)} is undefined`);
   return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${jsonOf(field, `${place}.${name}`, depth + 1)}`)}}`;
 }
 var DEPTH_MAX = 100;
@@ -6139,6 +6145,7 @@ function decodedValue(values, { key, value, keyType, isOwned }) {
   return keyType === undefined ? values.decode(value, key, isOwned) : undefined;
 }
 function scanEntries(pages, values, options) {
+  const origin = callOrigin();
   let page = [];
   let place = 0;
   let keysOnly = false;
@@ -6168,6 +6175,8 @@ function scanEntries(pages, values, options) {
       for await (page of pages(options))
         for (place = 0;place < page.length; )
           yield nextEntry();
+    } catch (cause) {
+      throw withFrames(cause, origin);
     } finally {
       page = [];
     }
@@ -6284,6 +6293,7 @@ var init_ranges = __esm(() => {
   init_known_options();
   init_read_many();
   init_scan();
+  init_caller_frames();
   init_retrying_caller();
   init_key_types();
 });
@@ -6318,6 +6328,7 @@ var init_queries = __esm(() => {
   init_codec();
   init_errors2();
   init_ranges();
+  init_caller_frames();
   init_retrying_caller();
   init_query_json();
   BucketQuery = class BucketQuery {
@@ -6344,16 +6355,21 @@ var init_queries = __esm(() => {
       return this.then().finally(run);
     }
     async* [Symbol.asyncIterator]() {
-      const options = this.#checked();
-      let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
-      for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
-        const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
-        for (const entry of entries)
-          yield entryOf(this.#values, entry, options);
-        left -= entries.length;
-        if (cursor === null || left <= 0)
-          return;
-        after = cursor;
+      const origin = callOrigin();
+      try {
+        const options = this.#checked();
+        let { limit: left = Number.MAX_SAFE_INTEGER, after } = options;
+        for (let size = LOOP_ENTRIES_MIN;; size = Math.min(2 * size, LOOP_ENTRIES_MAX)) {
+          const { entries, cursor } = await this.#fetch({ ...options, limit: Math.min(left, size), after });
+          for (const entry of entries)
+            yield entryOf(this.#values, entry, options);
+          left -= entries.length;
+          if (cursor === null || left <= 0)
+            return;
+          after = cursor;
+        }
+      } catch (cause) {
+        throw withFrames(cause, origin);
       }
     }
     async count() {
@@ -7521,6 +7537,7 @@ var init_watch_pages = __esm(() => {
 var BucketWatcher;
 var init_watcher = __esm(() => {
   init_tuple_format();
+  init_caller_frames();
   init_patience();
   init_errors2();
   init_keys();
@@ -7533,7 +7550,7 @@ var init_watcher = __esm(() => {
     token;
     #values;
     #pages;
-    #events = this.#read();
+    #events = this.#read(callOrigin());
     #signal;
     #tupleEnd;
     #unlisten;
@@ -7578,7 +7595,7 @@ var init_watcher = __esm(() => {
       this.#unlisten();
       this.#pages.end();
     }
-    async* #read() {
+    async* #read(origin) {
       const pages = this.#pages;
       try {
         await this.ready;
@@ -7596,7 +7613,7 @@ var init_watcher = __esm(() => {
         }
       } catch (cause) {
         if (!pages.isEnded)
-          throw cause;
+          throw withFrames(cause, origin);
       } finally {
         this.close();
       }
@@ -7652,7 +7669,9 @@ var init_bucket = __esm(() => {
     static {
       addCallerFrames(TypedBucket.prototype, ["get", "put"]);
       addCallerFramesTo(TypedBucket.prototype, "getManyVersioned", "scanPage", "count", "root", "update", "setPath");
+      addCallerFramesTo(TypedBucket.prototype, "versions", "changes");
       addCallerFramesTo(QueriedBucket.prototype, "find", "nearest");
+      addCallerFramesTo(BucketLedger.prototype, "records", "blocks");
       for (const part of [BucketQuery, BucketIndexes, BucketSchemas, BucketLedger, WriteBatch])
         addCallerFrames(part.prototype);
     }
@@ -7731,8 +7750,7 @@ var init_bucket = __esm(() => {
       return reply.type === "absent" ? undefined : decodeJson(reply.value);
     }
     scan(options = {}) {
-      const origin = callOrigin();
-      const plain = (range) => origin ? framedPages(this.pages(range), origin) : this.pages(range);
+      const plain = (range) => this.pages(range);
       const versioned = (range) => versionedPages(this.calls, plain, range);
       return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
     }

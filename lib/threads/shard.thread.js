@@ -14402,6 +14402,8 @@ class DamagedRunCursor {
   #stopBefore(table, target) {
     const { largest } = table.footer;
     const isBehind = compareBytes(largest, target) < 0;
+    if (!isBehind && target.length === BUCKET_BYTES)
+      throw table.damage;
     const place = isBehind ? largest : target;
     this.#barrier = { table, bucket: tableKeyBucket(place, 0), key: place.subarray(BUCKET_BYTES), isBehind };
   }
@@ -30350,8 +30352,11 @@ class ExpirySchedule {
       this.#remove(known);
     if (known !== undefined && known.dueMs <= nowMs && version.cause !== CommandType.arrive)
       this.#tell(known);
-    if (expiryMs !== 0)
-      this.#add(bucket, name, expiryMs);
+    if (expiryMs === 0)
+      return;
+    const { kind, valueBytes, valueStart, valueEnd } = version;
+    const isOfFields = valueEnd === valueStart ? kind === VersionKind.hash && known?.isOfFields === true : hashTimesIn(kind, valueBytes, valueStart, valueEnd)?.lastMs === expiryMs;
+    this.#add({ bucket, name, isOfFields, dueMs: expiryMs, place: NOT_IN_HEAP });
   }
   step(nowMs) {
     for (const entry of this.#postponed.values())
@@ -30385,21 +30390,23 @@ class ExpirySchedule {
         return true;
       const isWanted = expiryMs >= walk.fromMs && expiryMs < this.#horizonMs;
       if (isWanted && compareStamps(stampHigh, stampLow, walk.stamp.high, walk.stamp.low) <= 0) {
-        const name = nameOf3(bucket, walk.key);
+        const { kind } = cursor;
+        const isOfFields = kind === VersionKind.hash && hashTimesIn(kind, cursor.value)?.lastMs === expiryMs;
+        const entry = { bucket, name: nameOf3(bucket, walk.key), isOfFields, dueMs: expiryMs, place: NOT_IN_HEAP };
         if (expiryMs <= nowMs)
-          this.#tellOrPostpone({ bucket, name, dueMs: expiryMs, place: NOT_IN_HEAP });
+          this.#tellOrPostpone(entry);
         else
-          this.#add(bucket, name, expiryMs);
+          this.#add(entry);
       }
       while (cursor.valid && cursor.bucket === bucket && equalBytes(cursor.key, walk.key))
         cursor.next();
     }
     return false;
   }
-  #add(bucket, name, dueMs) {
+  #add(entry) {
+    const { name, dueMs } = entry;
     if (dueMs >= this.#horizonMs || this.#entries.has(name) || this.#postponed.has(name))
       return;
-    const entry = { bucket, name, dueMs, place: NOT_IN_HEAP };
     this.#entries.set(name, entry);
     this.#heap.add(entry);
     this.#byteCount += ENTRY_BYTES4 + name.length;
@@ -30424,8 +30431,8 @@ class ExpirySchedule {
       this.#postponed.delete(this.#postponed.keys().next().value);
     this.#postponed.set(entry.name, entry);
   }
-  #tell({ bucket, name, dueMs }) {
-    return this.#expired(bucket, bytesOfString(name.slice(name.indexOf(":") + 1)), dueMs) !== false;
+  #tell({ bucket, name, dueMs, isOfFields }) {
+    return this.#expired(bucket, bytesOfString(name.slice(name.indexOf(":") + 1)), dueMs, isOfFields) !== false;
   }
   #remove(entry) {
     this.#entries.delete(entry.name);
@@ -30466,7 +30473,7 @@ class Tap {
     if ((interest.wants & Want.expiry) === 0)
       this.schedule = null;
     else
-      this.schedule ??= new ExpirySchedule(store, nowMs, (bucket, key, dueMs) => this.#expired(bucket, key, dueMs));
+      this.schedule ??= new ExpirySchedule(store, nowMs, this.#expired.bind(this));
   }
   sweep(nowMs) {
     if (this.schedule === null)
@@ -30478,7 +30485,7 @@ class Tap {
       this.#arrivals = null;
     }
   }
-  #expired(bucket, key, dueMs) {
+  #expired(bucket, key, dueMs, isOfFields) {
     const { fences, store } = this.#context;
     if (fences.has(bucket)) {
       if (bucket !== this.#movedOut.bucket || dueMs > this.#movedOut.untilMs)
@@ -30486,8 +30493,11 @@ class Tap {
     } else if (this.#arrivals?.getOrInsertComputed(bucket, () => this.#isArriving(bucket)) === true)
       return false;
     const movedAt = store.settings.of(bucket)?.more.movedAt;
-    if (movedAt === undefined || dueMs > stampMs(movedAt))
-      endKeyNotice("expired", 0, this.#begin(NoticeKind.key, bucket, key));
+    if (movedAt !== undefined && dueMs <= stampMs(movedAt))
+      return true;
+    if (isOfFields)
+      endKeyNotice("hexpired", IS_FURTHER, this.#begin(NoticeKind.key, bucket, key));
+    endKeyNotice("expired", 0, this.#begin(NoticeKind.key, bucket, key));
     return true;
   }
   #isArriving(bucket) {
