@@ -149,12 +149,15 @@ export class NodeLog implements KnownLog {
     this.#begin(boot);
   }
 
-  /** The node reports that it has lost a part of its log, and the end of that log. It must have the rest. */
+  /**
+   * The node reports that it has lost a part of its log, and the end of that log. It must have the rest, which may end
+   * with entries of an earlier term that the lost part had superseded.
+   */
   #lose({ lastIndex, commitIndex, lostEnd }: ShardBoot, found: ReadonlyMap<number, number>): void {
     const isBehind = lostEnd !== null && lostEnd.lastIndex > 0 && lostEnd.lastIndex < this.#persistedIndex;
     if (isBehind)
       this.#complain(`says that its log ended at ${lostEnd.lastIndex}, and ${this.#persistedIndex} was on disk`);
-    for (const index of [...this.#terms.keys()]) if (!found.has(index)) this.#terms.delete(index);
+    for (const [index, term] of this.#terms) if ((found.get(index) ?? 0) < term) this.#terms.delete(index);
     this.#persistedIndex = Math.min(this.#persistedIndex, lastIndex);
     this.#persistedCommit = Math.min(this.#persistedCommit, commitIndex);
   }
