@@ -288,10 +288,10 @@ function nameOf(command: CommandReader): string | null {
   return type === CommandType.increment ? bitName(key, viewOf(command.value()).getBigInt64(0, true)) : null;
 }
 
-/** The value of a swap; transactions on pairs write no named values. */
+/** The value of a swap. Longer transactions write no named values: a script may log one again after a conflict. */
 function swappedName(command: CommandReader): string | null {
-  const [first] = decodeTransaction(command.value()).operations;
-  if (first?.kind !== "write") return null;
+  const [first, second] = decodeTransaction(command.value()).operations;
+  if (first?.kind !== "write" || second !== undefined) return null;
   const inner = new CommandReader();
   inner.readWhole(first.command);
   return inner.type === CommandType.put ? valueName(text(inner.key()), text(inner.value())) : null;
