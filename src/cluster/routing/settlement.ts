@@ -21,6 +21,7 @@ import { encodeTransaction } from "../../record/transaction-format.ts";
 import { bucketOf, CallType, keyOf, type Operation } from "../api/operation.ts";
 import { waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
+import { type Claim, claimOf, ClaimTable } from "../locks/claims.ts";
 import { CLOSING_REQUESTS_MAX } from "./forward-format.ts";
 import type { Request } from "./round-request.ts";
 import { requestsOf, type Round } from "./round.ts";
@@ -101,6 +102,7 @@ interface Successors {
 
 function settleInOrder(requests: readonly Request[], { failed, repeated }: Settlement): void {
   const successors = successorsOf(requests);
+  const isLockedOut = lockedOutAmong(requests);
   const wholeJoints = wholeJointsOf(requests);
   const joints = Map.groupBy(
     requests.filter(({ state }) => state !== "answered"),
@@ -118,7 +120,7 @@ function settleInOrder(requests: readonly Request[], { failed, repeated }: Settl
       const readAt: Successors["readAt"] = repeatsWrite ? "now" : stateFor(reads, successors[place]!);
       next = wholeJoints.has(request.jointId) ? repeatedRead(request, readAt) : READ_LOST;
     } else if (request.state !== "returned") next = LOST;
-    else next = blockWrite && !isLock(request.operation) ? NOT_EXECUTED : operation;
+    else next = !isLock(operation) && (blockWrite || isLockedOut(place)) ? NOT_EXECUTED : operation;
     repeatsWrite ||= request.isWrite && next === operation && !isLock(request.operation);
     if ("kind" in next) failed.push([request, next]);
     else repeated.push([request, next]);
@@ -142,13 +144,31 @@ function successorsOf(requests: readonly Request[]): Successors[] {
   for (let place = requests.length - 1; place >= 0; place--) {
     const request = requests[place]!;
     all[place] = later;
-    const isUnknown = request.isWrite && (request.state === "open" || request.state === "lost");
-    if (!isUnknown && !request.mayHaveRun && request.past === null) continue;
+    if (!mayHaveTakenEffect(request)) continue;
     const lock = lockOf(request.operation);
     const blockWrite = later.blockWrite || blocksWrites(request);
     later = { blockWrite, readAt: request.past ?? "gone", ...(lock !== null && { passing: { lock, later } }) };
   }
   return all;
+}
+
+function mayHaveTakenEffect({ isWrite, state, mayHaveRun, past }: Request): boolean {
+  return (isWrite && (state === "open" || state === "lost")) || mayHaveRun || past !== null;
+}
+
+/**
+ * Tells whether a later lock has a key of the write at a place. That happens if the leader has refused the write or has
+ * never seen it. A repetition would then overwrite the later transaction.
+ */
+function lockedOutAmong(requests: readonly Request[]): (place: number) => boolean {
+  const locks = new ClaimTable<{ readonly claim: Claim; readonly place: number }>();
+  for (const [place, request] of requests.entries())
+    if (isLock(request.operation) && mayHaveTakenEffect(request))
+      locks.add({ claim: claimOf(request.operation!.work)!, place });
+  return (place) => {
+    const claim = locks.owners.size === 0 ? null : claimOf(requests[place]!.operation!.work);
+    return claim !== null && locks.conflict(claim, (lock) => lock.place > place) !== undefined;
+  };
 }
 
 /**

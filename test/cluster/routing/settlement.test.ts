@@ -211,6 +211,16 @@ test.each([
   expect(asker.failOver({ "write 1": { result: OK }, [lock]: { result: OK, past: STAMP } })).toEqual([repeated]);
 });
 
+test.each([
+  ["lock of another key", ["write 1"], undefined],
+  ["lock of write 1", [], "UNAVAILABLE"],
+])("a write that never ran is repeated behind a later lock only if that lacks its key: %s", (lock, repeated, code) => {
+  const asker = new Asker("write 1", lock);
+  asker.answer(lock, OK);
+  expect(asker.failOver({})).toEqual(repeated);
+  expect(asker.results["write 1"]).toBe(code);
+});
+
 test("a lock that was refused has not passed the read before it", () => {
   const asker = new Asker("read 1", "write 2");
   asker.operations["write 2"].work.type = CommandType.lockPart;

@@ -45,7 +45,7 @@ export const PLANTED_FAILOVER_BUGS = {
   "a refused write without a receipt runs after its successor": bug(
     500,
     [SERVER, "this.#refusals.notesFor(operation.connection, head.confirmed)", "undefined"],
-    [SETTLEMENT, "blockWrite && !isLock(request.operation) ? NOT_EXECUTED : operation", "operation"],
+    [SETTLEMENT, "!isLock(operation) && (blockWrite || isLockedOut(place)) ? NOT_EXECUTED : operation", "operation"],
   ),
   "new work overtakes the work of a settled round": bug(100, [
     FORWARDER,
