@@ -161,6 +161,11 @@ export class SimNode {
     return this.#life?.node?.lanes ?? [];
   }
 
+  /** How far the cluster's time is ahead of this node's clock. */
+  get aheadMs(): number {
+    return this.#life?.node?.time.aheadMs ?? 0;
+  }
+
   get quorum(): NodeQuorum | null {
     return this.#life?.node?.quorum ?? null;
   }

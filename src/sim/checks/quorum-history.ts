@@ -58,9 +58,16 @@ export class QuorumHistory {
     return this.#judge(`the ${read.kind} @${read.beganAt} at ${read.level}`, floor, found);
   }
 
-  judgeWrite(write: QuorumCall, stamp: bigint): string | null {
+  /** `isPurged` tells whether the version with a stamp is gone for a permitted reason. */
+  judgeWrite(write: QuorumCall, stamp: bigint, isPurged: (stamp: bigint) => boolean): string | null {
     const floor = this.#newest((call, stored) => precedes(call, stored, write));
     if (floor === null || stamp >= floor.stored!.stamp) return null;
+    if (floor.mayRemove && isPurged(floor.stored!.stamp)) {
+      // The key begins anew, and none of its earlier values may return.
+      for (const call of this.calls)
+        if (call.endedAt <= floor.endedAt) Object.assign(call, { stored: null, hasNoEffect: true });
+      return this.judgeWrite(write, stamp, isPurged);
+    }
     return this.describe(`the ${write.kind} @${write.beganAt} loses to the earlier ${floor.kind} @${floor.beganAt}`);
   }
 

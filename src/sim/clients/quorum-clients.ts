@@ -4,6 +4,7 @@
  * deleted. So no later put hides a loss, or a value that has returned.
  */
 import { waiterOf } from "../../cluster/api/request.ts";
+import { PURGE_DELAY_MS } from "../../cluster/quorum/quorum-host.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Level } from "../../core/levels.ts";
 import { firstStampAt, type Stamp, stampMs, stampNumber } from "../../core/stamp.ts";
@@ -223,8 +224,15 @@ export class QuorumClients {
     const stamp = stampNumber({ high: result.stampHigh, low: result.stampLow });
     call.stored = this.#storedAt(bucket, history, stamp);
     this.#tasks.work[result.kind === "written" ? "quorum writes" : "quorum reads"] += 1;
-    if (result.kind === "written") return history.judgeWrite(call, stamp);
+    if (result.kind === "written")
+      return history.judgeWrite(call, stamp, (old) => this.#isPurged(bucket, history, old));
     return history.judgeRead(call, { value: valueText(result.value), stamp });
+  }
+
+  /** A clock that is days ahead takes the cluster's time along, and so ends the tombstones that await their purge. */
+  #isPurged(bucket: SimBucket, history: QuorumHistory, stamp: bigint): boolean {
+    const hasLeapt = this.#nodes.some(({ aheadMs }) => aheadMs > PURGE_DELAY_MS);
+    return hasLeapt && this.#storedAt(bucket, history, stamp).holders.length === 0;
   }
 
   #storedAt({ name, replicas }: SimBucket, { key }: QuorumHistory, stamp: bigint): StoredVersion {
