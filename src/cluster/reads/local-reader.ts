@@ -272,12 +272,13 @@ export class LocalReader {
 
   /**
    * Whether every state from the applied one to the end of the log gives the read the same answer. Only the reads of
-   * connections are known to have passed the lock gate, and a command on collections may read further keys.
+   * connections are known to have passed the lock gate, and a command on collections may read further keys. A read must
+   * not pass an uncommitted write of its connection, because a failover could then not repeat that write.
    */
   #passesUnapplied({ bucket, source, isStamped, query, minIndex }: GatheredRead, hash: number): boolean {
     if (source === 0 || isStamped || isCall(query)) return false;
     const raft = this.#raft;
-    return raft.role === "leader" && minIndex <= raft.lastIndex && this.#unapplied.mayBePassed(bucket, hash);
+    return raft.role === "leader" && minIndex <= raft.commitIndex && this.#unapplied.mayBePassed(bucket, hash);
   }
 
   /** Whether the grant has room for the result of a read from memory. */

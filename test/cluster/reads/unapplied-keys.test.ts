@@ -61,6 +61,22 @@ test.each([
   expect([read("k"), read("slow")]).toEqual(["memory", "waits"]);
 });
 
+test("a read does not pass a write of its own connection that is not committed", () => {
+  const leading = new LeadingGroup();
+  const router = routerOver([leading]);
+  const [bucket, writer, other] = [router.bucket("0"), router.newOrdering(), router.newOrdering()];
+  const append = new Write().set(CommandType.append, rangeOf(utf8("slow")), rangeOf(utf8("v")));
+  router.write(writer, bucket, append, IGNORED, 0);
+  leading.turn();
+  const asksShard = (ordering) => {
+    const before = leading.requests.length;
+    router.read(ordering, bucket, rangeOf(utf8("k")), false, IGNORED, 0);
+    router.executeReads();
+    return leading.requests.slice(before).some(({ type }) => type === "read" || type === "gets");
+  };
+  expect([asksShard(other), asksShard(writer)]).toEqual([false, true]);
+});
+
 test("a key in tables is read by the shard before its next entry", () => {
   const { leading, write, read } = stalled();
   leading.noteTables();
