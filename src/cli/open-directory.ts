@@ -12,6 +12,7 @@ import { visibleText } from "../core/text/visible-text.ts";
 import type { EmbeddedDatabase } from "../embedded/database.ts";
 import { open, serveInProcess } from "../embedded/open.ts";
 import { holdProcess } from "../env/disk/hold-process.ts";
+import { LOST_AND_FOUND } from "../env/disk/private-files.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import type { Connection, Network } from "../env/network.ts";
 import { hasIdentity, type KeySettings, masterKeyOf } from "../node/directory-keys.ts";
@@ -58,10 +59,9 @@ async function openDirectory(directory: string, keys: KeySettings, mayCreate: bo
   }
 }
 
-/** The root of a new file system has `lost+found`. */
 function isVacant(path: string): boolean {
   if (!existsSync(path)) return true;
-  return statSync(path).isDirectory() && readdirSync(path).every((name) => name === "lost+found");
+  return statSync(path).isDirectory() && readdirSync(path).every((name) => name === LOST_AND_FOUND);
 }
 
 function adviceFor({ code, message }: EnvelopeError): string {

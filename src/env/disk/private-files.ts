@@ -16,7 +16,7 @@ const GROUP_READS_DIRECTORY = 0o050;
 const PERMISSIONS = 0o777;
 
 /** Exists in the root of a file system. */
-const LOST_AND_FOUND = "lost+found";
+export const LOST_AND_FOUND = "lost+found";
 
 /** Whether a node creates files of this name in its data directory. */
 export function isNodeFile(name: string): boolean {
@@ -55,7 +55,7 @@ export function closeToOthers(directory: string, log: Logger): void {
   const hadOpenFiles = found.count > 0;
   if (own.length === names.length) found.close(directory);
   const { first, count, refusal } = found;
-  // If only the directory itself was open, as after a plain `mkdir`, nobody could read any data.
+  // `mkdir` lets other users list a directory. They could read no data unless its files were readable too.
   if (first === null || (!hadOpenFiles && refusal === null)) return;
   const fields = { directory, example: first, count };
   if (refusal === null)
