@@ -60,13 +60,27 @@ async function corrupt(cluster: TestCluster, node: number, value: Uint8Array | s
   await cluster.restart(node);
 }
 
-/** The value in the node's own replica; null while it gives none. */
+/**
+ * The value in the node's own replica; null while it gives none. A node that follows no leader yet, or whose replica is
+ * damaged, forwards the read. That answer is the leader's value, so it does not count.
+ */
 async function ownValue(cluster: TestCluster, node: number): Promise<string | null> {
   using client = await cluster.client([node]);
   await client.command("USE", "data");
   await run(client, "READ", "MODE", "follower");
+  const ownReads = async () => (await run(client, "INFO", "envelopedb"))!.match(/reads_by_follower:(\d+)/)![1];
+  const ledTerm = async () => {
+    const shard = (await cluster.status(node))?.shards[0];
+    return shard?.role === "leader" ? shard.term : null;
+  };
+  const [readsBefore, termBefore] = [await ownReads(), await ledTerm()];
   const reply = await client.command("GET", "key:1500");
-  return reply.kind === "error" ? null : replyText(reply);
+  const isOwn = (await ownReads()) !== readsBefore || (termBefore !== null && termBefore === (await ledTerm()));
+  return reply.kind === "error" || !isOwn ? null : replyText(reply);
+}
+
+function awaitedValue(cluster: TestCluster, node: number): Promise<string> {
+  return until(() => ownValue(cluster, node));
 }
 
 async function check(cluster: TestCluster, node = 0, flags = ["--json"]) {
@@ -109,7 +123,7 @@ test.each([
   const wrong = await follower(cluster);
   await corrupt(cluster, wrong);
   if (role === "leader") await cluster.handOver(wrong);
-  await until(async () => ![null, VALUE].includes(await ownValue(cluster, wrong)));
+  expect(await awaitedValue(cluster, wrong)).not.toBe(VALUE);
   const keys = { firstKey: "key:1500", lastKey: "key:1500" };
   expect(await check(cluster, wrong)).toMatchObject({
     code: 3,
@@ -117,7 +131,7 @@ test.each([
     differences: [{ shard: 0, bucket: "data", ...keys, nodes: [`n${wrong + 1}`], state: "repaired" }],
     unknown: [],
   });
-  expect(await ownValue(cluster, wrong)).toBe(VALUE);
+  expect(await awaitedValue(cluster, wrong)).toBe(VALUE);
   expect(await check(cluster)).toMatchObject({ code: 0, hash: before.hash });
   expect(await differing(cluster, wrong)).toEqual([]);
   expect(await (await get(cluster, wrong, "/metrics")).text()).toContain("envelopedb_replica_differences_total 1\n");
@@ -130,10 +144,10 @@ test("the background comparison repairs a plain bucket, and then leaves an idle 
   const wrong = await follower(cluster);
   await corrupt(cluster, wrong);
   await Bun.sleep(1_500);
-  expect(await ownValue(cluster, wrong)).not.toBe(VALUE);
+  expect(await awaitedValue(cluster, wrong)).not.toBe(VALUE);
   await run(await clientOf(cluster, 0), "CONFIG", "SET", "compareBytesPerSecond", "4GiB");
   await until(async () => (await figure(cluster, "compared_shards")) > 0);
-  expect(await ownValue(cluster, wrong)).toBe(VALUE);
+  expect(await awaitedValue(cluster, wrong)).toBe(VALUE);
   await Bun.sleep(1_000);
   const applied = async () => (await cluster.status(wrong))?.shards[0]?.appliedIndex;
   const index = await applied();
@@ -220,8 +234,7 @@ test("without a majority there is an alarm, and nothing changes until the key is
   await fill(cluster);
   await corrupt(cluster, 1, VALUE, 0);
   await corrupt(cluster, 2, VALUE, 8);
-  const values = () => Promise.all(cluster.nodes.map((node) => ownValue(cluster, node)));
-  await until(async () => !(await values()).includes(null));
+  const values = () => Promise.all(cluster.nodes.map((node) => awaitedValue(cluster, node)));
   const before = await values();
   expect(new Set(before).size).toBe(3);
   const { code, output } = await check(cluster, 0, []);
@@ -247,8 +260,8 @@ test("two replicas that differ change nothing, also while the third is down", as
   await corrupt(cluster, 1);
   await cluster.leader();
   expect(await check(cluster)).toMatchObject({ code: 3, differences: [{ nodes: ["n1", "n2"], state: "noMajority" }] });
-  expect(await ownValue(cluster, 0)).toBe(VALUE);
-  expect(await ownValue(cluster, 1)).not.toBe(VALUE);
+  expect(await awaitedValue(cluster, 0)).toBe(VALUE);
+  expect(await awaitedValue(cluster, 1)).not.toBe(VALUE);
 });
 
 test("the hash depends on names, keys, values and expiry, and not on shards, replicas or the order of writes", async () => {
