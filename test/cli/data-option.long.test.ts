@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { open } from "../../src/embedded.ts";
+import { serve } from "./import/served-database.ts";
 import { runMain, spawnMain, temporaryDirectory } from "./run-main.ts";
 
 test("import, cli, export and backup work on a directory, which the program opens again", async () => {
@@ -56,14 +57,19 @@ test("a login counts only if the directory has users", async () => {
   expect((await asRoot("another-word", "export", "--data", copy)).err).toContain("BAD_CREDENTIALS");
 });
 
-test("a subcommand of backup refuses --data before its name, and uses a key there", async () => {
+test("a subcommand of backup refuses --data before its name, and uses its own options there", async () => {
   using scratch = temporaryDirectory();
-  const [saved, keyFile] = ["saved", "key"].map((name) => join(scratch.path, name));
+  const [saved, archive, keyFile] = ["saved", "archive", "key"].map((name) => join(scratch.path, name));
   const encryptionKey = Buffer.alloc(32, 7).toString("base64");
   writeFileSync(keyFile, encryptionKey, { mode: 0o600 });
   await using db = await open({ path: ":memory:" });
   const { id } = await db.backup(saved, { encryptionKey });
-  expect((await runMain(["backup", "--key-file", keyFile, "list", saved])).out).toContain(id);
+  const listed = await runMain(["backup", "--key-file", keyFile, "--json", "list", saved]);
+  expect(listed.out).toContain(`"id":"${id}"`);
+  await using served = await serve({ path: join(scratch.path, "db") });
+  await served.ask("SET", "k", "v");
+  expect(await runMain(["backup", "--target", served.address, "archive", archive])).toMatchObject({ code: 0 });
+  expect((await runMain(["backup", "list", archive, "--json"])).out).toContain('"keys":1,');
   const refused = await runMain(["backup", "--data", scratch.path, "list", scratch.path]);
   expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("backup list does not take --data") });
 });

@@ -44,12 +44,12 @@ export function addBackup(parent: Command, finish: Finish): void {
 }
 
 /**
- * A subcommand does not see the options before its name. `archive` would then use the default target instead of a
- * directory, or write without encryption.
+ * A subcommand does not see the options before its name. `archive` would then read another database than the one that
+ * was named, or write without encryption.
  */
 function handDownOptions(backup: Command, subcommand: Command): void {
   if (backup.opts()["data"] !== undefined) backup.error(`error: backup ${subcommand.name()} does not take --data`);
-  for (const name of ["keyFile", "keyCommand"])
+  for (const name of subcommand.options.map((option) => option.attributeName()))
     if (backup.getOptionValueSource(name) === "cli")
       subcommand.setOptionValueWithSource(name, backup.getOptionValue(name), "cli");
 }
