@@ -78,14 +78,21 @@ export class SettingsSpread {
     return indexes.some(({ isUnique }) => isUnique);
   }
 
-  /** Sends the settings to the one shard of the bucket, so that a failure of another shard delays nothing. */
+  /**
+   * Sends the settings to the one shard of the bucket, so that a failure of another shard delays nothing. If a failover
+   * leaves the outcome unknown, the next leader gets them again, because the waiting writes have not begun.
+   */
   confirmUnique(bucket: BucketRef, done: Done): void {
-    const { id } = bucket;
-    this.#shards.command(bucket.shard!, CommandType.setBucket, settingsKey(id), encodeTerms(bucket), (result) => {
-      if (result.kind === "error") return done(result.code === "DISKFULL" ? result : UNCONFIRMED);
-      if (bucket.id === id) this.#confirmedIds.set(bucket, id);
-      done(OK);
-    });
+    const { id, shard } = bucket;
+    const value = encodeTerms(bucket);
+    const send = (mayRepeat: boolean): void =>
+      this.#shards.command(shard!, CommandType.setBucket, settingsKey(id), value, (result) => {
+        if (result.kind === "error" && result.code === "UNKNOWN_OUTCOME" && mayRepeat) return send(false);
+        if (result.kind === "error") return done(result.code === "DISKFULL" ? result : UNCONFIRMED);
+        if (bucket.id === id) this.#confirmedIds.set(bucket, id);
+        done(OK);
+      });
+    send(true);
   }
 
   /** Writes to every shard before a compaction, because a history is cut by the time of the last flushed write. */

@@ -23,17 +23,18 @@ test.each(Object.keys(WAYS))("a %s waits until the shard of an emptied bucket ha
   cluster.must("n1", ({ buckets }) => buckets.create("b", { placement: "single" }));
   cluster.call("n1", ({ buckets, indexes }) => indexes.change(buckets.ref("b"), (_, number) => [{ ...index, number }]));
 
-  let areLost = true;
+  let lossesLeft = Number.POSITIVE_INFINITY;
   for (const { coordinator } of cluster.running) {
     const command = coordinator.dispatcher.command.bind(coordinator.dispatcher);
     coordinator.dispatcher.command = (shard, type, key, value, done) =>
-      areLost && type === CommandType.setBucket
+      type === CommandType.setBucket && shard === coordinator.buckets.ref("b").shard && lossesLeft-- > 0
         ? done(errorResult("UNKNOWN_OUTCOME", "lost"))
         : command(shard, type, key, value, done);
   }
   ask("n1", ({ buckets }, waiter) => resolveWith(buckets.renew("b"), waiter));
   expect(names.map((name) => ask(name, WAYS[way](name)))).toEqual(["UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE"]);
   expect(ask("n2", readAtOnce("b", utf8("n1"), "linearizable", false))).toBe("ok");
-  areLost = false;
+  // One unknown outcome, as after a failover, fails no write.
+  lossesLeft = 1;
   expect(names.map((name) => ask(name, WAYS[way](name)))).toEqual(["ok", "DUPLICATE", "DUPLICATE"]);
 });
