@@ -174,10 +174,15 @@ export class SimDisk implements Disk {
     this.#process = process;
   }
 
-  /** Power cut: unsynced data and names survive according to `survival`. */
+  /**
+   * Power cut: unsynced data and names survive according to `survival`. A file whose removal is undone still has its
+   * blocks, so whatever has filled them since is lost too, and the free space does not shrink.
+   */
   crash(survival: Survival): void {
+    const freeBytes = this.freeBytes("");
     for (const inode of this.#names.inodes()) inode.crash(this.#random, survival);
     this.#names.crash(this.#random, survival.sector);
+    if (this.isSqueezed && this.freeBytes("") < freeBytes) this.leaveRoom(freeBytes);
     this.#usedBytesMax = Infinity;
     this.#endLife();
   }

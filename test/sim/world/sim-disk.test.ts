@@ -155,6 +155,19 @@ test("a full disk refuses growth, takes overwrites, and takes growth again once 
   expect(file.size()).toBe(1000);
 });
 
+test("a removal that a power cut undoes takes no free space, although its room was filled", () => {
+  const disk = diskWithDirectory();
+  const file = disk.open("/d/a", "create");
+  file.write(new Uint8Array(900), 0);
+  file.sync();
+  file.close();
+  disk.syncDirectory("/d");
+  disk.remove("/d/a");
+  disk.leaveRoom(100);
+  disk.crash(NOTHING);
+  expect([disk.readWhole("/d/a").length, disk.freeBytes("/d")]).toEqual([900, 100]);
+});
+
 test("a full disk that copies blocks when they are written again takes no overwrite either, or a part of it", () => {
   const disk = diskWithDirectory({ capacityBytes: 1000, sync: null, copiesOnWrite: true });
   const file = disk.open("/d/a", "create");
