@@ -39480,6 +39480,7 @@ var SAMPLE_KEYS_MAX = 2048;
 var SAMPLE_BYTES_MAX = 1024 * 1024;
 var SAMPLE_DEPTH_MAX = 48;
 var PAST_GONE = errorResult("UNAVAILABLE", "the leader was lost before it answered the read; it is safe to retry");
+var BUCKET_GONE = errorResult("UNAVAILABLE", "the leader was lost before it answered the read, and the bucket was emptied or moved since; it is safe to retry");
 var STATE_GONE = errorResult("UNAVAILABLE", "the replica was repaired during the read; it is safe to retry");
 var VOID_MARK = integerResult(0);
 function answerRead(parts, read, nowMs) {
@@ -39551,7 +39552,9 @@ function answerDeferred({ store, context: { valueBytesMax } }, read, state, nowM
 }
 function getBefore({ store, fences, valueBytesMax }, read) {
   const { bucket, key } = read;
-  if (fences.has(bucket) || !store.receipts.keepsPast(read.stamp))
+  if (fences.has(bucket))
+    return BUCKET_GONE;
+  if (!store.receipts.keepsPast(read.stamp))
     return PAST_GONE;
   const stamp = stampBefore(read.stamp);
   if (!store.findAsOf(bucket, key, stamp) || !isVisible(store.kind, store.expiryMs, stampMs(read.stamp)))

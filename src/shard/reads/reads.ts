@@ -41,6 +41,10 @@ const SAMPLE_BYTES_MAX = 1024 * 1024;
 const SAMPLE_DEPTH_MAX = 48;
 
 const PAST_GONE = errorResult("UNAVAILABLE", "the leader was lost before it answered the read; it is safe to retry");
+export const BUCKET_GONE = errorResult(
+  "UNAVAILABLE",
+  "the leader was lost before it answered the read, and the bucket was emptied or moved since; it is safe to retry",
+);
 const STATE_GONE = errorResult("UNAVAILABLE", "the replica was repaired during the read; it is safe to retry");
 const VOID_MARK = integerResult(0);
 
@@ -129,7 +133,8 @@ export function answerDeferred(
 
 function getBefore({ store, fences, valueBytesMax }: CommandContext, read: ReadOf<"before">): Result {
   const { bucket, key } = read;
-  if (fences.has(bucket) || !store.receipts.keepsPast(read.stamp)) return PAST_GONE;
+  if (fences.has(bucket)) return BUCKET_GONE;
+  if (!store.receipts.keepsPast(read.stamp)) return PAST_GONE;
   const stamp = stampBefore(read.stamp);
   if (!store.findAsOf(bucket, key, stamp) || !isVisible(store.kind, store.expiryMs, stampMs(read.stamp)))
     return read.isWatched ? VOID_MARK : NIL;

@@ -7,6 +7,7 @@ import { WRITE_UNKNOWN } from "../../cluster/reads/pending-reads.ts";
 import { REPLACED } from "../../cluster/routing/dispatcher.ts";
 import type { ErrorResult } from "../../record/result.ts";
 import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
+import { BUCKET_GONE } from "../../shard/reads/reads.ts";
 import { type Judge, JUDGES } from "../requests.ts";
 import { CLOCK_DRIFT_MAX, type NodeWorld, type SimNode } from "../sim-node.ts";
 import { errorsIn, OF_NETWORK } from "./client-errors.ts";
@@ -72,6 +73,8 @@ export class FailoverPromise {
       if (error.message === NOT_KEPT_TEXT) return;
       // A read fails with the write before it, which has used up its own time.
       if (error.message === WRITE_UNKNOWN.message) return;
+      // A later write has passed the read, and the state before that write was dropped with the bucket's old id.
+      if (error.message === BUCKET_GONE.message) return;
       // The client has asked one shard for a page. SCAN and KEYS begin again after this answer (server/scan/).
       if (what.startsWith("a page") && error.message === REPLACED.message) return;
       // A waiter or a commit makes several requests, and each has a timeout of its own.

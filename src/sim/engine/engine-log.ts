@@ -72,6 +72,12 @@ export class EngineLog {
     return last;
   }
 
+  /** The lowest index of the requests that are not acknowledged; infinite if there is none. */
+  get firstPendingIndex(): number {
+    const pending = this.#appends.slice(this.#acknowledgedCount - this.#provenCount);
+    return Math.min(...pending.map(({ firstIndex }) => firstIndex));
+  }
+
   /** Consecutive entries; an index that exists supersedes the rest. */
   append(entries: Entries): void {
     const firstIndex = entries[0]?.index ?? 0;

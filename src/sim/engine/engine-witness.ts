@@ -362,7 +362,8 @@ export class EngineWitness {
     let byteCount = 0;
     for (const [i, bytes] of entries.entries()) {
       byteCount += bytes.length;
-      if (this.mayLag && from + i > this.decidedIndex) continue;
+      // The log may still have a superseded entry here, which Raft recognizes by its term.
+      if (this.mayLag && from + i >= this.log.firstPendingIndex) continue;
       const sent = this.log.sent[from - 1 + i];
       if (sent === undefined || !equalBytes(bytes, sent.bytes)) {
         return this.#complain(`entry ${from + i} came back from the log as it was not sent`);
