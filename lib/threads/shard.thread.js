@@ -3246,6 +3246,7 @@ var CATALOG_SHARD = 0;
 var EMPTY_BUCKET = 4294967040;
 var SESSION_BUCKET = 4294967295;
 var SHARDS_MAX = 1024;
+var LOCAL_SHARD = SHARDS_MAX;
 function nodeId(value) {
   assert(Number.isInteger(value) && value >= 0 && value <= 65535, "a node id is a u16");
   return value;
@@ -33923,6 +33924,9 @@ class Applier {
   get ordinal() {
     return this.#ordinal;
   }
+  get commandMs() {
+    return this.#ordinal < this.#commandCount ? this.#context.nowMs : null;
+  }
   continueBehind({ index, stampHigh, stampLow, configuration }) {
     this.index = index;
     this.#flushedInside = index + 1;
@@ -34503,6 +34507,43 @@ function versionOf2(kind) {
 }
 function isKind(kind) {
   return kind >= QuarantineKind.table && kind <= QuarantineKind.keys;
+}
+
+// src/shard/repair/lone-member.ts
+class LoneMember {
+  #hasPeers;
+  #applier;
+  #quarantine;
+  #oldIndex;
+  #knownCount;
+  #knownSinceMs;
+  #isLocal;
+  constructor(options, lastIndex, applier, quarantine) {
+    this.#hasPeers = options.hasPeers;
+    this.#applier = applier;
+    this.#quarantine = quarantine;
+    this.#oldIndex = lastIndex;
+    this.#isLocal = options.shard === LOCAL_SHARD;
+    const { records } = quarantine;
+    this.#knownCount = records.length;
+    const timed = records.filter(({ kind }) => kind !== QuarantineKind.sessions);
+    this.#knownSinceMs = Math.max(...timed.map(({ foundMs }) => foundMs || Number.POSITIVE_INFINITY));
+  }
+  get mayJustRefuse() {
+    return this.#isAlone && (this.#isLocal || !this.#mayHaveRun);
+  }
+  get flushesAtDamage() {
+    return this.#isAlone && !this.#isLocal && this.#applier.index > this.#oldIndex;
+  }
+  get #isAlone() {
+    return !this.#hasPeers && this.#applier.configuration.index === 0;
+  }
+  get #mayHaveRun() {
+    const { index, commandMs } = this.#applier;
+    if (index > this.#oldIndex || commandMs === null)
+      return false;
+    return this.#quarantine.records.length > this.#knownCount || commandMs <= this.#knownSinceMs;
+  }
 }
 
 // src/shard/repair/quarantine-records.ts
@@ -36387,8 +36428,8 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
     return quarantine.note(cause);
   };
   applier.onSessionLost = () => quarantine.noteSessions();
-  const isAlone = () => !options.hasPeers && applier.configuration.index === 0;
-  applier.onUndecided = (bucket, keys, reason) => isAlone() || quarantine.noteUndecided(bucket, keys, reason);
+  const lone = new LoneMember(options, log.lastIndex, applier, quarantine);
+  applier.onUndecided = (bucket, keys, reason) => lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason);
   const { flushed } = tree;
   applier.continueBehind(flushed);
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
@@ -36422,6 +36463,7 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
     applier,
     pending,
     quarantine,
+    lone,
     blockCache,
     generation
   };
@@ -37252,6 +37294,10 @@ class Generation {
     this.maintenance.abandonReaders();
     if (segment !== null && segment.entries.lastIndex > tree.flushed.index)
       this.maintenance.freeze();
+    if (this.parts.lone.flushesAtDamage)
+      this.maintenance.request("flush", () => {
+        return;
+      });
     this.#releaseLog();
   }
   #arenaFlushed(arena) {

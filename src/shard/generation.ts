@@ -244,6 +244,7 @@ export class Generation {
     this.maintenance.abandonReaders();
     // The versions of a damaged segment now exist only in memory, so flush them at once.
     if (segment !== null && segment.entries.lastIndex > tree.flushed.index) this.maintenance.freeze();
+    if (this.parts.lone.flushesAtDamage) this.maintenance.request("flush", () => undefined);
     this.#releaseLog();
   }
 

@@ -37,6 +37,7 @@ import { Maintenance } from "./maintenance/maintenance.ts";
 import { loadPast } from "./apply/apply-pins.ts";
 import { PendingEntries } from "./apply/pending-entries.ts";
 import { LedgerGap } from "./integrity/ledger-reader.ts";
+import { LoneMember } from "./repair/lone-member.ts";
 import { Quarantine } from "./repair/quarantine.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ValuePlaces } from "./store/value-places.ts";
@@ -54,6 +55,7 @@ export interface Recovered {
   readonly applier: Applier;
   readonly pending: PendingEntries;
   readonly quarantine: Quarantine;
+  readonly lone: LoneMember;
   readonly blockCache: BlockCache;
   /** The one in use (storage/shard-directories.ts). */
   readonly generation: number;
@@ -119,9 +121,8 @@ export function continueWith(
     return quarantine.note(cause);
   };
   applier.onSessionLost = () => quarantine.noteSessions();
-  // A single member cannot diverge from others, so it only refuses the transaction.
-  const isAlone = (): boolean => !options.hasPeers && applier.configuration.index === 0;
-  applier.onUndecided = (bucket, keys, reason) => isAlone() || quarantine.noteUndecided(bucket, keys, reason);
+  const lone = new LoneMember(options, log.lastIndex, applier, quarantine);
+  applier.onUndecided = (bucket, keys, reason) => lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason);
   const { flushed } = tree;
   applier.continueBehind(flushed);
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
@@ -155,6 +156,7 @@ export function continueWith(
     applier,
     pending,
     quarantine,
+    lone,
     blockCache,
     generation,
   };

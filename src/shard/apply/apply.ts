@@ -140,6 +140,11 @@ export class Applier {
     return this.#ordinal;
   }
 
+  /** The time of the command that is being applied; null between entries. */
+  get commandMs(): number | null {
+    return this.#ordinal < this.#commandCount ? this.#context.nowMs : null;
+  }
+
   /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
   continueBehind({ index, stampHigh, stampLow, configuration }: FlushedPosition): void {
     this.index = index;

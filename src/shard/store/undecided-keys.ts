@@ -2,7 +2,7 @@
  * Keys whose state is unknown although no file with them is damaged. A transaction that needs a quarantined file is
  * refused as a whole (quarantine.ts), including its writes to keys in other places, whose older versions would still be
  * found. There is one range for each bucket, from the smallest to the largest key in such transactions. A look-up of
- * these keys fails with the damage until another member has provided their state.
+ * these keys fails with the damage until another member has provided their state (see also lone-member.ts).
  *
  * While there are such keys, main does not read memtables itself, because it would not check this. The word that tells
  * it is stored before the applied index of the refused transaction is published. Shard thread.
