@@ -75,6 +75,8 @@ export class Log {
   #isInsecure = false;
   /** Position after the last group that was written without a sync. */
   #weakPosition = 0;
+  /** The end of what `secure` has synced. It counts as durable once the syncs of earlier groups have ended too. */
+  #securedPosition = 0;
   #writtenBytes = 0;
   /** Offset of a group that may be partly written, because there was no room for it; 0 if there is none. */
   #tornOffset = 0;
@@ -188,6 +190,7 @@ export class Log {
     this.#isInsecure = false;
     this.#weakPosition = 0;
     this.#syncCount += 1;
+    this.#securedPosition = this.#writePosition;
     if (this.#syncs.length === 0) this.#syncedPosition = this.#writePosition;
   }
 
@@ -549,7 +552,7 @@ export class Log {
   }
 
   #delivered(ticket: SyncTicket): void {
-    if (ticket.isSync) this.#syncedPosition = ticket.endPosition;
+    if (ticket.isSync || ticket.endPosition <= this.#securedPosition) this.#syncedPosition = ticket.endPosition;
     const sealed = this.#sealedFiles.get(ticket.segment);
     if (sealed === undefined || this.#syncs.holds(ticket.segment)) return;
     sealed.close();

@@ -122,6 +122,20 @@ describe("groups that are not synced", () => {
     expect(lost.size).toBe(2);
   });
 
+  test("get their proof if they were secured while the sync before them was under way", () => {
+    const disk = new MemoryDisk();
+    const log = openLog(disk, SEGMENT);
+    disk.heldSyncs = [];
+    log.stage([entryOf(1, 1)]);
+    log.write(logIndex(0), () => undefined);
+    log.stage([entryOf(2, 1)]);
+    log.write(logIndex(0), () => undefined, false);
+    log.secure();
+    expect(log.idleProofDue).toBe(false);
+    for (const { finish } of disk.heldSyncs.splice(0)) finish(null);
+    expect(log.idleProofDue).toBe(true);
+  });
+
   test("are not counted as secured while the sync behind them is under way", () => {
     const disk = new MemoryDisk();
     const log = openLog(disk, SEGMENT);
