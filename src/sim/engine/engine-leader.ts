@@ -121,6 +121,9 @@ export class EngineLeader {
   conflict(): void {
     const { log, decidedIndex } = this.#witness;
     if (this.isAlone || log.lastIndex <= decidedIndex) return;
+    // Raft supersedes no entry before the disk has reported it (raft-log.ts), so both never share a group.
+    const { disk } = this.#host;
+    if ((disk.isSqueezed || disk.hasFailed || this.#witness.mayLag) && !log.isAcknowledged) return;
     this.#elect(this.#term);
     this.#append(this.#random.between(decidedIndex + 1, log.lastIndex), this.#sizes(this.#random.between(1, 3)));
   }

@@ -65,6 +65,8 @@ export class EngineReplica {
   readonly #reads = new Map<number, Result>();
   /** The request that the engine still has to answer. */
   #awaited = 0;
+  /** Whether it has ever stopped waiting for such a request. */
+  #hasGivenUp = false;
   #requestId = 0;
 
   constructor(random: Random, host: EngineHost, witness: EngineWitness, trace: Trace) {
@@ -293,7 +295,9 @@ export class EngineReplica {
     }
     const { code, message } = result;
     const isDamaged = code === "CORRUPTION" && this.#host.mayReadsFail;
-    if (code !== "UNAVAILABLE" && !isDamaged && !this.#host.excuses(code, message)) {
+    // Requests that the replica has given up on a full disk still wait for their flush, and count towards the limit.
+    const isAtLimit = code === "OVERLOADED" && this.#hasGivenUp;
+    if (code !== "UNAVAILABLE" && !isDamaged && !isAtLimit && !this.#host.excuses(code, message)) {
       this.#complain(`got no snapshot: ${code} ${message}`);
     }
     return null;
@@ -308,7 +312,9 @@ export class EngineReplica {
       this.#host.run((shard) => shard.backgroundStep());
       if (round % 4 === 0) this.#host.pass(this.#random.below(4));
       this.#host.returnArenas(this.#witness.retiredArenas);
-      if (this.#hasWaitedLong(round)) return null;
+      if (!this.#hasWaitedLong(round)) continue;
+      this.#hasGivenUp = true;
+      return null;
     }
     return this.#answers.get(requestId) ?? null;
   }

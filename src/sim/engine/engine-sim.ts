@@ -61,6 +61,7 @@ export class EngineSim {
     this.#mainPace = host.fillsMemtables ? 0.05 : 0.8;
     this.witness = new EngineWitness(VALUE_BYTES_MAX, () => host.wallMs);
     this.witness.mayReadsFail = () => host.mayReadsFail;
+    this.witness.hasDamagedSegment = () => host.disk.files().some((path) => path.endsWith(".evp.quarantine"));
     this.#retainedBytes = this.random.chance(0.3) ? this.random.below(200_000) : Number.MAX_SAFE_INTEGER;
     this.witness.isTruncated = this.#retainedBytes < Number.MAX_SAFE_INTEGER;
     this.leader = new EngineLeader(new Random(this.random.u32()), host, this.witness, this.trace);

@@ -46,6 +46,7 @@ export class EngineWitness {
   readonly model: EngineModel;
   /** Whether a file was damaged or a disk call made to fail: a read may then fail, but not return wrong data. */
   mayReadsFail: () => boolean = () => false;
+  hasDamagedSegment: () => boolean = () => false;
   /** A command was refused because of damaged data: from then until its repair this replica differs from others. */
   #isBlind = false;
   readonly violations: string[] = [];
@@ -64,7 +65,8 @@ export class EngineWitness {
   compactionCount = 0;
   deepestLevel = 0;
   hardState: HardState = { term: 0, vote: 0 };
-  #savingHardState: HardState | null = null;
+  /** Sent and not yet acknowledged. The disk may have any of them. */
+  #savingHardStates: HardState[] = [];
   readonly #reads = new Map<number, PendingRead>();
   #entryReads: { readonly from: number; readonly bytesMax: number }[] = [];
   #results = new Map<number, CommandResult[]>();
@@ -96,7 +98,7 @@ export class EngineWitness {
   }
 
   sentHardState(state: HardState): void {
-    this.#savingHardState = state;
+    this.#savingHardStates.push(state);
   }
 
   /** Returns the id for a read that is about to be sent. */
@@ -135,7 +137,7 @@ export class EngineWitness {
         return;
       case "hardStateSaved":
         this.hardState = { term: reply.term, vote: reply.vote };
-        this.#savingHardState = null;
+        this.#savingHardStates.splice(0, this.#savingHardStates.findIndex(isLike(this.hardState)) + 1);
         return;
       case "applied":
         for (const change of reply.system) this.#noteSystem(change);
@@ -228,18 +230,18 @@ export class EngineWitness {
   }
 
   #judgeHardState({ hardTerm, hardVote }: ShardBoot): void {
-    const saving = this.#savingHardState;
-    const isOf = (state: HardState | null): boolean => state?.term === hardTerm && state.vote === hardVote;
-    if (!isOf(this.hardState) && !isOf(saving)) {
+    if (![this.hardState, ...this.#savingHardStates].some(isLike({ term: hardTerm, vote: hardVote }))) {
       this.#complain(`hard state ${hardTerm}/${hardVote} instead of ${this.hardState.term}/${this.hardState.vote}`);
     }
     this.hardState = { term: hardTerm, vote: hardVote };
-    this.#savingHardState = null;
+    this.#savingHardStates = [];
   }
 
   #released(firstIndex: number, previousTerm: number): void {
     const said = `the log is said to begin at ${firstIndex} behind term ${previousTerm}`;
     if (firstIndex <= this.#firstIndex || firstIndex > this.appliedIndex + 1) this.#complain(said);
+    // A segment that could not be read is quarantined, and leaves the log with all earlier ones.
+    this.isTruncated ||= firstIndex > this.releasedBelow && this.hasDamagedSegment();
     if (firstIndex > this.releasedBelow && !this.isTruncated) this.#complain(`${said}, which was not released`);
     if (previousTerm !== (this.log.sent[firstIndex - 2]?.term ?? 0)) this.#complain(said);
     this.#firstIndex = firstIndex;
@@ -379,4 +381,8 @@ export class EngineWitness {
     if (this.#isBlind) return;
     this.violations.push(what);
   }
+}
+
+function isLike({ term, vote }: HardState): (other: HardState) => boolean {
+  return (other) => other.term === term && other.vote === vote;
 }
