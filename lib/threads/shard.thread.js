@@ -9426,6 +9426,7 @@ class Log {
   #groupCount = 0;
   #isInsecure = false;
   #weakPosition = 0;
+  #securedPosition = 0;
   #writtenBytes = 0;
   #tornOffset = 0;
   #failure = null;
@@ -9497,6 +9498,7 @@ class Log {
     this.#isInsecure = false;
     this.#weakPosition = 0;
     this.#syncCount += 1;
+    this.#securedPosition = this.#writePosition;
     if (this.#syncs.length === 0)
       this.#syncedPosition = this.#writePosition;
   }
@@ -9789,7 +9791,7 @@ class Log {
       this.#fail(failure);
   }
   #delivered(ticket) {
-    if (ticket.isSync)
+    if (ticket.isSync || ticket.endPosition <= this.#securedPosition)
       this.#syncedPosition = ticket.endPosition;
     const sealed = this.#sealedFiles.get(ticket.segment);
     if (sealed === undefined || this.#syncs.holds(ticket.segment))
