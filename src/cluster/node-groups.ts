@@ -6,7 +6,7 @@ import { FrameType } from "../wire/peer-frame-format.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import { REPAIR_CALL } from "./catch-up/repair-frame-format.ts";
 import { SNAPSHOT_CALL } from "./catch-up/snapshot-frame-format.ts";
-import { recoverCommits } from "./commit/recovery.ts";
+import { absentNodes, recoverCommits } from "./commit/recovery.ts";
 import { FAREWELL } from "./group/farewell-format.ts";
 import type { GroupOptions } from "./group/group-events.ts";
 import type { Neighbours } from "./group/group-members.ts";
@@ -99,9 +99,10 @@ function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => vo
   return ({ number, nowMs }) => {
     // An operation that runs out of time has waited for a leader or a majority.
     beginAnswers("round", nowMs);
-    const absent = neighbours.members
+    const present = neighbours.members
       .map(({ id }) => id)
-      .filter((id) => id !== node.identity.nodeId && !neighbours.isConnected(id));
+      .filter((id) => id === node.identity.nodeId || neighbours.isConnected(id));
+    const absent = absentNodes(node.members.catalogList.nextId, present);
     for (const lane of lanes) {
       const { group } = lane;
       if (founding.isOver) {

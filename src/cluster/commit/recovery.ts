@@ -17,6 +17,7 @@ import {
   decidedStream,
   decodeDecision,
   encodeReference,
+  haveSameMark,
   mayCoordinate,
   WaitPolicy,
 } from "../../record/system/commit-format.ts";
@@ -40,7 +41,17 @@ interface RecoveringNode {
   readonly settings: { readonly requestTimeoutMs: number };
 }
 
-/** `absent` are the members to which this node has no connection. */
+/**
+ * Returns the members and former members that cannot end their transactions. `nextId` is the first id that no member
+ * has had. `present` are this node and the members to which it has a connection.
+ */
+export function absentNodes(nextId: number, present: readonly NodeId[]): NodeId[] {
+  const absent: NodeId[] = [];
+  for (let id = 1 as NodeId; id < nextId; id++) if (!present.some((other) => haveSameMark(id, other))) absent.push(id);
+  return absent;
+}
+
+/** `absent` is the result of `absentNodes`. */
 export function recoverCommits(
   { shard, locks }: GroupState,
   dispatcher: Dispatcher,

@@ -168,6 +168,11 @@ export function mayCoordinate(node: NodeId, stream: number): boolean {
   return Math.floor(stream / STREAMS_OF_MARK) === node % STREAM_MARKS;
 }
 
+/** Whether the streams of two nodes cannot be told apart. */
+export function haveSameMark(one: NodeId, other: NodeId): boolean {
+  return one % STREAM_MARKS === other % STREAM_MARKS;
+}
+
 export function commitKey(stream: number, part: number): Uint8Array {
   WRITER.raw(PREFIX);
   WRITER.u64(stream);
