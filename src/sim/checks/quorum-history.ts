@@ -18,6 +18,8 @@ export interface QuorumCall {
   readonly value: string | null;
   /** Whether it may make the key absent: a delete, an expire, or a put with an expiry. */
   readonly mayRemove: boolean;
+  /** The nodes that were gone for good before the request. Any other node may have answered it just before its end. */
+  readonly gone: readonly SimNode[];
   beganAt: number;
   /** Infinity while it has no answer, or its outcome is unknown. */
   endedAt: number;
@@ -35,7 +37,7 @@ export interface StoredVersion {
   readonly ownerCount: number;
   /** All former owners were gone, so a move that begins again hides the version until it ends. */
   readonly isOrphaned: boolean;
-  /** The number of nodes that have lost data since then. */
+  /** The number of nodes that have lost data, without those that were gone before the request. */
   lostCount(): number;
 }
 

@@ -199,7 +199,8 @@ export class QuorumClients {
     const beganAt = ++this.#time;
     const mayRemove = kind === "delete" || kind === "expire" || (kind === "put" && this.#tasks.random.chance(0.1));
     const value = kind === "put" ? `v${beganAt}` : null;
-    return { kind, level, value, mayRemove, beganAt, endedAt: Infinity, hasNoEffect: false, stored: null };
+    const gone = this.#nodes.filter((node) => node.isRetired);
+    return { kind, level, value, mayRemove, beganAt, gone, endedAt: Infinity, hasNoEffect: false, stored: null };
   }
 
   #requestOf({ bucket, key }: QuorumHistory, { kind, value, mayRemove }: QuorumCall): Request {
@@ -222,7 +223,7 @@ export class QuorumClients {
       return result.kind === "error" ? null : history.judgeRead(call, null);
     }
     const stamp = stampNumber({ high: result.stampHigh, low: result.stampLow });
-    call.stored = this.#storedAt(bucket, history, stamp);
+    call.stored = this.#storedAt(bucket, history, stamp, call.gone);
     this.#tasks.work[result.kind === "written" ? "quorum writes" : "quorum reads"] += 1;
     if (result.kind === "written")
       return history.judgeWrite(call, stamp, (old) => this.#isPurged(bucket, history, old));
@@ -232,10 +233,15 @@ export class QuorumClients {
   /** A clock that is days ahead takes the cluster's time along, and so ends the tombstones that await their purge. */
   #isPurged(bucket: SimBucket, history: QuorumHistory, stamp: bigint): boolean {
     const hasLeapt = this.#nodes.some(({ aheadMs }) => aheadMs > PURGE_DELAY_MS);
-    return hasLeapt && this.#storedAt(bucket, history, stamp).holders.length === 0;
+    return hasLeapt && this.#storedAt(bucket, history, stamp, []).holders.length === 0;
   }
 
-  #storedAt({ name, replicas }: SimBucket, { key }: QuorumHistory, stamp: bigint): StoredVersion {
+  #storedAt(
+    { name, replicas }: SimBucket,
+    { key }: QuorumHistory,
+    stamp: bigint,
+    gone: readonly SimNode[],
+  ): StoredVersion {
     const present = this.#nodes.filter((node) => !node.isRetired);
     const holders = present.filter((node) => {
       const id = node.coordinator?.buckets.ref(name).id ?? 0;
@@ -249,7 +255,6 @@ export class QuorumClients {
       return layout.phase === "moving" && bucket?.owners.former[bucket.partitionOf(utf8(key))]?.length === 0;
     });
     const hostCounts = layouts.flatMap(({ hosts, formerHosts }) => [hosts.length, formerHosts.length || Infinity]);
-    const gone = this.#nodes.filter((node) => node.isRetired);
     return {
       stamp,
       holders,
