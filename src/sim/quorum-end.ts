@@ -148,7 +148,7 @@ export class QuorumEnd {
 }
 
 /**
- * Removes the nodes that have finished a later sweep without missing a member. Some networks lose frames until the
+ * Removes the nodes that have finished a later sweep without missing a member. Some networks break streams until the
  * end, so the last sweeps of all nodes are rarely whole at the same time.
  */
 function unsweptAmong(beganCounts: Map<SimNode, number>): string | null {

@@ -7,7 +7,7 @@ import { NO_CURSOR } from "../../indexing/planner.ts";
 import type { ErrorResult, Result } from "../../record/result.ts";
 import type { SimNode } from "../sim-node.ts";
 
-/** Lost frames, delays and restarts cause these codes. failover-promise.ts judges whether they were avoidable. */
+/** Broken streams, delays and restarts cause these codes. failover-promise.ts judges whether they were avoidable. */
 export const OF_NETWORK: readonly ErrorCode[] = [
   "UNAVAILABLE",
   "OVERLOADED",

@@ -62,7 +62,7 @@ export class FailoverPromise {
   }
 
   #judgeOf(node: SimNode, what: string): Judge {
-    const { scheduler, trace, wire } = this.#world;
+    const { scheduler, trace } = this.#world;
     const sentMs = scheduler.nowMs;
     return (result) => {
       const error = errorsIn(result).find(({ code }) => OF_NETWORK.includes(code) || code === "FENCED");
@@ -81,9 +81,7 @@ export class FailoverPromise {
       const fromMs = Math.max(sentMs, scheduler.nowMs - this.#timeoutMs);
       const times = `from ${sentMs.toFixed(3)} to ${scheduler.nowMs.toFixed(3)} ms`;
       const description = `${what} at ${node.name} took ${times} and got ${error.code} (${error.message})`;
-      // A real stream never loses a frame and stays open, so a node notices that only when the answer is overdue.
-      const hasLostFrame = (wire.lastLossMs.get(node.name) ?? -Infinity) >= Math.max(sentMs, fromMs - this.#timeoutMs);
-      if (hasLostFrame || this.#isOfGap(node, error, fromMs)) return;
+      if (this.#isOfGap(node, error, fromMs)) return;
       trace.note(description);
       this.#suspects.push({ node, fromMs, description });
     };

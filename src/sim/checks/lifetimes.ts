@@ -18,7 +18,7 @@ const BOUND_MS = 2000;
 /** Within this time every node has learned the cluster's time. */
 const SETTLING_MS = 5000;
 const WRONG_MS = [10_000, 3_600_000, -10_000, -3_600_000] as const;
-/** The network still loses frames, so a request may stay unanswered. */
+/** Streams still break, so a request may stay unanswered. */
 const ASKED_MAX = 3;
 /** A put may be repeated after these results. */
 const AGAIN = ["no answer", "UNAVAILABLE", "UNKNOWN_OUTCOME"];

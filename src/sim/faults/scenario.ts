@@ -319,7 +319,7 @@ export function wireOf(random: Random, scenario: Scenario): WireOptions {
 
 const RAFT_FRAMES: ReadonlySet<FrameType> = new Set([FrameType.raft, FrameType.heartbeats, FrameType.heartbeatReplies]);
 
-/** Raft's messages may arrive twice and in any order. Forwarded operations may not, because they rely on the stream. */
+/** Raft's messages may be lost, or arrive twice and in any order. All other frames rely on the stream. */
 function isRaftOnly(chunk: Uint8Array): boolean {
   let isRaft = true;
   new FrameReader().push(chunk, (frame) => {

@@ -2,9 +2,11 @@
  * Streams between simulated hosts. One `SimNetwork` is a host's view of the `Wire` that all share.
  *
  * A stream delivers data in order after a delay. A blocked direction delays it, and a stream that is delayed too long
- * breaks on both sides. In `frames` mode each chunk (the bytes of one `write`) is separately delivered, lost,
- * duplicated or reordered, unlike in real streams. This is the harder network of the Raft papers, for protocols whose
- * writes are complete frames. The first chunks of a stream, with the hello, are not affected.
+ * breaks on both sides. As with TCP, nothing arrives behind a gap.
+ *
+ * In `frames` mode a chunk (the bytes of one `write`) that stands alone may be lost, duplicated or reordered, unlike in
+ * real streams. This is the harder network of the Raft papers. The first chunks of a stream, with the hello, are not
+ * affected.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Accept, Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";
@@ -31,7 +33,7 @@ export interface FrameFaults {
   readonly loss: number;
   readonly reordering: number;
   readonly duplication: number;
-  /** Whether a chunk may be reordered or duplicated. Others rely on the stream for that, though they may be lost. */
+  /** Whether these faults may hit a chunk. Any other chunk relies on the guarantees of the stream. */
   readonly standsAlone: (chunk: Uint8Array) => boolean;
 }
 
@@ -49,8 +51,6 @@ interface Host {
 export class Wire {
   readonly scheduler: Scheduler;
   options: WireOptions;
-  /** By host: when one of its streams last lost a chunk that relies on the stream, and stayed open. */
-  readonly lastLossMs = new Map<string, number>();
   /** `from>to` pairs of host names between which nothing is delivered. */
   readonly #blocked = new Set<string>();
   /** `from>to` pairs with an additional delay. */
@@ -174,6 +174,8 @@ class SimNetwork implements Network {
 /** A chunk in flight that keeps its order. */
 interface Passage {
   readonly chunk: Uint8Array;
+  /** A blocked direction loses such a chunk, and delays any other. */
+  readonly standsAlone: boolean;
   readonly isLost: boolean;
   /** If it is still blocked at this time, the stream breaks. */
   readonly breaksAtMs: number;
@@ -202,6 +204,8 @@ class Endpoint implements Connection {
   /** Chunks in flight, in order. */
   readonly #line: Passage[] = [];
   #isHeld = false;
+  /** A chunk has broken the stream, so no later one may arrive before the ends notice that. */
+  #hasGap = false;
   readonly #hasDialed: boolean;
   /** Until this time the stream was new or broken, or a chunk of this end was late or lost. */
   #troubledUntilMs: number;
@@ -293,7 +297,9 @@ class Endpoint implements Connection {
     const { options, scheduler } = this.#wire;
     const { random } = scheduler;
     const spared = this.#chunkCount++ < SPARED_CHUNKS;
-    if (!spared && random.chance(options.cutChance)) return this.cut();
+    if (this.#hasGap) return;
+    this.#hasGap = !spared && random.chance(options.cutChance);
+    if (this.#hasGap) return this.cut();
     const { frames } = options;
     const arrivalMs = scheduler.nowMs + this.#delayMs();
     const isFree = frames !== null && !spared && frames.standsAlone(chunk);
@@ -301,7 +307,7 @@ class Endpoint implements Connection {
       this.#passAlone(chunk, arrivalMs + scheduler.duration({ min: 0, max: 30 }));
     } else {
       this.#lastArrivalMs = Math.max(this.#lastArrivalMs, arrivalMs);
-      this.#passInLine(chunk, frames !== null && !spared && random.chance(frames.loss));
+      this.#passInLine(chunk, isFree, isFree && random.chance(frames.loss));
     }
     if (isFree && random.chance(frames.duplication)) {
       this.#bytesOnTheWay += chunk.length;
@@ -318,13 +324,13 @@ class Endpoint implements Connection {
     });
   }
 
-  #passInLine(chunk: Uint8Array, isLost: boolean): void {
+  #passInLine(chunk: Uint8Array, standsAlone: boolean, isLost: boolean): void {
     const { scheduler } = this.#wire;
     const arrivalMs = this.#lastArrivalMs;
     const breaksAtMs = arrivalMs + scheduler.duration(BROKEN_AFTER_MS);
     if (isLost || arrivalMs > scheduler.nowMs + this.#wire.options.delayMs.max)
       this.#troubledUntilMs = Math.max(this.#troubledUntilMs, arrivalMs);
-    const passage: Passage = { chunk, isLost, breaksAtMs, hasArrived: false };
+    const passage: Passage = { chunk, standsAlone, isLost, breaksAtMs, hasArrived: false };
     this.#line.push(passage);
     scheduler.schedule(arrivalMs - scheduler.nowMs, null, () => {
       passage.hasArrived = true;
@@ -332,13 +338,13 @@ class Endpoint implements Connection {
     });
   }
 
-  /** Delivers what has arrived. In `frames` mode a blocked direction loses it, otherwise it is delayed. */
+  /** Delivers what has arrived. */
   #advanceLine(): void {
     this.#isHeld = false;
-    const { scheduler, options } = this.#wire;
+    const { scheduler } = this.#wire;
     for (let first = this.#line[0]; first?.hasArrived === true; first = this.#line[0]) {
       if (this.#peer === null || this.#peer.#state === "closed") return;
-      if (this.#isBlocked && options.frames === null) {
+      if (this.#isBlocked && !first.standsAlone) {
         if (scheduler.nowMs > first.breaksAtMs) return this.cut();
         this.#isHeld = true;
         scheduler.schedule(RETRY_MS, null, () => this.#advanceLine());
@@ -347,8 +353,6 @@ class Endpoint implements Connection {
       this.#line.shift();
       this.#taken(first.chunk.length);
       if (!first.isLost && !this.#isBlocked) this.#peer.#receive(first.chunk);
-      else if (options.frames?.standsAlone(first.chunk) === false)
-        for (const name of [this.#host.name, this.#remoteHost]) this.#wire.lastLossMs.set(name, scheduler.nowMs);
     }
   }
 

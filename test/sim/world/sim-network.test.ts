@@ -131,6 +131,38 @@ test("in frames mode chunks get lost, doubled and reordered, but never mangled, 
   expect(arrived).not.toEqual([...arrived].sort((a, b) => a - b));
 });
 
+const HARD = { loss: 0.5, duplication: 0.5, reordering: 0.5, standsAlone: ([first]: Uint8Array) => first! >= 100 };
+
+test("in frames mode a chunk that relies on the stream arrives once and in order, also after a short partition", () => {
+  const { wire, near, far, dial, run } = twoHosts(6, { ...CALM, frames: HARD });
+  dial();
+  run(100);
+  wire.block("a", "b");
+  const sent = Array.from({ length: 50 }, (_, i) => i);
+  for (const i of sent) {
+    send(near, i);
+    send(near, 100 + i);
+  }
+  run(200);
+  wire.healAll();
+  run(200);
+  expect(far.bytes.filter((byte) => byte < 100)).toEqual(sent);
+});
+
+test("nothing arrives behind the chunk that has broken a stream", () => {
+  for (let seed = 1; seed <= 50; seed++) {
+    const { near, far, dial, run } = twoHosts(seed, { ...CALM, cutChance: 0.2 });
+    dial();
+    run(100);
+    for (let i = 0; i < 100; i++) {
+      send(near, i);
+      run(5);
+    }
+    expect(far.closes).toBe(1);
+    expect(far.bytes).toEqual([...far.bytes.keys()]);
+  }
+});
+
 test("a seed replays the same run", () => {
   const options = { ...CALM, frames: { loss: 0.1, duplication: 0.1, reordering: 0.3, standsAlone: () => true } };
   const once = (seed: number): number[] => {
