@@ -328,8 +328,11 @@ export class MemoryPool {
   waitCount = 0;
   /** The bytes of all results so far, except for short ones that have needed no reservation. */
   chargedBytes = 0;
-  /** Called regularly while reads wait for room or the pool is overdrawn. */
-  onShortage: () => void = () => undefined;
+  /**
+   * Called regularly while reads wait for room or the pool is overdrawn. It gets the time at which the call was due,
+   * which leaves out a pause of the process.
+   */
+  onShortage: (dueMs: number) => void = () => undefined;
   freeBytes = 0;
   smallBytes = 0;
   readonly #clock: PoolClock;
@@ -495,9 +498,10 @@ export class MemoryPool {
   #watchLater(): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
+    const dueMs = this.#clock.monotonicMs() + WATCH_MS;
     this.#clock.after(WATCH_MS, () => {
       this.#isWatching = false;
-      if (this.isFull) this.onShortage();
+      if (this.isFull) this.onShortage(dueMs);
       if (this.#queue.size > 0) this.serveSoon();
       if (this.#queue.size > 0 || this.isFull) this.#watchLater();
     });

@@ -14,6 +14,11 @@ export interface Clock {
    * true.
    */
   monotonicMs(): number;
+  /**
+   * The processor time of the calling thread, in milliseconds with a fraction. It costs a system call, so measure work
+   * with `server/port/work-timer.ts`.
+   */
+  threadMs(): number;
   /** True: this clock stops while the machine is suspended, so no lease may be based on it. */
   readonly missesSuspension?: boolean;
   /** Runs once, after at least `ms`. Does not keep the process alive. */

@@ -1,6 +1,6 @@
 /** The clock of a real node. Its timers never keep the process alive; open ports do. */
 import { TIMER_MS_MAX } from "../core/text/units.ts";
-import { openBootTime } from "./boot-time.ts";
+import { openBootTime, openThreadTime } from "./system-clocks.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { areTimersFake, realSetImmediate, unfakedTimer } from "./unfaked-timer.ts";
 
@@ -8,6 +8,7 @@ type Read = () => number;
 
 /** Shared by the thread; undefined before the first use. */
 let bootTime: Read | null | undefined;
+let threadTime: Read | undefined;
 
 export class RealClock implements Clock {
   readonly missesSuspension: boolean;
@@ -27,6 +28,12 @@ export class RealClock implements Clock {
 
   monotonicMs(): number {
     return this.#read();
+  }
+
+  /** On a system without such a clock, all time counts as work. */
+  threadMs(): number {
+    threadTime ??= openThreadTime() ?? (() => performance.now());
+    return threadTime();
   }
 
   after(ms: number, run: () => void): Timer {

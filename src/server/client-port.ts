@@ -342,21 +342,22 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     const { frameIdleMs, loginTimeoutMs, outputIdleMs } = this.settings;
     const shortest = Math.min(frameIdleMs, loginTimeoutMs, outputIdleMs === 0 ? frameIdleMs : outputIdleMs);
     const period = Math.max(SWEEP_MS_MIN, shortest / SWEEPS_PER_IDLE_TIME);
-    this.#sweep = this.clock.after(period, () => this.#sweepConnections());
+    const dueMs = this.clock.monotonicMs() + period;
+    this.#sweep = this.clock.after(period, () => this.#sweepConnections(dueMs));
   }
 
   /**
    * Closes connections with incomplete requests, unread replies, missing logins or expired tokens. Idle connections
-   * free memory that they do not need.
+   * free memory that they do not need. It judges them as of the time at which it was due, because after a pause of the
+   * process their bytes may still wait in the sockets.
    */
-  #sweepConnections(): void {
+  #sweepConnections(dueMs: number): void {
     this.#sweep = null;
     if (this.#connections.size === 0) return;
-    const nowMs = this.clock.monotonicMs();
     this.shares.ratesChanged();
     for (const connection of this.#connections.values()) {
-      connection.login.check(nowMs, this.settings.loginTimeoutMs);
-      this.#closeIfStill(connection, nowMs);
+      connection.login.check(dueMs, this.settings.loginTimeoutMs);
+      this.#closeIfStill(connection, dueMs);
       connection.rest();
     }
     this.#sweepLater();

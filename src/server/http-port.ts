@@ -96,10 +96,12 @@ export class HttpPort implements ConnectionHome, DrainingPort {
 
   #sweepLater(): void {
     const { clock, settings, shares } = this.port;
-    this.#sweep = clock.after(Math.min(SWEEP_MS_MAX, settings.frameIdleMs / SWEEPS_PER_IDLE_TIME), () => {
+    const periodMs = Math.min(SWEEP_MS_MAX, settings.frameIdleMs / SWEEPS_PER_IDLE_TIME);
+    // The delay of a late sweep is a pause of the process, and does not count against the clients.
+    const dueMs = clock.monotonicMs() + periodMs;
+    this.#sweep = clock.after(periodMs, () => {
       this.#sweep = null;
-      const nowMs = clock.monotonicMs();
-      for (const connection of this.#connections) connection.check(nowMs);
+      for (const connection of this.#connections) connection.check(dueMs);
       this.#gate.reviewLogins();
       shares.ratesChanged();
       if (this.#connections.size > 0) this.#sweepLater();

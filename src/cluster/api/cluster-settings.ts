@@ -57,7 +57,7 @@ export interface ClusterSettings {
 // come at once and none comes early, so it waits for at least electionTicks − 1 intervals of its own clock. The leader
 // counts from before it sent the heartbeat, on its monotonic clock, and uses only a part of that time. So if the rates
 // of the two clocks differ by less than a quarter, the lease ends before the voter's promise. The leader's clock
-// continues while its machine is suspended (env/boot-time.ts). A voter's ticks stop during a suspension, so it only
+// continues while its machine is suspended (env/system-clocks.ts). A voter's ticks stop during a suspension, so it only
 // keeps its promise for longer.
 
 /** The limits of each group that follow from the number of shards. */

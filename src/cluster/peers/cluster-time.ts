@@ -83,6 +83,10 @@ export class ClusterTime implements Clock {
     return wallMs + this.aheadMs;
   }
 
+  threadMs(): number {
+    return this.own.threadMs();
+  }
+
   after(ms: number, run: () => void): Timer {
     return this.own.after(ms, run);
   }

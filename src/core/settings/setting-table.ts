@@ -275,7 +275,7 @@ export const SETTINGS = {
   requestsPerSecond: { type: count(0, 10_000_000).default(0), topic: "clients", live: "cluster", option: "serve",
     help: "commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit" },
   scriptTimeMs: { type: count(1, 600_000).default(3_000), topic: "clients", live: "cluster", option: "serve",
-    help: "running time after which a script is stopped" },
+    help: "processor time after which a script is stopped" },
   scriptStallMs: { type: count(1, 1_000).default(50), topic: "clients", live: "cluster", option: "serve",
     help: "how long a slow script may delay other clients" },
   scriptMemoryBytes: { type: bytes(MIB, 256 * MIB).default(64 * MIB),

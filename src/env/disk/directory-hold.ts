@@ -29,7 +29,7 @@ import {
   writeSync,
 } from "node:fs";
 import { hostname } from "node:os";
-import { openBootTime } from "../boot-time.ts";
+import { openBootTime } from "../system-clocks.ts";
 import { errnoOf, nullIfMissing, nullOn } from "../system-error.ts";
 import { isRunning, ownThread, type SystemThread } from "../threads/system-thread.ts";
 import { parseIfJson } from "../../core/text/exact-json.ts";

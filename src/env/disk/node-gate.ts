@@ -60,6 +60,7 @@ export class NodeGate {
       missesSuspension: clock.missesSuspension === true,
       wallMs: () => clock.wallMs(),
       monotonicMs: () => clock.monotonicMs(),
+      threadMs: () => clock.threadMs(),
       after: (ms, run) => clock.after(ms, () => this.run(run, undefined)),
       soon: (run) => clock.soon(() => this.run(run, undefined)),
     };

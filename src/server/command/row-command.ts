@@ -74,8 +74,6 @@ export class ValueReply implements Waiter {
     share.hasRead(byteCount);
     if (this.#isLookUp) port.traffic.noteLookUp(result);
     if (byteCount < MEASURED_BYTES_MIN) return this.#client.answer(tag, write, byteCount);
-    const startedMs = port.clock.monotonicMs();
-    this.#client.answer(tag, write, byteCount);
-    share.worked((port.clock.monotonicMs() - startedMs) * 1_000);
+    share.measured(() => this.#client.answer(tag, write, byteCount));
   }
 }

@@ -52,7 +52,7 @@ export class ClientMemory {
     this.#shared = pool.open("connection");
     this.#holders = holders;
     this.#clock = clock;
-    pool.onShortage = () => this.#closeStopped();
+    pool.onShortage = (dueMs) => this.#closeStopped(dueMs - STOPPED_MS);
   }
 
   get requestBytes(): number {
@@ -97,8 +97,7 @@ export class ClientMemory {
     }
   }
 
-  #closeStopped(): void {
-    const sinceMs = this.#clock.monotonicMs() - STOPPED_MS;
+  #closeStopped(sinceMs: number): void {
     const stopped = [...this.#holders(), ...this.others].filter((holder) => holder.isStillSince(sinceMs));
     for (const holder of stopped)
       this.#close(holder, `the memory for replies is used up, and this client has read none for ${STOPPED_MS} ms`);

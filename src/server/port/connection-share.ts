@@ -73,6 +73,15 @@ export class ConnectionShare implements Pace {
     this.shares.charge(this.tenant, cost);
   }
 
+  /** Does work whose cost is not known in advance, and charges its processor time. */
+  measured<T>(work: () => T): T {
+    const { timer } = this.shares;
+    timer.start();
+    const result = work();
+    this.worked(1000 * timer.workedMs());
+    return result;
+  }
+
   sent(byteCount: number): void {
     this.shares.charge(this.tenant, SEND_COST + byteCount / BYTES_PER_COST);
   }

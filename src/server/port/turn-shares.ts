@@ -17,6 +17,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
+import { WorkTimer } from "./work-timer.ts";
 
 /** The cost of all tenants together in a turn, while several are active. */
 const TURN_COST = 240;
@@ -94,6 +95,8 @@ export class TurnShares {
   delayMsMax: number;
   /** Number of waits for a share. */
   waitCount = 0;
+  /** Measures work whose cost is known only afterwards. */
+  readonly timer: WorkTimer;
   readonly #clock: Clock;
   readonly #node: ShareSource;
   readonly #tenants = new Map<string, Tenant>();
@@ -111,6 +114,7 @@ export class TurnShares {
 
   constructor(clock: Clock, delayMsMax: number, node: ShareSource) {
     this.#clock = clock;
+    this.timer = new WorkTimer(clock);
     this.delayMsMax = delayMsMax;
     this.#node = node;
   }

@@ -27,8 +27,10 @@ const SLOW_SHARE = 1 / 4;
 const QUIET_SLICES_MAX = 4;
 /** So many light jobs fit into that time. */
 const LIGHT_JOBS_MIN = 50;
-/** Limit of a script's duration with all its waits, beyond twice its own time. */
+/** Limit of the thread's work for all clients while a script is unfinished, beyond twice the script's own time. */
 const WAIT_MS_MAX = 20_000;
+/** A wait for a shard counts as this much work, so that a script that mostly waits also ends on an idle thread. */
+const WAIT_COST_MS = 0.1;
 /** A script with less memory is not ended for that of others. */
 const MODEST_BYTES = 64 * 1024;
 /** The scheduler paces longer work. As a debt it would stall all connections of the tenant. */
@@ -138,8 +140,9 @@ export class Batch implements Stage {
 
   *#script(run: ScriptRun, script: object | null): Waiting<Result> {
     const { view, scheduler } = this;
-    const beganMs = scheduler.start();
-    for (let spentMs = 0, pauseCount = 0; view.failure === null; scheduler.start()) {
+    scheduler.start();
+    const { startedMs, threadMs } = scheduler.timer;
+    for (let spentMs = 0, pauseCount = 0, waitCount = 0; view.failure === null; scheduler.start()) {
       const stop = run.run();
       spentMs += scheduler.stop();
       if (stop === "done") {
@@ -150,8 +153,10 @@ export class Batch implements Stage {
         else if (script !== null) scheduler.longReplies.delete(script);
         return { kind: "bytes", bytes };
       }
-      const ageMs = scheduler.host.clock.monotonicMs() - beganMs;
-      view.failure ??= stop instanceof Halt ? stopped(stop.reason, IN_PARTS) : this.#overrun(spentMs, ageMs);
+      if (stop === "waiting") waitCount += 1;
+      const ageMs = scheduler.host.clock.monotonicMs() - startedMs;
+      const sharedMs = scheduler.timer.threadMs - threadMs + waitCount * WAIT_COST_MS;
+      view.failure ??= stop instanceof Halt ? stopped(stop.reason, IN_PARTS) : this.#overrun(spentMs, sharedMs);
       if (view.failure === null && stop !== "waiting") yield* this.#checkStaleGuesses();
       // One long step may be a pause of the process.
       if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run);
@@ -160,10 +165,13 @@ export class Batch implements Stage {
     return view.failure;
   }
 
-  #overrun(spentMs: number, ageMs: number): Result | null {
+  /** `sharedMs`: the work of the thread since the script began. */
+  #overrun(spentMs: number, sharedMs: number): Result | null {
     const { scriptTimeMs } = this.scheduler.host.settings;
     if (spentMs > scriptTimeMs) return stopped(`it ran for more than its time limit of ${scriptTimeMs} ms`, IN_PARTS);
-    return ageMs > 2 * scriptTimeMs + WAIT_MS_MAX ? stopped("it waited too long for keys or for other scripts") : null;
+    return sharedMs > 2 * scriptTimeMs + WAIT_MS_MAX
+      ? stopped("it waited too long for keys or for other scripts")
+      : null;
   }
 
   /**

@@ -1,7 +1,7 @@
 /**
  * Shares the main thread and the memory among a node's scripts. In each turn all quick scripts together get one slice,
- * and one slow script gets another, so the delay of other clients does not grow with the number of scripts. Main thread
- * only.
+ * and one slow script gets another, so the delay of other clients does not grow with the number of scripts. Slices are
+ * processor time. Main thread only.
  */
 import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import { Random } from "../../core/random.ts";
@@ -11,6 +11,7 @@ import type { Principal } from "../access/principal.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
+import { WorkTimer } from "../port/work-timer.ts";
 import type { CommandPort } from "../command/command-client.ts";
 import type { CommandTable } from "../command/command-table.ts";
 import type { ScanCursors } from "../command/scan-cursors.ts";
@@ -52,6 +53,8 @@ export class ScriptScheduler {
   readonly host: ScriptHost;
   readonly random: Random;
   readonly logged: RepeatedLine;
+  /** Measures the work between `start` and `stop`. */
+  readonly timer: WorkTimer;
   readonly slowJobs = new Set<SlowJob>();
   /** The scripts whose last reply was long, and its size. */
   readonly longReplies = new WeakMap<object, number>();
@@ -61,7 +64,6 @@ export class ScriptScheduler {
   readonly #quick: (() => void)[] = [];
   readonly #slow: (() => void)[] = [];
   #spentMs = 0;
-  #sinceMs = 0;
   #isTurnDue = false;
 
   constructor(host: ScriptHost) {
@@ -69,6 +71,7 @@ export class ScriptScheduler {
     this.host = host;
     this.random = new Random(clock.wallMs() ^ (clock.monotonicMs() * 1e6));
     this.logged = new RepeatedLine(clock, log, "info", "script log");
+    this.timer = new WorkTimer(clock);
   }
 
   get hasTime(): boolean {
@@ -89,19 +92,18 @@ export class ScriptScheduler {
     return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
   }
 
-  /** Work begins. Returns the time. */
-  start(): number {
-    this.#sinceMs = this.host.clock.monotonicMs();
-    return this.#sinceMs;
+  /** Work begins. */
+  start(): void {
+    this.timer.start();
   }
 
   isSliceOver(): boolean {
-    return this.#spentMs + this.host.clock.monotonicMs() - this.#sinceMs >= this.#sliceMs;
+    return this.timer.hasWorked(this.#sliceMs - this.#spentMs);
   }
 
-  /** Returns the duration of the work. */
+  /** Returns the processor time of the work. */
   stop(): number {
-    const durationMs = this.host.clock.monotonicMs() - this.#sinceMs;
+    const durationMs = this.timer.workedMs();
     this.#spentMs += durationMs;
     if (durationMs > UNCOUNTED_MS) noteWork(durationMs * TRAFFIC_BYTES_PER_MS);
     return durationMs;

@@ -68,6 +68,7 @@ export function startScripts(
   const clock: Clock = {
     wallMs: () => coordinator.wallMs(),
     monotonicMs: () => scheduler.nowMs,
+    threadMs: () => 0,
     after: (ms, run) => scheduler.schedule(ms, process, run),
     soon: (run) => scheduler.schedule(0, process, run),
   };

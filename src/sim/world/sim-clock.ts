@@ -42,6 +42,11 @@ export class SimClock implements Clock {
     return ms;
   }
 
+  /** Work takes no virtual time. */
+  threadMs(): number {
+    return 0;
+  }
+
   after(ms: number, run: () => void): Timer {
     return this.#afterAwake(ms / this.#rate, run);
   }

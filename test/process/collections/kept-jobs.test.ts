@@ -9,7 +9,7 @@ const FOLLOWER = 1;
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  // The time limits count the time for which the machine runs other processes, so this test counts turns instead.
+  // The time that a script needs depends on the machine, so this test counts turns instead.
   const flags = ["--script-time-ms", "60000", "--request-timeout-ms", "60000", "--election-ms", "5000"];
   cluster = await TestCluster.start({ nodes: 2, shards: 1, flags });
   await cluster.handOver(LEADER);

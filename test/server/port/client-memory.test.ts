@@ -6,7 +6,7 @@ import { ClientMemory } from "../../../src/server/port/client-memory.ts";
 
 test("connections are inspected once a turn beyond the limit, and never below it", () => {
   const deferred: (() => void)[] = [];
-  const clock = { soon: (run: () => void) => void deferred.push(run), after() {} } as Clock;
+  const clock = { soon: (run: () => void) => void deferred.push(run), after() {}, monotonicMs: () => 0 } as Clock;
   const pool = new MemoryPool(100, clock);
   const holder = {
     requestBytes: 100,

@@ -144,10 +144,7 @@ function submit(client: ConnectedClient, invocation: Invocation, request: Reques
 }
 
 function compile({ port, share, login }: ConnectedClient, source: string): Script | string {
-  const beganMs = port.clock.monotonicMs();
-  const script = port.scripts.cache.add(source, login.principal.name);
-  share.worked(1000 * (port.clock.monotonicMs() - beganMs));
-  return script;
+  return share.measured(() => port.scripts.cache.add(source, login.principal.name));
 }
 
 function load(client: ConnectedClient, request: RequestArguments): void {
