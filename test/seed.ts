@@ -8,3 +8,7 @@ export function newSeed(): number {
   next += 10_000;
   return seed;
 }
+
+export function restartSeeds(): void {
+  next = FIRST_SEED;
+}

@@ -60,8 +60,12 @@ longTest("a user with a prefix of the keys learns which right is missing", async
 });
 
 test("a ledger that was replaced by a plain bucket is damaged, not a wrong argument", async () => {
-  await server.database.buckets.drop("audit", { force: true });
-  await server.database.buckets.create("audit");
-  expect(await verify("audit", "--against", checkpoint)).toStartWith("1 damaged: ledger audit: ");
-  expect(await verify("audit")).toStartWith("2 ");
+  const own = `${place.path}/replaced.json`;
+  await server.database.buckets.create("replaced", { integrity: "ledger" });
+  await server.database.bucket("replaced").add("a", 1);
+  writeFileSync(own, (await server.cli("ledger", "checkpoint", "replaced")).out);
+  await server.database.buckets.drop("replaced", { force: true });
+  await server.database.buckets.create("replaced");
+  expect(await verify("replaced", "--against", own)).toStartWith("1 damaged: ledger replaced: ");
+  expect(await verify("replaced")).toStartWith("2 ");
 });

@@ -56,4 +56,4 @@ test("a call goes on to where there is a channel, and hears why there is none", 
   await expect(db.bucket("b").put("k", 1)).rejects.toBeInstanceOf(CorruptionError);
   expect(sentCount).toBe(1);
   await db.close();
-}, 10_000);
+});

@@ -1,11 +1,14 @@
 /** The JSON of a query, from the client's writer to the node's parser. */
-import { expect, test } from "bun:test";
+import { beforeEach, expect, test } from "bun:test";
 import { wireOptions } from "../../src/client/find/query-json.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { parseObject } from "../../src/server/binary/find-requests.ts";
 
 const SEED = 61;
 let state = SEED;
+beforeEach(() => {
+  state = SEED;
+});
 function below(count: number): number {
   state = (Math.imul(state, 1103515245) + 12345) >>> 0;
   return Math.floor((state / 2 ** 32) * count);

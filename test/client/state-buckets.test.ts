@@ -6,6 +6,7 @@ import { SLOT_BYTES } from "../../src/shard/integrity/trie-slots.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { StateModel } from "../shard/integrity/state-model.ts";
 import { longTest } from "../scale.ts";
+import { until } from "../until.ts";
 
 async function stateIn(db, name: string, options = {}) {
   await db.buckets.create(name, { integrity: "state", ...options });
@@ -91,8 +92,8 @@ test("the state buckets of a shard together stop at stateBytes, and deletes and 
   await acrossShards();
   await second.put("last", "v");
   await second.expire("last", 20);
-  await Bun.sleep(300);
-  expect(await codesOf([second.put("next", "v"), second.put("more", "v")])).toEqual(["OK", "QUOTA_EXCEEDED"]);
+  await until(async () => (await codesOf([second.put("next", "v")]))[0] === "OK");
+  expect(await codesOf([second.put("more", "v")])).toEqual(["QUOTA_EXCEEDED"]);
   await db.buckets.drop("a");
   await second.put("more", "v");
 });

@@ -1,5 +1,5 @@
 /** The encoding of tuples, and the URLs of `connect`. */
-import { expect, test } from "bun:test";
+import { beforeEach, expect, test } from "bun:test";
 import {
   connect,
   decodeTuple,
@@ -16,6 +16,9 @@ import { scaled } from "../scale.ts";
 
 const SEED = 29;
 let state = SEED;
+beforeEach(() => {
+  state = SEED;
+});
 function below(count: number): number {
   state = (Math.imul(state, 1103515245) + 12345) >>> 0;
   return Math.floor((state / 2 ** 32) * count);

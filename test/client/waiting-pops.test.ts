@@ -7,6 +7,7 @@ import { replyText } from "../../src/cli/resp/reply.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { serve } from "../server/http/served.ts";
 import { until } from "../until.ts";
+import { countProposals } from "../cluster/proposal-count.ts";
 
 const FOR_EVER = { waitMs: Number.POSITIVE_INFINITY };
 const databases = {};
@@ -31,11 +32,6 @@ async function blocked(count: number) {
   await until(async () => replyText(await resp.command("INFO", "clients")).includes(line));
 }
 
-async function logLength() {
-  const { shards } = (await served.ask("GET /status")).json;
-  return shards.reduce((sum, { appliedIndex }) => sum + appliedIndex, 0);
-}
-
 describe.each(["embedded", "network"])("%s", (name) => {
   const bucket = () => databases[name].bucket(name);
 
@@ -57,7 +53,7 @@ describe.each(["embedded", "network"])("%s", (name) => {
     const [list, stream] = [bucket().asList("empty"), bucket().asStream("read")];
     const group = stream.group("g");
     await Promise.all([group.create(), stream.add({ n: 1 }), list.push(1), group.read("me"), list.pop()]);
-    const before = await logLength();
+    using proposals = countProposals();
     for (const options of [undefined, { waitMs: 5 }]) {
       const pops = [list.pop(options), list.shift(options), bucket().asSet("none").pop(options)];
       expect(await Promise.all(pops)).toEqual([undefined, undefined, undefined]);
@@ -66,13 +62,13 @@ describe.each(["embedded", "network"])("%s", (name) => {
         undefined,
       ]);
     }
-    expect(await logLength()).toBe(before);
+    expect(proposals.count).toBe(0);
     const workers = Array.from({ length: 20 }, () => bucket().asList("empty").shift(FOR_EVER));
     await blocked(20);
     await list.push(0);
     await Promise.race(workers);
     await blocked(19);
-    expect((await logLength()) - before).toBeLessThan(10);
+    expect(proposals.count).toBeWithin(2, 10);
     await list.push(...Array.from({ length: 19 }, (_, i) => i + 1));
     expect(new Set(await Promise.all(workers)).size).toBe(20);
   });
@@ -109,10 +105,7 @@ describe.each(["embedded", "network"])("%s", (name) => {
     for (const options of [{ waitMs: -1 }, { waitMs: "5" }, { waitMs: Number.NaN }, { signal: 1 }, null])
       await expect(bucket().asList("a").pop(options)).rejects.toBeInstanceOf(InvalidArgumentError);
   });
-});
 
-// A transaction over shards adds log entries some time after its end, so it follows the tests that count them.
-describe.each(["embedded", "network"])("%s", (name) => {
   test("a transaction has collections but no waits, and finds a duplicate at its commit", async () => {
     await databases[name].transaction(async (tx) => {
       await tx.bucket(name).asStream("outbox").add({ n: 1 });

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { jsonFields } from "../../src/console/json-fields.ts";
 import { scaled } from "../scale.ts";
+import { newSeed } from "../seed.ts";
 
 test("the fields of any JSON are those that a parser finds", () => {
   const agrees = (value: unknown, indent: number): void => {
@@ -12,5 +13,5 @@ test("the fields of any JSON are those that a parser finds", () => {
     expect(found).toEqual(isObject ? Object.entries(JSON.parse(json)) : []);
   };
   const values = fc.oneof(fc.jsonValue(), fc.dictionary(fc.string(), fc.jsonValue()));
-  fc.assert(fc.property(values, fc.nat(2), agrees), { numRuns: scaled(1000) });
+  fc.assert(fc.property(values, fc.nat(2), agrees), { seed: newSeed(), numRuns: scaled(1000) });
 });

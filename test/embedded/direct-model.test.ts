@@ -107,20 +107,16 @@ function consumed(found: Uint8Array | undefined): string | undefined {
   return text;
 }
 
-test.each([...SETTINGS.entries()])(
-  "reads agree with a model: seed %p, %j",
-  async (seed, settings) => {
-    using directory = temporaryDirectory();
-    await using db = await open({ path: directory.path, durability: "os", ...SMALL, ...settings });
-    await db.buckets.create("b");
-    await db.bucket("15").put("a", "in the preceding bucket");
-    const run = new Run(seed, db.bucket("b", { codec: bytes }));
-    for (let step = 0; step < STEPS; step++) {
-      await run[run.pick(["putMany", "putMany", "putMany", "deleteRange", "burst", "get", "scan", "scan"] as const)]();
-      if (step === 50) await db.buckets.empty("b");
-      if (step === 100) await db.buckets.drop("b").then(() => db.buckets.create("b"));
-      if (step === 50 || step === 100) run.model.clear();
-    }
-  },
-  120_000,
-);
+test.each([...SETTINGS.entries()])("reads agree with a model: seed %p, %j", async (seed, settings) => {
+  using directory = temporaryDirectory();
+  await using db = await open({ path: directory.path, durability: "os", ...SMALL, ...settings });
+  await db.buckets.create("b");
+  await db.bucket("15").put("a", "in the preceding bucket");
+  const run = new Run(seed, db.bucket("b", { codec: bytes }));
+  for (let step = 0; step < STEPS; step++) {
+    await run[run.pick(["putMany", "putMany", "putMany", "deleteRange", "burst", "get", "scan", "scan"] as const)]();
+    if (step === 50) await db.buckets.empty("b");
+    if (step === 100) await db.buckets.drop("b").then(() => db.buckets.create("b"));
+    if (step === 50 || step === 100) run.model.clear();
+  }
+});

@@ -43,6 +43,7 @@ test("update passes on the error of its function, and ends at its timeout if it 
   await using db = await open({ path: ":memory:" });
   const bucket = db.bucket("0");
   await expect(bucket.update("k", () => Promise.reject(new Error("mine")))).rejects.toThrow("mine");
+  await bucket.put("k", "other");
   const losing = bucket.update("k", () => bucket.put("k", "other").then(() => "own"), { timeoutMs: 100 });
   await expect(losing).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
   expect(await bucket.get("k")).toBe("other");

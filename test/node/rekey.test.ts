@@ -1,5 +1,5 @@
 /** `rekey` keeps every byte, wherever it is interrupted, and a half converted directory is never opened. */
-import { expect, test } from "bun:test";
+import { beforeEach, expect, test } from "bun:test";
 import { dirname } from "node:path";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
@@ -10,7 +10,10 @@ import { type PlannedFault, SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { newSeed } from "../seed.ts";
 import { IS_FULL_SCALE } from "../scale.ts";
 
-const random = new Random(newSeed());
+let random = new Random(newSeed());
+beforeEach(() => {
+  random = new Random(newSeed());
+});
 const bytesOf = (length: number) => Uint8Array.from({ length }, () => random.below(256));
 const [OLD, NEW] = [bytesOf(32), bytesOf(32)];
 const FILES = {

@@ -23,17 +23,13 @@ test.each<[string, Shape, number]>([
   ["a nightly batch of requests", { load: (minute) => (isBatch(minute) ? 8000 : 100) }, 0],
   ["a nightly job on the same disk, once it has been seen", { ...STEADY, slowness: (m) => (isBatch(m) ? 8 : 1) }, DAY],
   ["a young node that slows down", { ...STEADY, slowness: (minute) => (minute > 40 ? 8 : 1) }, 0],
-])(
-  "nothing is unusual in %s",
-  (_, shape, from) => {
-    for (const seed of SEEDS) {
-      const minutes = minutesOf(seed, 2 * DAY, shape);
-      for (let now = from + seed; now < 2 * DAY; now += 47)
-        expect(unusualIn(daysAt(minutes, now)), `seed ${seed}, minute ${now}`).toEqual([]);
-    }
-  },
-  60_000,
-);
+])("nothing is unusual in %s", (_, shape, from) => {
+  for (const seed of SEEDS) {
+    const minutes = minutesOf(seed, 2 * DAY, shape);
+    for (let now = from + seed; now < 2 * DAY; now += 47)
+      expect(unusualIn(daysAt(minutes, now)), `seed ${seed}, minute ${now}`).toEqual([]);
+  }
+});
 
 function changed(minutes, from: number, change: (figures) => object) {
   return minutes.map((figures, minute) => (minute < from ? figures : { ...figures, ...change(figures) }));

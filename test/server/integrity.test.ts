@@ -1,5 +1,5 @@
 /** Heads, proofs and ledgers over RESP and REST: the same content, rights and errors. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { verifyHead, verifyProof } from "../../src/verify.ts";
 import { base64, hash } from "../proofs/model.ts";
@@ -15,7 +15,7 @@ let served: Served;
 let redis, trust;
 const say = (line: string) => redis.send(line.split(" ")[0], line.split(" ").slice(1)).catch(({ message }) => message);
 
-beforeAll(async () => {
+beforeEach(async () => {
   served = await serve();
   redis = new Bun.RedisClient(`redis://${served.client}`);
   await say("BUCKET CREATE audit INTEGRITY ledger BATCH 2");
@@ -23,10 +23,14 @@ beforeAll(async () => {
   await say("USE audit");
   trust = await say("TRUST");
 });
-afterAll(() => {
+afterEach(() => {
   redis.close();
   return served.database.close();
 });
+
+async function addThreeRecords(): Promise<void> {
+  await Promise.all(["SET a A", "SET b B", "SET c C"].map(say));
+}
 
 test("the commands follow the pipelined writes of their connection", async () => {
   const replies = await Promise.all(["SET a A", "ADD b B", "LEDGER INFO", "SET c C", "PROVE c SINCE 2"].map(say));
@@ -36,6 +40,7 @@ test("the commands follow the pipelined writes of their connection", async () =>
 });
 
 test("RESP and REST show the same ledger", async () => {
+  await addThreeRecords();
   const { ask } = served;
   const added = await ask(`POST ${AUDIT}/keys/_w/add?keyEncoding=base64url`, Uint8Array.of(0xfe));
   expect([added.status, added.json]).toEqual([201, { number: 3 }]);
@@ -69,7 +74,6 @@ test("a nonce is read in both alphabets of base64, even unescaped in a query", a
   await say("USE config");
   await verifyHead(await say(`ROOT NONCE ${base64(NONCE)}`), trust, { nonce: base64(NONCE) });
   expect(await say("LEDGER INFO")).toContain("not created with INTEGRITY ledger");
-  await say("USE audit");
 });
 
 test("a long value arrives whole in a record and in its proof", async () => {
@@ -81,10 +85,12 @@ test("a long value arrives whole in a record and in its proof", async () => {
 });
 
 test("REST follows a ledger, and the wait counts as no slow operation", async () => {
+  await addThreeRecords();
   const { records } = await say("LEDGER INFO");
   const response = await fetch(`http://${served.address}${AUDIT}/ledger/records?from=${records}&follow&limit=2`);
   for (const key of ["f1", "f2"]) await Bun.sleep(30).then(() => say(`SET ${key} v`));
   expect(linesOf({ text: await response.text() }).map(({ key }) => key)).toEqual(["f1", "f2"]);
+  await say("PROVE a");
   const metrics = (await served.ask("GET /metrics")).text;
   expect(metrics).not.toContain("ledgerWait");
   for (const command of ["prove", "ledger|info", "ledgerRecords"])
@@ -92,6 +98,7 @@ test("REST follows a ledger, and the wait counts as no slow operation", async ()
 });
 
 test("bad input gets an error that names its cause", async () => {
+  await addThreeRecords();
   const refusals = {
     "ROOT NONCE abc": "16 bytes",
     "ROOT NONCE": "syntax",
@@ -127,6 +134,7 @@ test("REST drops a ledger only with force", async () => {
 });
 
 longTest("a user who may read only a prefix gets the trust file, and no hashes", async () => {
+  await addThreeRecords();
   await say("USER ADD root PASSWORD correct-horse ROLES admin,cluster");
   redis.close();
   redis = new Bun.RedisClient(`redis://root:correct-horse@${served.client}`);

@@ -2,9 +2,10 @@ import { expect, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
 import { ChunkQueue } from "../../src/wire/chunk-queue.ts";
 import { scaled } from "../scale.ts";
+import { newSeed } from "../seed.ts";
 
 test("bytes leave in the order in which they came, however they were cut", () => {
-  const seed = Math.floor(performance.now() * 1000) % 1_000_000;
+  const seed = newSeed();
   const random = new Random(seed);
   const queue = new ChunkQueue();
   let pushed = 0;

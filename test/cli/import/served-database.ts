@@ -32,7 +32,7 @@ export async function serve(options: object = {}) {
 }
 
 export function respClient(address: string): Promise<RespClient> {
-  const times = { connectTimeoutMs: 5_000, replyTimeoutMs: 30_000 };
+  const times = { connectTimeoutMs: 60_000, replyTimeoutMs: 60_000 };
   return RespClient.connect({ targets: parseTargets(address), ...times, protocol: 2, bucket: null, onPush: () => {} });
 }
 

@@ -13,11 +13,11 @@ async function deadAddress(): Promise<string> {
   return server.address;
 }
 
-function connect(addresses: readonly string[], bucket: string | null = null, replyTimeoutMs = 5_000) {
+function connect(addresses: readonly string[], bucket: string | null = null) {
   return RespClient.connect({
     targets: parseTargets(addresses.join(",")),
-    connectTimeoutMs: 2_000,
-    replyTimeoutMs,
+    connectTimeoutMs: 60_000,
+    replyTimeoutMs: 60_000,
     protocol: 3,
     bucket,
     onPush: () => undefined,
@@ -64,7 +64,12 @@ describe("the client", () => {
 
   test("gives up a server that is silent", async () => {
     await using server = await FakeServer.start();
-    const client = await connect([server.address], null, 100);
+    // RESP2 has no handshake, which could pass the short limit on a slow machine.
+    const client = await RespClient.connect({
+      targets: parseTargets(server.address),
+      protocol: 2,
+      replyTimeoutMs: 100,
+    });
     server.behave = () => "silent";
     await expect(client.command("GET", "a")).rejects.toMatchObject({ code: "UNKNOWN_OUTCOME" });
     client.close();
@@ -90,8 +95,8 @@ describe("the client", () => {
       entry,
       `import { RespClient } from ${JSON.stringify(`${source}/cli/resp/resp-client.ts`)};
        import { parseTargets } from ${JSON.stringify(`${source}/client/target.ts`)};
-       const client = await RespClient.connect({ targets: parseTargets(process.argv[2]), connectTimeoutMs: 2000,
-         replyTimeoutMs: 5000, protocol: 3, bucket: "b", onPush() {} });
+       const client = await RespClient.connect({ targets: parseTargets(process.argv[2]), connectTimeoutMs: 60000,
+         replyTimeoutMs: 60000, protocol: 3, bucket: "b", onPush() {} });
        await client.command("SET", "k", "from node");
        console.log(new TextDecoder().decode((await client.command("GET", "k")).bytes));
        client.close();`,

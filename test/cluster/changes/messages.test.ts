@@ -4,6 +4,7 @@ import { createClient } from "redis";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer, until } from "./resp-peer.ts";
 import { longTest } from "../../scale.ts";
+import { holdTime } from "../../held-time.ts";
 
 const db = await open({ path: ":memory:", shards: 3 });
 const served = await db.serve({ client: "127.0.0.1:0" });
@@ -109,18 +110,19 @@ test("moves, copies to other databases, and expiries within a transaction have t
     expect(heard.sort()).toEqual(events);
   }
   await writer.ask("CONFIG SET notify-keyspace-events ");
-}, 5_000);
+});
 
 test("a key that was read is invalidated once: by a write, its expiry, a full table or FLUSHDB", async () => {
   const client = await tracking();
   await client.ask("MGET a b");
   for (const command of ["SET unread 1", "SET a 1", "SET a 2", "SET b 1"]) await writer.ask(command);
   expect(await client.take(2)).toEqual(["> invalidate a", "> invalidate b"]);
-  // On a busy machine the key may expire before it is read.
-  let attempt = 0;
-  do await writer.ask(`SET brief${++attempt} 1 PX 100`);
-  while ((await client.ask(`GET brief${attempt}`)) === "nil");
-  expect(await client.next()).toBe(`> invalidate brief${attempt}`);
+  {
+    using _ = holdTime();
+    await writer.ask("SET brief 1 PX 20");
+    expect(await client.ask("GET brief")).toBe("1");
+  }
+  expect(await client.next()).toBe("> invalidate brief");
   await client.ask("CLIENT TRACKING OFF", "CLIENT TRACKING ON");
   await client.ask("GET a", "GET b");
   await writer.ask("CONFIG SET tracking-table-max-keys 1");
@@ -136,7 +138,7 @@ test("every key of a pipeline of equal commands is tracked", async () => {
   await writer.ask("SET second 1");
   await writer.ask("SET first 1");
   expect((await client.take(2)).sort()).toEqual(["> invalidate first", "> invalidate second"]);
-}, 5_000);
+});
 
 test("a client's own write is reported directly after its reply", async () => {
   const client = await tracking();

@@ -6,6 +6,7 @@ import { open } from "../../../src/embedded.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
 import { type TextClient, textClient, until } from "./text-client.ts";
 import { longTestEach } from "../../scale.ts";
+import { holdTime } from "../../held-time.ts";
 
 let db: Awaited<ReturnType<typeof open>>;
 let address: string;
@@ -104,6 +105,8 @@ test("LOCKS shows who waits for whom, and the younger transaction gives way", as
 test("a plain write waits for a lock, and later commands of its connection stay behind it", async () => {
   using holder = textClient(address);
   using other = textClient(address);
+  // A plain write waits for one second at most.
+  using _ = holdTime();
   await all(holder, "BEGIN; LOCK EXCLUSIVE d; INCR d");
   const replies = all(other, "SET d first; MSET d second d1 1 d2 1 d3 1 d4 1 d5 1 d6 1 d7 1; GET d");
   await until(async () => !String(await holder("INFO everything")).includes("transaction_lock_waiters:0"));
@@ -114,7 +117,10 @@ test("an abandoned transaction ends with its connection or its time", async () =
   using gone = textClient(address);
   using idle = textClient(address);
   await all(gone, "BEGIN TIMEOUT 600000; LOCK EXCLUSIVE g; SET g 1");
-  await all(idle, "BEGIN TIMEOUT 50; LOCK EXCLUSIVE i; SET i 1");
+  {
+    using _ = holdTime();
+    await all(idle, "BEGIN TIMEOUT 50; LOCK EXCLUSIVE i; SET i 1");
+  }
   gone[Symbol.dispose]();
   await until(async () => (await idle.locks()).length === 0);
   expect(await all(idle, "SET i 2; COMMIT; EXISTS g i")).toEqual([
@@ -155,6 +161,8 @@ test("SELECT and USE inside MULTI apply to the commands behind them, and last on
 });
 
 test("rights hold inside transactions, for locks and for LOCKS", async () => {
+  await using own = await open({ path: ":memory:", shards: 4 });
+  const address = (await own.serve({ client: "127.0.0.1:0" })).client;
   using admin = textClient(address);
   await all(admin, "ACL SETUSER root on >a-long-password ~* +@all; AUTH root a-long-password; ACL SETUSER default off");
   expect(await admin("ACL SETUSER ann on >ann-long-password ~ann:* +@read +@write")).toBe("OK");

@@ -1,9 +1,11 @@
 /** Blocking commands over RESP, on a node with three shards. The database 0 lies in one shard, `wide` in all. */
-import { afterAll, afterEach, describe, expect, test } from "bun:test";
+import { afterAll, afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer, until } from "../changes/resp-peer.ts";
 import { longTest } from "../../scale.ts";
+import { holdTime } from "../../held-time.ts";
+import { countProposals } from "../proposal-count.ts";
 
 const db = await open({ path: ":memory:", shards: 3 });
 await db.buckets.create("wide");
@@ -11,7 +13,7 @@ await db.buckets.create("narrow", { placement: "single" });
 const port = Number((await db.serve({ client: "127.0.0.1:0" })).client.split(":")[1]);
 const writer = new RespPeer(port);
 const peers: RespPeer[] = [];
-let bucket = "narrow";
+let bucket: string;
 
 const blockedCount = async (): Promise<number> =>
   Number(/blocked_clients:(\d+)/.exec(await writer.ask("INFO clients"))[1]);
@@ -26,6 +28,13 @@ async function blocked(...commands: string[]): Promise<RespPeer & { id: string }
   return Object.assign(peer, { id });
 }
 
+async function use(name: string): Promise<void> {
+  bucket = name;
+  await writer.ask(`USE ${name}`);
+}
+
+beforeEach(() => use("narrow"));
+
 afterEach(async () => {
   for (const peer of peers.splice(0)) peer.socket.destroy();
   await until(async () => (await blockedCount()) === 0);
@@ -38,9 +47,9 @@ afterAll(async () => {
 });
 
 describe.each(["wide", "narrow"])("in the bucket %s", (name) => {
+  beforeEach(() => use(name));
+
   test("each command is served by a later write, and at once if there is an element", async () => {
-    bucket = name;
-    await writer.ask(`USE ${name}`);
     for (const [command, write, reply] of [
       ["BLPOP a b c 0", "RPUSH c 1 2", "c 1"],
       ["BRPOP a b c a 0", "RPUSH a 1 2", "a 2"],
@@ -81,16 +90,12 @@ describe.each(["wide", "narrow"])("in the bucket %s", (name) => {
 });
 
 test("a write is answered after the waiters that it woke, and theirs", async () => {
-  // A busy machine may exceed the 50 ms for which the answer is held, but not every time.
-  let lengths = "";
-  for (let round = 0; round < 20 && lengths !== "0 0 1"; round++) {
-    await writer.ask("DEL c");
-    const waiters = [await blocked("BLMOVE a b LEFT LEFT 0"), await blocked("BLMOVE b c LEFT LEFT 0")];
-    await writer.ask("RPUSH a x");
-    lengths = await writer.ask("MULTI", "LLEN a", "LLEN b", "LLEN c", "EXEC");
-    for (const waiter of waiters) expect(await waiter.next()).toBe("x");
-  }
-  expect(lengths).toBe("0 0 1");
+  const waiters = [await blocked("BLMOVE a b LEFT LEFT 0"), await blocked("BLMOVE b c LEFT LEFT 0")];
+  // The answer is held for 50 ms at most.
+  using _ = holdTime();
+  await writer.ask("RPUSH a x");
+  expect(await writer.ask("MULTI", "LLEN a", "LLEN b", "LLEN c", "EXEC")).toBe("0 0 1");
+  for (const waiter of waiters) expect(await waiter.next()).toBe("x");
 });
 
 test("waiters that feed each other, or themselves, end", async () => {
@@ -113,24 +118,18 @@ test("an error of the first waiter passes the element on", async () => {
 
 test("timeouts, bad arguments and transactions answer without a write", async () => {
   await writer.ask("SET text 1", "XGROUP CREATE s g $ MKSTREAM");
-  const applied = async () => (await writer.ask("INFO shards")).match(/applied\w*=\d+/g);
-  const commands = (consumer: string) => [
+  using proposals = countProposals();
+  const commands = [
     ["BLPOP a b 0.001", "nil"],
     ["BLMOVE a b LEFT LEFT 0.01", "nil"],
     ["XREAD BLOCK 10 STREAMS s $", "nil"],
-    [`XREADGROUP GROUP g ${consumer} BLOCK 10 STREAMS s >`, "nil"],
+    ["XREADGROUP GROUP g c BLOCK 10 STREAMS s >", "nil"],
     ["BLMPOP 0 1 a UP", "ERR syntax error"],
     ["XREAD BLOCK 0 STREAMS s x", "ERR Invalid stream ID specified as stream command argument"],
     [`BLPOP${" a".repeat(1025)} 0`, "ERR a command waits for at most 1024 keys"],
   ];
-  // The node writes too, for example after a FLUSHDB. But a write of these commands would show in every round.
-  let isQuiet = false;
-  for (let round = 0; round < 20 && !isQuiet; round++) {
-    const before = (await applied()).join();
-    for (const [command, reply] of commands(`c${round}`)) expect(await writer.ask(command)).toBe(reply);
-    isQuiet = (await applied()).join() === before;
-  }
-  expect(isQuiet).toBe(true);
+  for (const [command, reply] of commands) expect(await writer.ask(command)).toBe(reply);
+  expect(proposals.count).toBe(0);
   expect(await writer.ask("BLPOP a -1")).toBe("ERR timeout is negative");
   expect(await writer.ask("BLPOP a text 0")).toStartWith("WRONGTYPE");
   expect(await writer.ask("XREADGROUP GROUP none c BLOCK 0 STREAMS s >")).toStartWith("NOGROUP No such key");

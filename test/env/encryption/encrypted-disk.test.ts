@@ -1,5 +1,5 @@
 /** An encrypted disk behaves like the disk below it, also under faults, and stores no plain content. */
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { Random } from "../../../src/core/random.ts";
@@ -16,7 +16,10 @@ import { scaled } from "../../scale.ts";
 const directory = mkdtempSync(`${tmpdir()}/envelopedb-encrypted-`);
 afterAll(() => rmSync(directory, { recursive: true }));
 const key = newDataKey();
-const random = new Random(newSeed());
+let random: Random;
+beforeEach(() => {
+  random = new Random(newSeed());
+});
 const bytesOf = (length: number) => Uint8Array.from({ length }, () => random.below(256));
 
 function simulated(): { stored: SimDisk; disk: Disk } {

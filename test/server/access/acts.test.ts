@@ -4,6 +4,7 @@ import { BinaryClient, HELLO } from "../binary/binary-client.ts";
 import { command, RawClient } from "../started-port.ts";
 import { type ClosedPort, startClosedPort } from "./closed-port.ts";
 import { loggedIn, type Say } from "./port-client.ts";
+import { until } from "../../until.ts";
 
 interface Line {
   readonly sequence: number;
@@ -37,15 +38,10 @@ const linesOf = (name: string): readonly Line[] =>
 
 /** The line of the act and that of its end, once both are there. */
 async function recorded(name: string): Promise<readonly [act: Line, end: Line]> {
-  for (let tries = 0; tries < 500; tries++) {
-    const [act, end] = linesOf(name);
-    if (act !== undefined && end !== undefined) {
-      expect([act.event, end.event, end.act]).toEqual(["act", "ended", act.sequence]);
-      return [act, end];
-    }
-    await Bun.sleep(2);
-  }
-  throw new Error(`no end of ${name} in ${closed.memory.content}`);
+  await until(() => linesOf(name).length >= 2, 2);
+  const [act, end] = linesOf(name);
+  expect([act.event, end.event, end.act]).toEqual(["act", "ended", act.sequence]);
+  return [act, end];
 }
 
 test("what is granted stands there, and how the act ended", async () => {

@@ -7,6 +7,7 @@ import { fakeAccess } from "../fake-access.ts";
 import { BinaryClient, HELLO, operation, rawFrame } from "../binary/binary-client.ts";
 import { RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { type ClosedPort, startClosedPort } from "./closed-port.ts";
+import { holdTime } from "../../held-time.ts";
 
 let started: StartedPort | null = null;
 const clients: { close(): void }[] = [];
@@ -189,6 +190,7 @@ test("an act is not done by whom the right has been taken while it was recorded"
 });
 
 test("whoever has not logged in may send little, and not for long", async () => {
+  using time = holdTime();
   const { started: node } = closedPort({ loginTimeoutMs: 50 });
   const large = await open(node.port);
   large.raw.send(rawFrame(1, 1, new Uint8Array(16 * 1024)));
@@ -203,6 +205,7 @@ test("whoever has not logged in may send little, and not for long", async () => 
   for (let i = 1; i <= 1_000; i++) noisy.raw.send(rawFrame(i, 99, new Uint8Array(0)));
   await noisy.untilClosed();
   expect(noisy.received.length).toBeLessThanOrEqual(101);
+  time.release();
   const silent = await open(node.port);
   await silent.untilClosed();
 });

@@ -3,6 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import { fakeAccess } from "../fake-access.ts";
 import { RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { type ClosedPort, startClosedPort } from "./closed-port.ts";
+import { holdTime } from "../../held-time.ts";
 
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 const NOAUTH = "-NOAUTH Authentication required.\r\n";
@@ -125,9 +126,11 @@ test("whoever has not logged in may send little, and not for long", async () => 
 });
 
 test("nobody keeps a connection without logging in", async () => {
+  using time = holdTime();
   const { open } = closedPort({ loginTimeoutMs: 100 });
   const [idle, busy] = [await open(), await open()];
   await say(busy, "AUTH ann ann-secret");
+  time.release();
   await idle.untilClosed();
   expect(await say(busy, "PING")).toBe("+PONG\r\n");
 });

@@ -11,6 +11,8 @@ import { COMPRESSIONS, compress } from "../../../src/wire/body-compression.ts";
 import { BinaryClient, HELLO, operation, rawFrame, requestFrame } from "./binary-client.ts";
 import { command, exchange, RawClient, SETTINGS, type StartedPort, startPort } from "../started-port.ts";
 import { longTest } from "../../scale.ts";
+import { holdTime } from "../../held-time.ts";
+import { until } from "../../until.ts";
 
 let started: StartedPort | null = null;
 const clients: BinaryClient[] = [];
@@ -243,9 +245,12 @@ test("a request past its deadline is answered so, and whether it was executed", 
   const { port, coordinator } = start();
   const client = await open(port);
   coordinator.holding = true;
+  using time = holdTime();
   const read = client.send(operation(get("a"), { deadlineMs: 20 }));
   const write = client.send(operation(put("a", "1"), { deadlineMs: 20 }));
   const patient = client.send(operation(get("a"), { deadlineMs: 600_000 }));
+  await until(() => coordinator.heldCount === 3, 1);
+  time.release();
   expect(await client.reply(read)).toMatchObject({ code: "DEADLINE_EXCEEDED", retry: "safe" });
   expect(await client.reply(write)).toMatchObject({ code: "DEADLINE_EXCEEDED", retry: "unknown" });
   coordinator.holding = false;

@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { type ErrorCode, EnvelopeError, type Retry } from "../../../src/core/errors.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { command, exchange, startPort } from "../started-port.ts";
@@ -24,6 +24,7 @@ describe("SET", () => {
     );
   });
   test("its expiries, kept and lost", async () => {
+    using _ = spyOn(Date, "now").mockReturnValue(Date.now());
     expect(await ask(["SET", "e", "1", "EX", "100"], ["TTL", "e"], ["SET", "e", "2", "KEEPTTL"], ["TTL", "e"])).toBe(
       "+OK\r\n:100\r\n+OK\r\n:100\r\n",
     );
@@ -34,6 +35,7 @@ describe("SET", () => {
 });
 
 test("EXPIRE and its conditions; a time in the past removes the key", async () => {
+  using _ = spyOn(Date, "now").mockReturnValue(Date.now());
   const said = await ask(
     ["SET", "x", "1"],
     ["EXPIRE", "x", "100", "XX"],
@@ -60,9 +62,9 @@ describe("JGET", () => {
     big: { deep: [1] },
   });
   const field = (path: string): Promise<string> => ask(["JGET", "json", path]);
+  beforeEach(() => ask(["SET", "json", document]));
 
   test("fields by path", async () => {
-    await ask(["SET", "json", document]);
     expect(await field("name")).toBe(bulk("Alice"));
     expect(await field("address.city")).toBe(bulk("Bern"));
     expect(await field("tags[0]")).toBe(bulk("a"));

@@ -1,5 +1,5 @@
 /** What client libraries and monitoring read of a server: they look for Redis's fields by name. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { createClient } from "redis";
 import { OperationSeries } from "../../../src/server/monitor/operation-series.ts";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
@@ -28,13 +28,16 @@ test("CLIENT INFO has every field of Redis 7, in its order", async () => {
 });
 
 test("CLIENT LIST shows who is in a transaction, and since when nothing has come", async () => {
-  const client = await RawClient.open(server.port);
+  const own = startPort();
+  using now = spyOn(own.clientPort.clock, "monotonicMs").mockReturnValue(1_000);
+  const client = await RawClient.open(own.port);
   await client.send("CLIENT SETNAME busy\r\nMULTI\r\nPING\r\nPING\r\n").until("+QUEUED\r\n+QUEUED\r\n");
-  const line = () => ask("CLIENT", "LIST").then((text) => /^.* name=busy .*$/m.exec(text)[0]);
+  const line = async () => /^.* name=busy .*$/m.exec(await exchange(own.port, command("CLIENT", "LIST")))[0];
   expect(await line()).toMatch(/ idle=0 flags=x .* multi=2 /);
-  await Bun.sleep(1_100);
+  now.mockReturnValue(2_100);
   expect(await line()).toMatch(/ idle=1 /);
   client.close();
+  own.stop();
 });
 
 test("the client redis finds a number wherever it looks for one", async () => {

@@ -2,7 +2,7 @@
  * What Redis 7.0.15 answered to each of these commands, in RESP2. A row is run on a connection after FLUSHALL and the
  * commands of `given`.
  */
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
 
 const server = startPort();
@@ -287,6 +287,7 @@ test("what is written in parts is read back whole", async () => {
 });
 
 test("a last expiry is the one that counts", async () => {
+  using _ = spyOn(Date, "now").mockReturnValue(Date.now());
   expect(await ask(server.port, ["SET a abc EX 10 EX 3000"], "TTL a")).toBe(integer(3000));
   expect(await ask(server.port, ["SET a abc", "GETEX a PX 10 PX 3000000"], "TTL a")).toBe(integer(3000));
 });

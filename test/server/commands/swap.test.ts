@@ -27,14 +27,10 @@ longTest("no concurrent increment is lost", async () => {
   expect((await db.bucket("0").increment("n", 0)) + (await db.bucket("1").increment("n", 0))).toBe(100);
 });
 
-longTest(
-  "wrong numbers and too many keys change nothing",
-  async () => {
-    await db.bucket("0").putMany(Array.from({ length: 5001 }, (_, i) => [`k${i}`, i]));
-    expect(await peer.ask("SWAPDB 0 x")).toBe("ERR invalid second DB index");
-    expect(await peer.ask("SWAPDB 16 0")).toBe("ERR DB index is out of range");
-    expect(await peer.ask("SWAPDB 0 1")).toContain("at most 5000 keys");
-    expect(await peer.ask("DEL k0", "SWAPDB 0 1", "SELECT 1", "DBSIZE")).toBe("5000");
-  },
-  30_000,
-);
+longTest("wrong numbers and too many keys change nothing", async () => {
+  await db.bucket("0").putMany(Array.from({ length: 5001 }, (_, i) => [`k${i}`, i]));
+  expect(await peer.ask("SWAPDB 0 x")).toBe("ERR invalid second DB index");
+  expect(await peer.ask("SWAPDB 16 0")).toBe("ERR DB index is out of range");
+  expect(await peer.ask("SWAPDB 0 1")).toContain("at most 5000 keys");
+  expect(await peer.ask("DEL k0", "SWAPDB 0 1", "SELECT 1", "DBSIZE")).toBe("5000");
+});

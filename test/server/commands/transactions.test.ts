@@ -6,6 +6,7 @@ import { QUEUED_COMMANDS_MAX } from "../../../src/server/resp/command-queue.ts";
 import { FakeCoordinator } from "../fake-coordinator.ts";
 import { command, exchange, RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { longTest } from "../../scale.ts";
+import { holdTime } from "../../held-time.ts";
 
 let server: StartedPort;
 beforeAll(() => {
@@ -174,6 +175,7 @@ test("a command that is too large to be read spoils the transaction as any other
 });
 
 test("an EXEC over the rate ends the transaction: nothing that comes later is queued", async () => {
+  using _ = holdTime();
   const slow = startPort({ requestsPerSecond: 1, rateDelayMs: 0 });
   const [noisy, client] = [await RawClient.open(slow.port), await RawClient.open(slow.port)];
   await client.send(command("MULTI")).until("+OK\r\n");

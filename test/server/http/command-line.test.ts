@@ -1,15 +1,15 @@
 /** The routes of the console's command line, and its completion. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { complete } from "../../../src/console/completion.ts";
 import { type ServedNode, serveNode } from "../monitor/served-node.ts";
 
 const PATH = "/v1/console/commands";
 let node: ServedNode;
-beforeAll(async () => {
+beforeEach(async () => {
   node = await serveNode();
   await node.say("BUCKET", "CREATE", "shop");
 });
-afterAll(() => node[Symbol.asyncDispose]());
+afterEach(() => node[Symbol.asyncDispose]());
 
 function post(line: string, bucket = "0", headers = {}): Promise<Response> {
   const body = JSON.stringify({ bucket, line });
@@ -71,6 +71,7 @@ test("completion knows the commands and subcommands that can run", async () => {
 });
 
 test("a command has the rights of the login, and another site cannot send one", async () => {
+  await run('HSET "a b" field 1', "shop");
   const foreign = { origin: "http://other.example" };
   expect(await run("SET k 1", "0", foreign)).toStartWith("403");
   await node.say("USER", "ADD", "root", "PASSWORD", "root-password", "ROLES", "admin,cluster");

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { blocksIn } from "../../docs/pages.ts";
 import { eventsOf, linesOf, type Served, serve, until } from "./served.ts";
+import { holdTime } from "../../held-time.ts";
 
 const KEYS = "/v1/buckets/0/keys";
 let served: Served;
@@ -194,11 +195,16 @@ test.skipIf(Bun.which("curl") === null)("the examples of the manual work", async
 
 test("requests beyond a rate wait or get 429, and neither refused nor late ones are executed", async () => {
   await ask("PUT /v1/buckets/slow", { rate: 1 });
+  using time = holdTime();
   const operations = Array(1_000).fill({ type: "get", key: "n" });
   // A batch counts once, in however many portions it runs.
   expect((await ask("POST /v1/buckets/slow/batch", { operations })).json.results[999]).toEqual({ found: false });
   const line = "POST /v1/buckets/slow/keys/n/increment?timeoutMs=200";
-  const answers = await Promise.all(Array.from({ length: 20 }, () => ask(line)));
+  const asked = Array.from({ length: 20 }, () => ask(line));
+  // A request is refused only when another one already waits for the rate.
+  await Promise.any(asked.map(async (answer) => expect((await answer).status).toBe(429)));
+  time.release();
+  const answers = await Promise.all(asked);
   expect(answers.map(({ outcome }) => outcome)).toContainValues(["429 RATE_LIMITED", "504 DEADLINE_EXCEEDED"]);
   await ask("PATCH /v1/buckets/slow", { rate: 0 });
   const unrefused = answers.filter(({ json }) => json.error?.retry !== "safe");

@@ -1,5 +1,5 @@
 /** The metrics count what clients do, exactly, in bounded memory, and name only what the reader may see. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { Histogram } from "../../../src/core/reports/histogram.ts";
 import { MEMORY_PARTS } from "../../../src/core/reports/node-figures.ts";
@@ -11,17 +11,13 @@ import { RunsById } from "../../../src/server/binary/request-timer.ts";
 import { TimedRun } from "../../../src/server/monitor/timed-run.ts";
 import { codeIn, rowsUnder } from "../../docs/pages.ts";
 import { newSeed } from "../../seed.ts";
-import { type ServedNode, serveNode, total, until } from "./served-node.ts";
+import { serveNode, total, until } from "./served-node.ts";
 import { longTest } from "../../scale.ts";
 
 const seed = newSeed();
-let node: ServedNode;
-beforeAll(async () => {
-  node = await serveNode({ shards: 2 });
-});
-afterAll(() => node[Symbol.asyncDispose]());
 
 test(`every operation of random pipelines counts once, by protocol, command and bucket (seed ${seed})`, async () => {
+  await using node = await serveNode({ shards: 2 });
   const random = new Random(seed);
   await node.say("USE", "a");
   const client = await connect({ nodes: [node.client] });
@@ -51,6 +47,8 @@ test(`every operation of random pipelines counts once, by protocol, command and 
 });
 
 test("storage and transactions show what they have done", async () => {
+  await using node = await serveNode({ shards: 2 });
+  await node.say("USE", "a");
   await node.say("MSET", ...Array.from({ length: 100 }, (_, i) => [`t${i}`, "v"]).flat());
   await node.say("FLUSH");
   const before = await node.metrics();
@@ -70,6 +68,7 @@ test("storage and transactions show what they have done", async () => {
 });
 
 test("the manual lists every metric, and no others", async () => {
+  await using node = await serveNode({ shards: 2 });
   const names = metricsOf(await node.report("figures")).flatMap(({ name }) => /^envelopedb_(.*)/.exec(name)?.[1] ?? []);
   expect(
     rowsUnder("docs/reference/monitoring.md", "metrics")
@@ -124,6 +123,7 @@ test("a bound belongs to its bucket, and buckets are cumulative and in seconds",
 });
 
 test("OpenMetrics is served to those who prefer it", async () => {
+  await using node = await serveNode({ shards: 2 });
   const text = await node.metrics({ headers: { accept: "application/openmetrics-text;q=0.7,text/plain;q=0.5" } });
   expect(text).toContain("# TYPE envelopedb_turns counter\nenvelopedb_turns_total ");
   expect(text).toEndWith("\n# EOF\n");
@@ -148,6 +148,7 @@ test(`runs are found under any request ids (seed ${seed})`, () => {
 });
 
 test("INFO and the metrics have every part of the memory, and a write shows in the memtables", async () => {
+  await using node = await serveNode({ shards: 2 });
   const partsInInfo = async (): Promise<Record<string, number>> => {
     // `mem_clients_normal` is Redis's name for a part that has its own line too.
     const fields = String(await node.say("INFO", "memory")).matchAll(/mem_(?!clients_normal)(\w+):(\d+)/g);

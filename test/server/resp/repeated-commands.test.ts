@@ -3,6 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import { OUT_OF_MEMORY } from "../../../src/server/command/texts.ts";
 import { startClosedPort } from "../access/closed-port.ts";
 import { exchange, RawClient, type StartedPort, startPort } from "../started-port.ts";
+import { until } from "../../until.ts";
 
 let started: StartedPort;
 afterEach(() => started.stop());
@@ -32,7 +33,7 @@ test("it is checked in full after a stall", async () => {
   coordinator.holding = true;
   const client = await RawClient.open(started.port);
   client.send("SET a 1\r\nSET a 2\r\nSET a 3\r\n");
-  for (let i = 0; i < 2_000 && coordinator.heldCount < 2; i++) await Bun.sleep(1);
+  await until(() => coordinator.heldCount === 2, 1);
   clientPort.maxMemoryBytes = 1;
   coordinator.holding = false;
   coordinator.deliverAll();

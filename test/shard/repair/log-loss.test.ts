@@ -108,34 +108,30 @@ test("where nobody else has it, a damaged log is refused, and nothing is changed
   expect(replica.disk.files().join()).toBe(before);
 });
 
-longTest(
-  "whenever the process dies while it cuts its log, the next start says that something is lost",
-  () => {
-    for (const [segment, flushAt] of [
-      [3, 20],
-      [0, 40],
-    ] as const) {
-      let isThrough = false;
-      for (let calls = 1; !isThrough; calls += CALLS_APART) {
-        const replica = written({}, flushAt);
-        replica.disk.crash({ sector: 1 });
-        damage(replica, segment);
-        replica.disk.plan(calls, { kind: "crash" });
-        try {
-          replica.reopen();
-          isThrough = true;
-        } catch (cause) {
-          if (!(cause instanceof SimulatedCrash)) throw cause;
-          replica.disk.crash({ sector: 0 });
-          replica.reopen();
-        }
-        replica.disk.cancelPlans();
-        expect(replica.boot.lostEnd, `${calls} calls, segment ${segment}`).not.toBeNull();
-        sendAll(replica, 80, 6);
-        expect(replica.ofType("logWhole").length, `${calls} calls, segment ${segment}`).toBe(1);
-        expect(replica.disk.exists(ROOT)).toBe(true);
+longTest("whenever the process dies while it cuts its log, the next start says that something is lost", () => {
+  for (const [segment, flushAt] of [
+    [3, 20],
+    [0, 40],
+  ] as const) {
+    let isThrough = false;
+    for (let calls = 1; !isThrough; calls += CALLS_APART) {
+      const replica = written({}, flushAt);
+      replica.disk.crash({ sector: 1 });
+      damage(replica, segment);
+      replica.disk.plan(calls, { kind: "crash" });
+      try {
+        replica.reopen();
+        isThrough = true;
+      } catch (cause) {
+        if (!(cause instanceof SimulatedCrash)) throw cause;
+        replica.disk.crash({ sector: 0 });
+        replica.reopen();
       }
+      replica.disk.cancelPlans();
+      expect(replica.boot.lostEnd, `${calls} calls, segment ${segment}`).not.toBeNull();
+      sendAll(replica, 80, 6);
+      expect(replica.ofType("logWhole").length, `${calls} calls, segment ${segment}`).toBe(1);
+      expect(replica.disk.exists(ROOT)).toBe(true);
     }
-  },
-  120_000,
-);
+  }
+});

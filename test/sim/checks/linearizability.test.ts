@@ -1,5 +1,5 @@
 /** The checker calls good histories good and bad ones bad. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "../../../src/core/random.ts";
@@ -11,8 +11,6 @@ import {
   type Verdict,
 } from "../../../src/sim/checks/linearizability.ts";
 import { newSeed } from "../../seed.ts";
-
-setDefaultTimeout(60_000);
 
 const STEPS_MAX = 5_000_000;
 /** Labelled histories of another project, beside the checkout or at the path in the environment; skipped if missing. */

@@ -1,10 +1,8 @@
 /** The engine keeps its promises through some seeds of each profile, and a seed replays its run exactly. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { EngineProfile } from "../../../src/sim/engine/engine-profiles.ts";
 import { runEngineCampaign, runEngineSim } from "../../../src/sim/engine/engine-run.ts";
 import { IS_FULL_SCALE, longTest, scaled } from "../../scale.ts";
-
-setDefaultTimeout(120_000);
 
 longTest("a seed replays the same run, another seed is another run", () => {
   const first = runEngineSim(3, "mixed", null);

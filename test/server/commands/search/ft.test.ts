@@ -1,5 +1,5 @@
 /** FT.CREATE, FT.SEARCH and their relatives through node-redis, on a node with four shards. */
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createClient } from "redis";
 import { serve } from "../../http/served.ts";
 import { longTest } from "../../../scale.ts";
@@ -28,20 +28,35 @@ const vector = (...numbers) => Buffer.from(Float32Array.from(numbers).buffer);
 const keys = (...numbers) => numbers.map((n) => `item:${n}`);
 const connect = (options) => createClient({ url: `redis://${served.client}`, ...options }).connect();
 
-describe.each([2, 3])("RESP%d", async (RESP) => {
-  const redis = await connect({ RESP, database: RESP });
-  afterAll(() => redis.destroy());
+const CREATION = ["items", SCHEMA, { ON: "JSON", PREFIX: "item:" }];
+
+/** A connection to a bucket with the documents. */
+async function filled(RESP: number, database: number) {
+  const redis = await connect({ RESP, database });
+  await Promise.all(Array.from({ length: COUNT }, (_, n) => redis.json.set(`item:${n}`, "$", item(n))));
+  await redis.mSet({ "item:text": "no JSON", "item:bare": '{"name":"bare"}', other: JSON.stringify(item(1)) });
   const found = async (query, options) => {
     const { total, documents } = await redis.ft.search("items", query, options);
     return [total, documents.map(({ id }) => id)];
   };
   const call = (line) => redis.sendCommand(line.split(" "));
+  return { redis, found, call, [Symbol.dispose]: () => redis.destroy() };
+}
+
+describe.each([2, 3])("RESP%d", (RESP) => {
+  // The tests only read this bucket. A test that changes documents or indexes fills another.
+  let redis, found, call;
+  beforeAll(async () => {
+    ({ redis, found, call } = await filled(RESP, RESP));
+    await redis.ft.create(...CREATION);
+  });
+  afterAll(() => redis.destroy());
 
   test("a search directly behind FT.CREATE finds the stored documents", async () => {
-    await Promise.all(Array.from({ length: COUNT }, (_, n) => redis.json.set(`item:${n}`, "$", item(n))));
-    await redis.mSet({ "item:text": "no JSON", "item:bare": '{"name":"bare"}', other: JSON.stringify(item(1)) });
+    using own = await filled(RESP, 4 + RESP);
+    const { redis, found } = own;
     const replies = await Promise.all([
-      redis.ft.create("items", SCHEMA, { ON: "JSON", PREFIX: "item:" }),
+      redis.ft.create(...CREATION),
       found("*=>[KNN 2 @v $v]", { PARAMS: { v: vector(5.2, 0) } }),
       redis.ft.search("items", "@price:[1 1]"),
     ]);
@@ -90,6 +105,9 @@ describe.each([2, 3])("RESP%d", async (RESP) => {
   });
 
   test("FT.INFO counts the documents, and the values that lack a field or have another type", async () => {
+    using own = await filled(RESP, 6 + RESP);
+    const { redis, call } = own;
+    await redis.ft.create(...CREATION);
     await call("FT.CREATE prices ON JSON PREFIX 1 item: SCHEMA $.price AS price NUMERIC");
     while ((await redis.ft.info("prices")).indexing === 1);
     expect(await redis.ft.info("prices")).toMatchObject({
@@ -134,6 +152,10 @@ describe.each([2, 3])("RESP%d", async (RESP) => {
   });
 
   test("only DD deletes the documents", async () => {
+    using own = await filled(RESP, 8 + RESP);
+    const { redis, call } = own;
+    await redis.ft.create(...CREATION);
+    await call("FT.CREATE prices ON JSON PREFIX 1 item: SCHEMA $.price AS price NUMERIC");
     await redis.ft.dropIndex("prices");
     expect(await redis.dbSize()).toBe(COUNT + 3);
     await redis.ft.dropIndex("items", { DD: true });
