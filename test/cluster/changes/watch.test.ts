@@ -90,10 +90,11 @@ describe.each([
 });
 
 test("bad tokens are refused with their reason", async () => {
+  await using host = await open({ path: ":memory:", shards: 3 });
+  await using outside = await connect({ nodes: [(await host.serve({ client: "127.0.0.1:0" })).client] });
   const bucket = await newBucket(outside);
+  // The first bucket of another database gets the same id.
   await using twin = await open({ path: ":memory:", shards: 3 });
-  // The same name and id as here.
-  for (let i = 1; i < bucketCount; i++) await twin.buckets.create(`b${i}`);
   const foreign = await (await newBucket(twin, bucket.name)).watch("k").ready;
   const ofOtherBucket = await (await newBucket(outside)).watch("k").ready;
   const own = await bucket.watch("k").ready;
