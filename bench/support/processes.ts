@@ -54,7 +54,7 @@ function statMicros(pid: number, name: string): number {
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks) * MICROS_PER_TICK, 0);
 }
 
-function childrenOf(pid: number): number[] {
+export function childrenOf(pid: number): number[] {
   return procFile(pid, `task/${pid}/children`).match(/\d+/g)?.map(Number) ?? [];
 }
 

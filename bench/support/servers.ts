@@ -1,10 +1,11 @@
 /** Starts nodes and other servers for a benchmark: on free ports of 127.0.0.1, with temporary directories. */
 import { join } from "node:path";
+import { layOutCluster, type NodePlace } from "../../src/cli/cluster/cluster-layout.ts";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { follow, freeBasePort } from "../../test/cli/cluster/followed-cluster.ts";
 import { freePorts } from "../../test/process/free-ports.ts";
 import { type ClusterShape, MAIN, TestCluster } from "../../test/process/test-cluster.ts";
-import { cleanedUp, outputOf, scratchDirectory } from "./processes.ts";
+import { childrenOf, cleanedUp, outputOf, scratchDirectory } from "./processes.ts";
 
 const HOST = "127.0.0.1";
 const COMMAND_MS_MAX = 600_000;
@@ -68,18 +69,31 @@ export async function startKvrocks(isSynced: boolean): Promise<Server> {
   return await startPeer("resp", ports, [[...command, ...settings, isSynced ? "yes" : "no"]], acceptsConnections);
 }
 
-/** The three nodes of `bun run cluster`, once the command has said that they are ready. */
-export async function startClusterCommand(): Promise<Server> {
+/** The three nodes of `bun run cluster`, once they are ready and have a leader. The leader's port is the first. */
+export async function startClusterCommand(program = MAIN): Promise<Server> {
   using starting = new DisposableStack();
   const { path } = starting.use(scratchDirectory());
   const base = await freeBasePort();
-  const command = [process.execPath, MAIN, "cluster", "--base-port", String(base), "--data", path];
+  const command = [process.execPath, program, "cluster", "--base-port", String(base), "--data", path];
   const child = Bun.spawn(command, { stdout: "pipe", stderr: "ignore", detached: true });
   starting.use(cleanedUp(() => child.exitCode === null && process.kill(-child.pid, "SIGKILL")));
   await follow(child.stdout).until(new RegExp(`:${base + 2}`));
+  const places = layOutCluster(3, base, path);
+  const leader = await leaderAmong(places);
+  const ports = places.map((_, i) => base + ((leader + i) % places.length));
   const started = starting.move();
-  const ports = [base, base + 1, base + 2];
-  return { name: "EnvelopeDB", protocol: "resp", ports, pids: [child.pid], [Symbol.dispose]: () => started.dispose() };
+  const pids = childrenOf(child.pid);
+  return { name: "EnvelopeDB", protocol: "resp", ports, pids, [Symbol.dispose]: () => started.dispose() };
+}
+
+async function leaderAmong(places: readonly NodePlace[]): Promise<number> {
+  for (const deadline = performance.now() + READY_MS_MAX; performance.now() < deadline; await Bun.sleep(20)) {
+    const response = await fetch(`http://${places[0]!.http}/status`);
+    const { shards } = (await response.json()) as { shards: { leader: string | null }[] };
+    const leader = places.findIndex(({ id }) => id === shards[0]?.leader);
+    if (leader >= 0) return leader;
+  }
+  throw new Error("the cluster has elected no leader");
 }
 
 export async function startMemcached(): Promise<Server> {
