@@ -22,8 +22,8 @@ const KEY_DIGITS = 12;
 const ZERO = 0x30;
 const REOPEN_MS = 100;
 const STOP_MS_MAX = 1_000;
-const FILL_BATCH_BYTES = 100_000;
-const FILL_CLIENTS = 4;
+/** The error code of operations without a connection. */
+export const LOST_CONNECTION = "CONNECTION";
 
 export interface LoadOptions {
   readonly targets: readonly Target[];
@@ -36,6 +36,8 @@ export interface LoadOptions {
   readonly level?: Level;
   readonly nextKey: () => number;
   readonly random: Random;
+  /** Gets the key of each operation that was sent and has failed. */
+  readonly onFailed?: (key: number) => void;
 }
 
 /** The result of one run. `histogram` has the latencies in µs of operations without an error. */
@@ -53,13 +55,6 @@ interface Template {
   readonly bytes: Uint8Array;
   /** Offset of the key's last digit. */
   readonly lastDigit: number;
-}
-
-/** The load that writes each key once, in as many operations as there are keys. */
-export function filling(options: LoadOptions): LoadOptions {
-  let filled = 0;
-  const pipeline = Math.ceil(FILL_BATCH_BYTES / Math.max(100, options.valueBytes));
-  return { ...options, clients: FILL_CLIENTS, pipeline, reads: 0, nextKey: () => filled++ };
 }
 
 export class Load implements Disposable {
@@ -135,6 +130,8 @@ class LoadClient {
   #counter: ReplyCounter;
   readonly #batch: Uint8Array;
   #batchBytes = 0;
+  /** The keys of the batch, the last one first. So the next reply is that of the key at `#outstanding - 1`. */
+  readonly #keys: Float64Array;
   #written = 0;
   #outstanding = 0;
   #errorsInChunk = 0;
@@ -148,6 +145,7 @@ class LoadClient {
     this.#load = load;
     this.#targetIndex = index;
     this.#counter = this.#newCounter();
+    this.#keys = new Float64Array(load.options.pipeline);
     this.#batch = new Uint8Array(load.options.pipeline * Math.max(load.get.bytes.length, load.set.bytes.length));
   }
 
@@ -178,7 +176,7 @@ class LoadClient {
     if (granted === 0) return this.#load.finished();
     if (this.#socket === null) {
       // These operations were assigned while the connection was lost, and never sent.
-      this.#countError("CONNECTION", "no connection", granted);
+      this.#countError(LOST_CONNECTION, "no connection", granted);
       setTimeout(() => void this.#reopen(), REOPEN_MS);
       return;
     }
@@ -229,7 +227,9 @@ class LoadClient {
       const chosen = reads > 0 && random.fraction() < reads ? get : set;
       if (chosen === get && counts !== null) counts.readCount += 1;
       batch.set(chosen.bytes, offset);
-      writeDigits(batch, offset + chosen.lastDigit, nextKey());
+      const key = nextKey();
+      this.#keys[count - 1 - i] = key;
+      writeDigits(batch, offset + chosen.lastDigit, key);
       offset += chosen.bytes.length;
     }
     this.#batchBytes = offset;
@@ -271,10 +271,11 @@ class LoadClient {
   }
 
   #newCounter(): ReplyCounter {
-    return new ReplyCounter((code, message) => {
+    return new ReplyCounter((code, message, place) => {
       if (this.#greeting !== null) return this.#greeting(`${code} ${message}`);
       this.#errorsInChunk += 1;
       this.#countError(code, message, 1);
+      if (place < this.#outstanding) this.#load.options.onFailed?.(this.#keys[this.#outstanding - 1 - place]!);
     });
   }
 
@@ -291,7 +292,8 @@ class LoadClient {
     const lost = this.#outstanding;
     this.#outstanding = 0;
     if (lost === 0) return;
-    this.#countError("CONNECTION", reason, lost);
+    this.#countError(LOST_CONNECTION, reason, lost);
+    for (const key of this.#keys.subarray(0, lost)) this.#load.options.onFailed?.(key);
     setTimeout(() => void this.#reopen(), REOPEN_MS);
   }
 

@@ -14,7 +14,8 @@ import { Random } from "../../core/random.ts";
 import type { Reply } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import type { Target, TargetTls } from "../../client/target.ts";
-import { filling, Load, type LoadCounts, type LoadOptions } from "./bench-load.ts";
+import { Load, type LoadCounts, type LoadOptions } from "./bench-load.ts";
+import { fill } from "./fill.ts";
 import { type Distribution, keyDistribution } from "./key-distribution.ts";
 import { ProgressLine } from "../progress.ts";
 import { exitCodeOf, stopSignals } from "../stop-signals.ts";
@@ -112,7 +113,7 @@ async function measure(options: BenchOptions, bucket: string | null, stop: Abort
   const nextKey = keyDistribution(options.distribution, options.keys, random);
   const loadOptions = { ...options, bucket, nextKey, random };
   const network = networkTo(options.targets[0]?.tls ?? null);
-  if (options.scratch) await fill(network, loadOptions, options.keys, stop);
+  if (options.scratch) await fillBucket(network, loadOptions, options.keys, stop);
   using load = new Load(network, loadOptions);
   await load.connect();
   if (options.warmup > 0) await runPhase("warm-up", load, { ops: options.warmup }, stop);
@@ -127,17 +128,14 @@ async function measure(options: BenchOptions, bucket: string | null, stop: Abort
   return summarize(options, counts, seconds, serverMicros, own.user + own.system);
 }
 
-async function fill(network: Network, options: LoadOptions, keys: number, stop: AbortSignal): Promise<void> {
-  const counts = newCounts();
-  using load = new Load(network, filling(options));
-  await load.connect();
-  await runPhase("fill", load, { ops: keys }, stop, counts);
-  throwFirstError(counts, "the bucket was not filled");
-}
-
-/** Throws UNAVAILABLE if an operation has failed. */
-export function throwFirstError({ errors }: LoadCounts, what: string): void {
-  for (const [code, { first }] of errors) throw new EnvelopeError("UNAVAILABLE", `${what}: ${code} ${first}`);
+function fillBucket(network: Network, options: LoadOptions, keyCount: number, stop: AbortSignal): Promise<void> {
+  return fill(options, keyCount, stop, async (writing, ops) => {
+    const counts = newCounts();
+    using load = new Load(network, writing);
+    await load.connect();
+    await runPhase("fill", load, { ops }, stop, counts);
+    return counts;
+  });
 }
 
 /** Runs the load to its limit or to the signal, and shows its progress. */

@@ -11,10 +11,13 @@ const MINUS = 0x2d;
 const ZERO = 0x30;
 const ERROR_TEXT_MAX = 256;
 
+/** `place`: the number of replies that the same bytes have completed before this one. */
+type OnError = (code: string, message: string, place: number) => void;
+
 export class ReplyCounter {
   /** Number of null replies. */
   nullCount = 0;
-  readonly #onError: (code: string, message: string) => void;
+  readonly #onError: OnError;
   /** Payload bytes, with their CRLF, to skip. */
   #skip = 0;
   /** First byte of the current line; 0 between lines. */
@@ -27,7 +30,7 @@ export class ReplyCounter {
   #errorText = "";
   #isErrorBlob = false;
 
-  constructor(onError: (code: string, message: string) => void) {
+  constructor(onError: OnError) {
     this.#onError = onError;
   }
 
@@ -42,7 +45,7 @@ export class ReplyCounter {
         if (this.#isErrorBlob) this.#collect(bytes, cursor, cursor + step);
         cursor += step;
         this.#skip -= step;
-        if (this.#skip === 0) replyCount += this.#finishBlob();
+        if (this.#skip === 0) replyCount += this.#finishBlob(replyCount);
         continue;
       }
       const byte = bytes[cursor]!;
@@ -54,7 +57,7 @@ export class ReplyCounter {
         continue;
       }
       if (byte === LF) {
-        replyCount += this.#finishLine();
+        replyCount += this.#finishLine(replyCount);
         continue;
       }
       if (this.#type === MINUS) this.#collect(bytes, cursor - 1, cursor);
@@ -71,7 +74,7 @@ export class ReplyCounter {
     }
   }
 
-  #finishLine(): number {
+  #finishLine(place: number): number {
     const type = String.fromCharCode(this.#type);
     this.#type = 0;
     switch (type) {
@@ -84,7 +87,7 @@ export class ReplyCounter {
       case "_":
         return this.#close(true);
       case "-":
-        this.#reportError();
+        this.#reportError(place);
         return this.#close(false);
       case "$":
       case "=":
@@ -105,8 +108,8 @@ export class ReplyCounter {
     }
   }
 
-  #finishBlob(): number {
-    if (this.#isErrorBlob) this.#reportError();
+  #finishBlob(place: number): number {
+    if (this.#isErrorBlob) this.#reportError(place);
     this.#isErrorBlob = false;
     return this.#close(false);
   }
@@ -131,10 +134,10 @@ export class ReplyCounter {
     return 1;
   }
 
-  #reportError(): void {
+  #reportError(place: number): void {
     const space = this.#errorText.indexOf(" ");
     const code = space < 0 ? this.#errorText : this.#errorText.slice(0, space);
-    this.#onError(code, this.#errorText.slice(code.length + 1));
+    this.#onError(code, this.#errorText.slice(code.length + 1), place);
     this.#errorText = "";
   }
 }

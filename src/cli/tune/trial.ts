@@ -8,8 +8,9 @@ import { RealClock } from "../../env/real-clock.ts";
 import { RealNetwork } from "../../env/network/real-network.ts";
 import type { SettingName } from "../../core/settings/setting-table.ts";
 import { flagName, type NodeSettings } from "../../node/config.ts";
-import { filling, Load, type LoadOptions } from "../bench/bench-load.ts";
-import { newCounts, throwFirstError } from "../bench/bench.ts";
+import { Load, type LoadCounts, type LoadOptions } from "../bench/bench-load.ts";
+import { newCounts } from "../bench/bench.ts";
+import { fill, throwIfFailed } from "../bench/fill.ts";
 import { ownProcess } from "../own-command.ts";
 import type { Sample } from "./verdict.ts";
 import { newKeyText } from "../security/encryption.ts";
@@ -41,8 +42,8 @@ function keyFlags(directory: string, { encryptionKeyFile, encryptionKeyCommand }
 }
 
 /**
- * Takes `ms`, or more after a slow start. Throws UNAVAILABLE if the node does not start, an operation fails, or `stop`
- * ends the node.
+ * Takes `ms`, or more after a slow start. Throws UNAVAILABLE if the node does not start, or its operations fail for
+ * more than a moment. It also throws after `stop`, which ends the node.
  */
 export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSettings, ms: number): Promise<Sample> {
   const endMs = performance.now() + ms;
@@ -62,10 +63,12 @@ export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSe
     const keys = Math.min(mix.keys, Math.ceil(DATA_BYTES_MAX / mix.valueBytes));
     const random = new Random(1);
     const load = { ...mix, targets: parseTargets(address), bucket: null, random, nextKey: () => random.below(keys) };
-    await measure(filling(load), keys, Infinity);
+    await fill(load, keys, stop, (writing, opCount) => runLoad(writing, opCount, Infinity));
     const seconds = Math.max(ms / 2, endMs - performance.now()) / 1000;
-    await measure(load, Infinity, seconds * 0.4);
-    return await measure(load, Infinity, seconds * 0.6);
+    await measure(load, seconds * 0.4);
+    const sample = await measure(load, seconds * 0.6);
+    stop.throwIfAborted();
+    return sample;
   } finally {
     node.kill("SIGKILL");
     await node.exited;
@@ -73,13 +76,21 @@ export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSe
   }
 }
 
-async function measure(options: LoadOptions, opCount: number, seconds: number): Promise<Sample> {
+async function measure(options: LoadOptions, seconds: number): Promise<Sample> {
+  const counts = await runLoad(options, Infinity, seconds);
+  throwIfFailed(counts, "the load failed", counts.opCount > 0);
+  return { rate: (counts.opCount * 1000) / counts.ms, p99Micros: counts.histogram.getValueAtPercentile(99) };
+}
+
+async function runLoad(
+  options: LoadOptions,
+  opCount: number,
+  seconds: number,
+): Promise<LoadCounts & { readonly ms: number }> {
   using load = new Load(new RealNetwork(new RealClock()), options);
   const counts = newCounts();
   await load.connect();
   const startMs = performance.now();
   await load.run(counts, opCount, seconds);
-  throwFirstError(counts, "the load failed");
-  const rate = (counts.opCount * 1000) / (performance.now() - startMs);
-  return { rate, p99Micros: counts.histogram.getValueAtPercentile(99) };
+  return { ...counts, ms: performance.now() - startMs };
 }

@@ -21,9 +21,10 @@ import { type Bench, type Mix, runTrial } from "./trial.ts";
 import { curveOf, judge, ROUNDS, type Tried, type Value, type Verdict } from "./verdict.ts";
 
 const MIB = 1024 * 1024;
-const RUN_MS_MAX = 290_000;
 /** A shorter trial measures mostly the compiler. */
 const TRIAL_MS_MIN = 3_000;
+/** Trials that are behind their plan shrink to this time at most. */
+const HURRIED_MS_MIN = 100;
 const FREE_MIB_MIN = 3_072;
 const INFLIGHT_MIB_MAX = 256;
 
@@ -76,13 +77,17 @@ export async function runTune(options: TuneOptions): Promise<number> {
 /** Returns the number of shards for which the written settings are best. */
 async function tune(settings: NodeSettings, options: TuneOptions): Promise<number> {
   const { config, dryRun } = options;
-  const stop = AbortSignal.any([stopSignals(), AbortSignal.timeout(RUN_MS_MAX)]);
+  const stop = stopSignals();
   const directory = temporaryDirectory(options.directory ?? besideData(resolve(settings.data)));
   try {
-    console.log(`${await describeMachine(directory)}\nThe trials take about ${options.seconds} s, in ${directory}.`);
-    const { verdicts, shards } = await search({ directory, mix: options, stop }, settings, options);
+    console.log(`${await describeMachine(directory)}\nThe trials take up to ${options.seconds} s, in ${directory}.`);
+    const { verdicts, shards, isCut } = await search({ directory, mix: options, stop }, settings, options);
     stop.throwIfAborted();
     if (dryRun) return shards;
+    if (isCut && verdicts.size === 0) {
+      console.log(`\n${config} is unchanged.`);
+      return shards;
+    }
     writeVerdicts(config, verdicts);
     console.log(`\nWritten to ${config}. Start the node with: ${typedCommand(`node --config ${config}`)}`);
     for (const { name, variable } of settingDocs()) {
@@ -96,17 +101,28 @@ async function tune(settings: NodeSettings, options: TuneOptions): Promise<numbe
   }
 }
 
-async function search(
-  bench: Bench,
-  start: NodeSettings,
-  { only, seconds, apply }: TuneOptions,
-): Promise<{ readonly verdicts: Map<string, Verdict>; readonly shards: number }> {
+interface Outcome {
+  readonly verdicts: Map<string, Verdict>;
+  readonly shards: number;
+  /** Whether the time ran out within a setting. */
+  readonly isCut: boolean;
+}
+
+/** The end of the time for all trials. */
+interface Deadline {
+  readonly endMs: number;
+  readonly signal: AbortSignal;
+}
+
+async function search(bench: Bench, start: NodeSettings, { only, seconds, apply }: TuneOptions): Promise<Outcome> {
   const endMs = performance.now() + seconds * 1000;
+  const deadline = { endMs, signal: AbortSignal.timeout(seconds * 1000) };
   const knobs = KNOBS.filter((knob) => only?.includes(knob) ?? true);
   const verdicts = new Map<string, Verdict>();
   const isBorn = apply || existsSync(start.data) || start.peers.length > 1 || start.join !== undefined;
   let best = start;
   let lastTrialMs = 0;
+  let isCut = false;
   const valuesOf = (knob: Knob): Value[] => {
     // A database cannot lose shards.
     const isPossible = (value: Value): boolean => knob !== "shards" || !isBorn || Number(value) > start.shards;
@@ -119,20 +135,20 @@ async function search(
     console.log(`\n${knob}, now ${best[knob]}${current === undefined ? ": nothing to try here" : ""}`);
     if (current === undefined) continue;
     const roundMs = (endMs - performance.now()) / ROUNDS;
-    // The last setting may overrun the time a little.
-    if (roundMs < 0.8 * lastTrialMs * tried.length) {
+    // The trials of the last setting may be a little shorter.
+    if (isCut || roundMs < 0.8 * lastTrialMs * tried.length) {
       console.log(`  no time is left; try it with --only ${knob}`);
       continue;
     }
     const evenMs = roundMs / knobs.slice(index).flatMap(valuesOf).length;
-    const trialMs = Math.min(Math.max(TRIAL_MS_MIN, evenMs), roundMs / tried.length);
     const startMs = performance.now();
-    for (let round = 0; round < ROUNDS; round++) {
-      for (const { value, samples } of round % 2 === 0 ? tried : tried.toReversed()) {
-        const left = `${Math.max(0, Math.round((endMs - performance.now()) / 1000))} s left`;
-        console.log(`  round ${round + 1} of ${ROUNDS}: trying ${value}, ${left}`);
-        samples.push(await runTrial(bench, withValue(best, knob, value), trialMs));
-      }
+    const roundCount = await runRounds(bench, deadline, tried, Math.max(TRIAL_MS_MIN, evenMs), (value) =>
+      withValue(best, knob, value),
+    );
+    isCut = roundCount < ROUNDS;
+    if (isCut) {
+      console.log(`  the time ran out in round ${roundCount + 1}; try it with --only ${knob} and more --seconds`);
+      continue;
     }
     lastTrialMs = (performance.now() - startMs) / ROUNDS / tried.length;
     const verdict = judge(current, tried.toSpliced(tried.indexOf(current), 1));
@@ -151,7 +167,37 @@ async function search(
   if (workers !== best.workers && (verdicts.get("workers")?.better ?? null) === null) {
     verdicts.set("workers", { better: best.workers, reason: `the trials of ${best.shards} shards ran with so many` });
   }
-  return { verdicts, shards: best.shards };
+  return { verdicts, shards: best.shards, isCut };
+}
+
+/** Adds the samples of one setting. Returns the number of rounds that were complete before the deadline. */
+async function runRounds(
+  bench: Bench,
+  { endMs, signal }: Deadline,
+  tried: readonly Tried[],
+  plannedMs: number,
+  settingsWith: (value: Value) => NodeSettings,
+): Promise<number> {
+  const timed = { ...bench, stop: AbortSignal.any([bench.stop, signal]) };
+  let overrunMs = 0;
+  for (let round = 0; round < ROUNDS; round++) {
+    const startMs = performance.now();
+    // The time of one more trial stays in reserve.
+    const fittingMs = (endMs - startMs) / ((ROUNDS - round) * tried.length + 1) - overrunMs;
+    const trialMs = Math.max(HURRIED_MS_MIN, Math.min(plannedMs, fittingMs));
+    for (const { value, samples } of round % 2 === 0 ? tried : tried.toReversed()) {
+      const left = `${Math.max(0, Math.round((endMs - performance.now()) / 1000))} s left`;
+      console.log(`  round ${round + 1} of ${ROUNDS}: trying ${value}, ${left}`);
+      try {
+        samples.push(await runTrial(timed, settingsWith(value), trialMs));
+      } catch (cause) {
+        if (signal.aborted && !bench.stop.aborted) return round;
+        throw cause;
+      }
+    }
+    overrunMs = Math.max(0, (performance.now() - startMs) / tried.length - trialMs);
+  }
+  return ROUNDS;
 }
 
 /** The settings file does not decide the number of shards of a database that exists. */

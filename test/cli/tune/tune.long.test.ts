@@ -1,10 +1,13 @@
 /** The tuner changes a setting only on clear evidence, and leaves the rest of the user's settings and all data as they are. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { lstatSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import * as ownCommand from "../../../src/cli/own-command.ts";
 import { writeVerdicts } from "../../../src/cli/tune/settings-file.ts";
 import { judge } from "../../../src/cli/tune/verdict.ts";
 import { open } from "../../../src/embedded.ts";
+import { PROGRAM } from "../../program.ts";
+import { cli } from "../import/served-database.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../run-main.ts";
 
 describe("the verdict", () => {
@@ -78,7 +81,14 @@ describe("the command", () => {
     const load = ["--keys", "100", "--clients", "2", "--seconds", "1"];
     // A temporary node that inherited these would not start.
     const env = { ENVELOPEDB_INITIAL_USER: "ann", ENVELOPEDB_INITIAL_PASSWORD_FILE: join(user.path, "missing") };
-    const run = await runMain(["tune", "--config", user.file, "--only", "compactors,logIo", ...load], "", env);
+    Object.assign(process.env, env);
+    using _env = { [Symbol.dispose]: () => Object.keys(env).map((name) => delete process.env[name]) };
+    using _program = spyOn(ownCommand, "ownProcess").mockImplementation((args) => [...PROGRAM, ...args]);
+    // The trials are as short as possible, and no deadline ends them on a slow machine.
+    using _deadline = spyOn(AbortSignal, "timeout").mockReturnValue(new AbortController().signal);
+    using log = spyOn(console, "log").mockImplementation(() => {});
+    const ended = await cli("tune", "--config", user.file, "--only", "compactors,logIo", ...load);
+    const run = { ...ended, out: log.mock.calls.join("\n") };
     expect(run).toMatchObject({ code: 0, err: "" });
     expect(run.out).toMatch(/round 5 of 5: trying 1, \d+ s left/);
     expect(run.out).toContain("no time is left; try it with --only logIo");
@@ -88,6 +98,14 @@ describe("the command", () => {
     expect(readdirSync(user.path).sort()).toEqual(["data", "node.toml"]);
     expect(await db.buckets.count("0")).toBe(1);
   }, 120_000);
+
+  test("stops a trial when the time is over, and leaves nothing behind", async () => {
+    using user = userDirectory("cores = 2");
+    // Ten trials take at least a second even without their starts.
+    const run = await runMain(["tune", "--config", user.file, "--only", "logIo", "--seconds", "1"]);
+    expect(run).toMatchObject({ code: 0, err: "", out: expect.stringContaining("the time ran out in round") });
+    expect([readFileSync(user.file, "utf8"), readdirSync(user.path)]).toEqual([user.text, ["node.toml"]]);
+  });
 
   test("does not take the worker from a member of a cluster; a dry run writes nothing", async () => {
     using user = userDirectory('cores = 2\npeers = "n1=127.0.0.1:1,n2=127.0.0.1:2"');
