@@ -36,7 +36,7 @@ export function useLive(): Loaded<Live> {
     const figures = await get<Figures>("cluster/figures", { timeoutMs: TIMEOUT_MS });
     const earlier = last.current?.figures ?? null;
     const overview = overviewOf(earlier, figures);
-    const { cluster, node, health, nodes, shards, buckets, commands, timeMs, ...totals } = overview;
+    const { cluster, node, health, reasons, nodes, shards, buckets, commands, timeMs, ...totals } = overview;
     const ofNodes = nodes.flatMap(({ name, opsPerSecond, cpu, residentBytes }) => [
       [`load ${name}`, opsPerSecond],
       [`cpu ${name}`, cpu],

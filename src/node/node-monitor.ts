@@ -8,6 +8,7 @@ import type { ClusterReport, MemoryFigures, Reports } from "../core/reports/node
 import type { Timer } from "../env/clock.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { postJson } from "../env/network/post-json.ts";
+import { watchSchedule } from "../env/threads/system-thread.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import { SpanExport } from "../server/monitor/span-export.ts";
 import type { NodeReports } from "../server/port/node-control.ts";
@@ -69,8 +70,9 @@ export class NodeMonitor implements NodeReports {
     // The node of the warm-up has its files in memory.
     if (!core.isEmbedded && !(core.environment.disk instanceof MemoryDisk))
       this.#day = new DayRecorder(core.environment, core.settings.data, () => readingOf(core, port));
+    const schedule = watchSchedule();
     this.#sources = {
-      figures: () => ownFigures(core, port, state()),
+      figures: () => ({ ...ownFigures(core, port, state()), mainThread: schedule() }),
       day: () => this.#day?.report() ?? decodeDay(new Uint8Array(0), core.environment.clock.wallMs()),
       slow: () => port.operations.slow.newest(SLOW_REPORTED_MAX),
       events: () => core.logs.events(),

@@ -96,7 +96,7 @@ function quorumFigures(
   return { quorum: { ...status, shard: { ...meter, disk: group.diskCondition, quarantined: group.quarantinedCount } } };
 }
 
-function shardFigures({ node, shards }: NodeCore): readonly ShardFigures[] {
+function shardFigures({ node, shards, environment }: NodeCore): readonly ShardFigures[] {
   return node.coordinator.status.shards().map((status) => {
     const { group } = at(node.lanes, status.shard);
     const { elections, leaderChanges } = group.electionCounts;
@@ -106,6 +106,7 @@ function shardFigures({ node, shards }: NodeCore): readonly ShardFigures[] {
       thread: shards.threadOf(status.shard),
       elections,
       leaderChanges,
+      recentLeaderChanges: group.electionCounts.recentLeaderChanges(environment.clock.monotonicMs()),
       lags: group.lags.map(({ id, entries }) => ({ name: node.members.nameOf(id) ?? `(${id})`, entries })),
       commitTimes: group.commitTimes,
     };

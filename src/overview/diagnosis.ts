@@ -9,6 +9,7 @@ import { dropFindings, quorumFindings, startOrRemove } from "./quorum-findings.t
 import { recoverySteps, START_OR_RECOVER } from "./recovery-steps.ts";
 import { type RingView, ringOf } from "./ring-view.ts";
 import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
+import { MORE_CORES, starvedShare, wasStarved } from "./starvation.ts";
 
 const SKEW_MS_MAX = 250;
 /** The limit for the mean time of a write to the log with its sync. */
@@ -191,9 +192,16 @@ function* clockSkew({ figures }: Evidence): Iterable<Finding> {
   );
 }
 
+/** The time of a write includes the waits of its thread for a core, so the disk of a starved node is not to blame. */
+function slowWrites(name: string, isStarved: boolean, evidence: string): Finding {
+  if (isStarved)
+    return warning(name, `${name} writes slowly because it lacks processor time: ${evidence}.`, MORE_CORES);
+  const advice = "Every write waits for this. Put the data directory on a local SSD that no other busy program uses.";
+  return warning(name, `The disk of ${name} is slow: ${evidence}.`, advice);
+}
+
 /** Judges the syncs between the two reports, or those since the start if there were too few. */
 function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
-  const advice = "Every write waits for this. Put the data directory on a local SSD that no other busy program uses.";
   const stores = (node?: NodeFigures) => (node === undefined ? [] : storesOf(node));
   const syncCount = (node?: NodeFigures): number => sumOf(stores(node), ({ syncTimes }) => syncTimes.count);
   const meanMs = (field: "writeTimes" | "syncTimes", now: NodeFigures, before?: NodeFigures): number => {
@@ -205,18 +213,12 @@ function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
     const before = intervalOf(earlier, figures, node.name)?.before;
     const since = syncCount(node) - syncCount(before) >= SYNC_SAMPLES_MIN ? before : undefined;
     const ms = meanMs("writeTimes", node, since) + meanMs("syncTimes", node, since);
-    if (ms > SYNC_MS_MAX)
-      yield warning(
-        node.name,
-        `The disk of ${node.name} is slow: a synced write takes ${showMs(ms)} on average.`,
-        advice,
-      );
-    else if (stores(node).some(({ disk }) => disk === "slow")) {
-      yield warning(
-        node.name,
-        `The disk of ${node.name} is slow: a recent write, with its wait for the thread of the shard, took most of an election timeout.`,
-        advice,
-      );
+    if (ms > SYNC_MS_MAX) {
+      const isStarved = since === undefined ? wasStarved(node, before) : starvedShare(node, since) !== null;
+      yield slowWrites(node.name, isStarved, `a synced write takes ${showMs(ms)} on average`);
+    } else if (stores(node).some(({ disk }) => disk === "slow")) {
+      const evidence = "a recent write, with its wait for the thread of the shard, took most of an election timeout";
+      yield slowWrites(node.name, wasStarved(node, before), evidence);
     }
   }
 }

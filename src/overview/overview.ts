@@ -4,8 +4,10 @@
  * spike.
  */
 import { type MemberReport, type NodeFigures, type OperationFigures, storesOf } from "../core/reports/node-figures.ts";
+import { showCount } from "../core/text/quantities.ts";
 import { perSecond, quantileMs, sumOf } from "./latencies.ts";
 import { type Figures, figuresOf, largest, type ShardRow, shardRows } from "./shard-rows.ts";
+import { wasStarved } from "./starvation.ts";
 
 /** Reads and writes of clients. Rates are null while they are not known, latencies also without operations. */
 export interface Load {
@@ -46,6 +48,8 @@ export interface Overview extends Load {
   readonly timeMs: number;
   /** Unavailable: a shard has no leader. Degraded: a node is silent, a file is damaged, or a disk is slow or full. */
   readonly health: "healthy" | "degraded" | "unavailable";
+  /** Why it is not healthy, as phrases for people. */
+  readonly reasons: readonly string[];
   readonly errorsPerSecond: number | null;
   readonly nodes: readonly NodeRow[];
   readonly shards: readonly ShardRow[];
@@ -88,7 +92,7 @@ export function overviewOf(earlier: Figures | null, figures: Figures): Overview 
     cluster: figures.cluster,
     node: figures.node,
     timeMs: figures.timeMs,
-    health: healthOf(figures, shards),
+    ...healthOf(figures, intervals, shards),
     ...loadOf(known.flatMap(totalRates)),
     errorsPerSecond: known.length === 0 ? null : sumOf(known, (interval) => rateIn(interval, errorCount)),
     nodes: figures.nodes.map((member, i) => nodeRow(member, intervals[i] ?? null, shards)),
@@ -159,16 +163,30 @@ export function isSilent(state: string | null): boolean {
   return state === "unreachable" || state === "timeout";
 }
 
-function healthOf({ nodes }: Figures, shards: readonly ShardRow[]): Overview["health"] {
-  if (shards.length === 0 || shards.some(({ leader }) => leader === null)) return "unavailable";
-  const isDegraded = nodes.some(({ problem, report }) => isSilent(problem) || (report !== null && isImpaired(report)));
-  return isDegraded ? "degraded" : "healthy";
+function healthOf(
+  { nodes }: Figures,
+  intervals: readonly (Interval | null)[],
+  shards: readonly ShardRow[],
+): Pick<Overview, "health" | "reasons"> {
+  const faults = [...new Set(nodes.flatMap((member, i) => [...faultsOf(member, intervals[i]?.before)]))];
+  if (shards.length === 0) return { health: "unavailable", reasons: ["no shard is known", ...faults] };
+  const orphans = shards.filter(({ leader }) => leader === null).map(({ shard }) => shard);
+  if (orphans.length === 0) return { health: faults.length > 0 ? "degraded" : "healthy", reasons: faults };
+  return { health: "unavailable", reasons: [`shards without a leader: ${orphans.join(", ")}`, ...faults] };
 }
 
-function isImpaired(node: NodeFigures): boolean {
-  return (
-    storesOf(node).some(({ disk, quarantined }) => disk !== "well" || quarantined > 0) ||
-    node.shards.some(({ differing = [] }) => differing.length > 0) ||
-    (node.quorum?.damage.lacking.length ?? 0) > 0
-  );
+function* faultsOf({ name, problem, report }: MemberReport<NodeFigures>, before?: NodeFigures): Iterable<string> {
+  if (isSilent(problem)) yield `${name} does not answer`;
+  if (report === null) return;
+  const stores = storesOf(report);
+  for (const { disk } of stores) {
+    if (disk === "slow" && wasStarved(report, before)) yield `${name} writes slowly because it lacks processor time`;
+    else if (disk !== "well") yield `the disk of ${name} is ${disk}`;
+  }
+  const damagedCount = sumOf(stores, ({ quarantined }) => quarantined);
+  if (damagedCount > 0) yield `${name} has ${showCount(damagedCount, "damaged file")}`;
+  for (const { shard, differing = [] } of report.shards) {
+    if (differing.length > 0) yield `replicas of shard ${shard} differ`;
+  }
+  if ((report.quorum?.damage.lacking.length ?? 0) > 0) yield `${name} is refilling quorum buckets`;
 }

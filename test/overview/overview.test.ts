@@ -1,9 +1,12 @@
 /** Rates and findings, from the figures of a healthy cluster into which one fault at a time is put. */
 import { expect, test } from "bun:test";
+import { TopScreen } from "../../src/cli/terminal/top-screen.ts";
+import { ElectionCounts } from "../../src/cluster/group/group-state.ts";
 import { withSample } from "../../src/console/live.ts";
 import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../src/core/reports/node-figures.ts";
 import { diagnose } from "../../src/overview/diagnosis.ts";
 import { growthText } from "../../src/overview/growth-text.ts";
+import { noticesIn } from "../../src/overview/notices.ts";
 import { overviewOf } from "../../src/overview/overview.ts";
 
 const NAMES = ["n1", "n2", "n3"];
@@ -149,4 +152,106 @@ test("the progress of a growth begins with the time left", () => {
   expect(growthText(progress)).toBe(
     "Growing to 4 shards, about 12 s left: 'b' has copied 1,000 of about 4,000 keys; 1 bucket waiting.",
   );
+});
+
+const noticesOf = (now, earlier = figuresAt(999)): string[] =>
+  noticesIn(earlier, now).map(({ topic, message, advice }) => `${topic}: ${message} ${advice}`);
+
+/** Sets the times for which the main thread of n2 has run, and has waited for a core. */
+function withWait(figures, ranMs: number, waitedMs: number) {
+  figures.nodes[1].report.mainThread = { ranMs, waitedMs };
+  return figures;
+}
+
+test("frequent elections give one notice, and change no check", () => {
+  const now = figuresAt(1000);
+  for (const { report } of now.nodes) for (const shard of report.shards) shard.recentLeaderChanges = 4;
+  expect(noticesOf(now)).toEqual([]);
+  now.nodes[0].report.shards[2].recentLeaderChanges = 31;
+  now.nodes[1].report.shards[2].recentLeaderChanges = 30;
+  expect(noticesOf(now)).toEqual([expect.stringMatching(/^elections: .* shard 2 .* 31 .*electionMs/s)]);
+  expect(findingsOf(now)).toEqual([]);
+});
+
+test("the elections of older nodes are judged by their mean rate", () => {
+  const at = (seconds: number) => {
+    const now = figuresAt(seconds);
+    now.nodes[0].report.shards[0].leaderChanges = 31;
+    return noticesOf(now, null);
+  };
+  expect(at(420)).toEqual([expect.stringMatching(/^elections: .* shard 0 .* 30 /)]);
+  expect(at(86_400)).toEqual([]);
+});
+
+test("a node that waits for a core gives a notice, also among nodes that do not report their waits", () => {
+  const now = withWait(figuresAt(1000), 1_050, 1_800);
+  const earlier = withWait(figuresAt(999), 1_000, 1_000);
+  expect(noticesOf(now, earlier)).toEqual([expect.stringMatching(/^processor: n2 .* 80 % .* more cores/)]);
+  expect(diagnose(earlier, now).filter(({ status }) => status !== "ok")).toEqual([]);
+});
+
+test.each([
+  ["shares its cores with a few others", 1_400, 1_550],
+  ["is idle, and waits briefly", 1_001, 1_020],
+])("a node that %s gives no notice", (_, ranMs, waitedMs) => {
+  expect(noticesOf(withWait(figuresAt(1000), ranMs, waitedMs), withWait(figuresAt(999), 1_000, 1_000))).toEqual([]);
+});
+
+test.each([[{ syncTimes: { count: 10_000, sumMs: 12_000 } }], [{ disk: "slow" }]])(
+  "slow writes with %j on a starved node stay a warning, but not about the disk",
+  (fault) => {
+    const earlier = withWait(figuresAt(999), 1_000, 1_000);
+    const now = withWait(figuresAt(1000), 1_050, 1_800);
+    Object.assign(now.nodes[1].report.shards[1], fault);
+    const [check, ...others] = diagnose(earlier, now).filter(({ status }) => status !== "ok");
+    expect([check.check, check.status, others]).toEqual(["disk-speed", "warning", []]);
+    expect(JSON.stringify(check.findings)).toMatch(/processor.*more cores/);
+    expect(JSON.stringify(check.findings)).not.toContain("SSD");
+  },
+);
+
+test("starvation in the past explains a past slow write, but not syncs that are slow now", () => {
+  const earlier = withWait(figuresAt(999), 20_000, 600_000);
+  const adviceFor = (fault): string => {
+    const now = withWait(figuresAt(1000), 20_100, 600_001);
+    Object.assign(now.nodes[1].report.shards[1], fault);
+    expect(noticesOf(now, earlier)).toEqual([expect.stringMatching(/^processor: .*since its start/)]);
+    return diagnose(earlier, now).flatMap(({ findings }) => findings)[0].advice;
+  };
+  expect(adviceFor({ disk: "slow" })).not.toContain("SSD");
+  expect(adviceFor({ syncTimes: { count: 10_000, sumMs: 12_000 } })).toContain("SSD");
+});
+
+test.each([
+  ["member", { report: null, problem: "timeout" }, "n2 does not answer"],
+  ["shard", { disk: "slow" }, "the disk of n2 is slow"],
+  ["shard", { disk: "full" }, "the disk of n2 is full"],
+  ["shard", { quarantined: 2 }, "n2 has 2 damaged files"],
+  ["shard", { differing: ["n3"] }, "replicas of shard 1 differ"],
+  ["report", { quorum: { shard: null, damage: { lacking: [1] } } }, "n2 is refilling quorum buckets"],
+])("top says why %s with %j is degraded", (part, fault, reason) => {
+  const now = figuresAt(1000, ["n1", "n3"]);
+  const member = now.nodes[1];
+  Object.assign({ member, report: member.report, shard: member.report.shards[1] }[part], fault);
+  const view = overviewOf(figuresAt(999), { ...now, cluster: "c" });
+  expect(view).toMatchObject({ health: "degraded", reasons: [reason] });
+  expect(JSON.stringify(new TopScreen(view).lines({ columns: 80, rows: 24 }))).toContain(reason);
+});
+
+test("top names a starved processor instead of the disk, and shards without a leader", () => {
+  const now = withWait(figuresAt(1000), 20_000, 600_000);
+  expect(overviewOf(null, now)).toMatchObject({ health: "healthy", reasons: [] });
+  now.nodes[1].report.shards[0].disk = "slow";
+  now.nodes[1].report.shards[1].readable = false;
+  expect(overviewOf(null, now)).toMatchObject({
+    health: "unavailable",
+    reasons: ["shards without a leader: 1", "n2 writes slowly because it lacks processor time"],
+  });
+});
+
+test("a node counts the new leaders of the last ten minutes, without the first that it saw", () => {
+  const counts = new ElectionCounts();
+  const log = { debug() {} };
+  for (let term = 1; term <= 8; term++) counts.watch({ term, role: "follower", leader: 1 }, 0, log, term * 60_000);
+  expect([8, 15.5, 30].map((minute) => counts.recentLeaderChanges(minute * 60_000))).toEqual([7, 3, 0]);
 });

@@ -5,6 +5,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { diagnose, statusOf } from "../../overview/diagnosis.ts";
+import { noticesIn } from "../../overview/notices.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
 import { type Days, type Unusual, unusualIn } from "../../overview/unusual.ts";
 import { askJson } from "../cluster/cluster-admin.ts";
@@ -15,7 +16,7 @@ const OBSERVED_MS = 500;
 const COLORS = { ok: "green", warning: "yellow", error: "red", notice: "cyan" } as const;
 const INDENT = " ".repeat(9);
 
-/** Returns 1 if a check has a finding. Unusual figures do not count. */
+/** Returns 1 if a check has a finding. Notices and unusual figures do not count. */
 export async function runDoctor(targets: readonly Target[], isJson: boolean): Promise<number> {
   using client = await connectForReports(targets);
   const earlier = await askJson<Figures>(client, "REPORT", "FIGURES");
@@ -23,13 +24,16 @@ export async function runDoctor(targets: readonly Target[], isJson: boolean): Pr
   const figures = await askJson<Figures>(client, "REPORT", "FIGURES");
   const checks = diagnose(earlier, figures);
   const findings = checks.flatMap((result) => result.findings);
+  const notices = noticesIn(earlier, figures);
   const unusual = await askUnusual(client);
   const { cluster, node } = figures;
-  if (isJson) printJson({ cluster, node, status: statusOf(findings), checks, unusual });
+  if (isJson) printJson({ cluster, node, status: statusOf(findings), checks, notices, unusual });
   else {
     const title = visibleText(`Cluster ${cluster}, ${showCount(figures.nodes.length, "node")}, asked through ${node}`);
     const verdict = findings.length === 0 ? "No problems found." : `${showCount(findings.length, "problem")} found.`;
     const lines = checks.flatMap(({ status, check, findings }) => linesOf(status, check, findings));
+    for (const [topic, ofTopic] of Map.groupBy(notices, ({ topic }) => topic))
+      lines.push(...linesOf("notice", topic, ofTopic));
     if (unusual.length > 0) lines.push(...linesOf("notice", "unusual figures", unusual));
     process.stdout.write([title, "", ...lines, "", verdict, ""].join("\n"));
   }

@@ -32,6 +32,13 @@ export function summaryLines(view: Overview): readonly Line[] {
   ];
 }
 
+/** Empty for a healthy cluster. */
+export function reasonLine({ health, reasons }: Overview): Line {
+  return reasons.length === 0
+    ? []
+    : [{ text: visibleText(`${health}: ${reasons.join("; ")}`), color: HEALTH_COLORS[health] }];
+}
+
 function loadLine(title: string, rate: number | null, p50Ms: number | null, p99Ms: number | null): Line {
   const latencies = `p50 ${showMs(p50Ms).padStart(7)}  p99 ${showMs(p99Ms).padStart(7)}`;
   return [{ text: `${title} ${showRate(rate).padStart(11)}  ${latencies}` }];
@@ -94,7 +101,7 @@ export class TopScreen implements Screen {
     const head: Line[] = [
       this.#failure === null ? title : [{ text: `No update, trying again: ${this.#failure}`, color: "red" }],
       ...loads.map((line, i) => this.#withSparks(line, i, columns)),
-      [],
+      reasonLine(this.#update),
       [
         ...TABS.map((tab, i) => ({ text: ` ${i + 1} ${tab} `, inverse: tab === this.#tab })),
         { text: this.#isPaused ? "  paused" : "", color: "yellow" },

@@ -10,7 +10,7 @@ import type { Figures } from "../../overview/shard-rows.ts";
 import { askJson } from "../cluster/cluster-admin.ts";
 import { connectForReports, isTerminal, printJson, printList } from "./nodes.ts";
 import { hotKeyList, loadList, nodeList, shardList } from "./top-lists.ts";
-import { keyUseText, summaryLines, TopScreen, type Update } from "./top-screen.ts";
+import { keyUseText, reasonLine, summaryLines, TopScreen, type Update } from "./top-screen.ts";
 
 export interface TopOptions {
   readonly interval: number;
@@ -70,6 +70,7 @@ async function showLive(screen: TopScreen, next: NextUpdate, intervalMs: number)
 function printUpdate(update: Update): void {
   const print = (line = ""): void => void process.stdout.write(`${line}\n`);
   for (const line of summaryLines(update)) print(line.map(({ text }) => text).join(""));
+  for (const { text } of reasonLine(update)) print(text);
   print();
   printList(nodeList(), update.nodes);
   print();

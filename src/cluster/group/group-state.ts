@@ -2,6 +2,7 @@
  * The state of one shard's group on this node, as routing, health and status read it. Until the shard has recovered it
  * is that of a follower without a leader. The driver (shard-group.ts) changes it. Main thread only.
  */
+import { RECENT_MS } from "../../core/reports/node-figures.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { type Stamp, stampMs, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Configuration, isMember, NO_MEMBERS } from "../../raft/configuration.ts";
@@ -251,6 +252,8 @@ export abstract class GroupState {
   }
 }
 
+const CHANGE_TIMES_MAX = 1000;
+
 /** Counts the elections of one group, as this node sees them. */
 export class ElectionCounts {
   /** Terms in which this node was a candidate. */
@@ -259,9 +262,15 @@ export class ElectionCounts {
   leaderChanges = 0;
   #candidateTerm = 0;
   #ledTerm = 0;
+  /** When it saw the last new leaders, on the monotonic clock. */
+  readonly #changesMs: number[] = [];
+
+  recentLeaderChanges(nowMs: number): number {
+    return this.#changesMs.filter((ms) => nowMs - ms <= RECENT_MS).length;
+  }
 
   /** Called whenever the Raft core has done work. */
-  watch(raft: Raft, shard: number, log: Logger): void {
+  watch(raft: Raft, shard: number, log: Logger, nowMs: number): void {
     const { term } = raft;
     if (term === this.#ledTerm) return;
     const { role, leader } = raft;
@@ -273,6 +282,7 @@ export class ElectionCounts {
     if (leader === NO_NODE) return;
     this.#ledTerm = term;
     this.leaderChanges += 1;
+    if (this.leaderChanges > 1 && this.#changesMs.push(nowMs) > CHANGE_TIMES_MAX) this.#changesMs.shift();
     log.debug("the term has a leader", { shard, term, leader });
   }
 }

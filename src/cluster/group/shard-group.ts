@@ -206,7 +206,7 @@ export class ShardGroup extends GroupState {
       for (const context of ready.readFailures) reader.failed(context);
       endAnswers();
     }
-    this.electionCounts.watch(raft, this.shard, this.#context.log);
+    this.electionCounts.watch(raft, this.shard, this.#context.log, nowMs);
     this.members?.driven();
     this.#watchLeadership();
   }

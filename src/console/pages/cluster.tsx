@@ -5,6 +5,7 @@ import { MEMORY_PARTS, type MemoryPurpose, type NodeFigures } from "../../core/r
 import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { diagnose } from "../../overview/diagnosis.ts";
+import { noticesIn } from "../../overview/notices.ts";
 import { sumOf } from "../../overview/latencies.ts";
 import { isSilent, type NodeRow } from "../../overview/overview.ts";
 import type { ShardRow } from "../../overview/shard-rows.ts";
@@ -123,6 +124,7 @@ function Checks({ live, unusual }: { readonly live: Live; readonly unusual: read
     Object.assign(marks, { older: marks.newer, newer: figures });
   const checks = diagnose(marks.older ?? marks.newer, figures);
   const findings = checks.flatMap((check) => check.findings).sort((a, b) => a.severity.localeCompare(b.severity));
+  const shown = [...findings, ...noticesIn(marks.older ?? marks.newer, figures), ...unusual];
   const passed = checks.filter(({ status }) => status === "ok").map(({ check }) => check);
   const verdict = (
     <span title={passed.join(", ")}>
@@ -132,8 +134,8 @@ function Checks({ live, unusual }: { readonly live: Live; readonly unusual: read
     </span>
   );
   return (
-    <Card title={findings.length + unusual.length === 0 ? "No findings" : "Findings"} aside={verdict}>
-      <Findings findings={[...findings, ...unusual]} />
+    <Card title={shown.length === 0 ? "No findings" : "Findings"} aside={verdict}>
+      <Findings findings={shown} />
     </Card>
   );
 }

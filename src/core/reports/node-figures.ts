@@ -65,6 +65,8 @@ export interface NodeFigures {
   readonly addresses: { readonly client: string; readonly peer: string | null; readonly http: string | null };
   /** Processor time of all threads. */
   readonly cpuMs: number;
+  /** Absent where the system does not tell, and in older releases. */
+  readonly mainThread?: ThreadSchedule | undefined;
   /** The cores that the node plans with. Older releases do not report them. */
   readonly cores?: number;
   /** Null where the system does not tell. */
@@ -100,6 +102,12 @@ export interface NodeFigures {
   readonly quorum?: NodeQuorumFigures;
   /** Absent if there are none. They may outlast the last quorum bucket. */
   readonly unconfirmedDrops?: readonly UnconfirmedDrop[];
+}
+
+/** How long a thread has run, and how long it was ready to run but had no core. */
+export interface ThreadSchedule {
+  readonly ranMs: number;
+  readonly waitedMs: number;
 }
 
 export interface NodeQuorumFigures extends QuorumStatus {
@@ -202,6 +210,8 @@ export interface ShardFigures {
   /** Terms in which this node was a candidate, and terms in which it saw a leader. */
   readonly elections: number;
   readonly leaderChanges: number;
+  /** The latter in the last RECENT_MS, without the first since the start. Older releases do not report it. */
+  readonly recentLeaderChanges?: number;
   /** On the leader: committed entries that each other replica has not confirmed. */
   readonly lags: readonly { readonly name: string; readonly entries: number }[];
   /** On the leader: from the proposal of an entry to its commit. */
@@ -309,6 +319,7 @@ export interface SettingState {
 }
 
 export const MINUTE_MS = 60_000;
+export const RECENT_MS = 10 * MINUTE_MS;
 
 /** The order is that of the file (day-format.ts). */
 export const DAY_FIGURES = [

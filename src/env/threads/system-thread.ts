@@ -1,6 +1,7 @@
 /** Threads of the operating system: their identity, processor time and priority. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { hostname, setPriority } from "node:os";
+import type { ThreadSchedule } from "../../core/reports/node-figures.ts";
 import { errnoOf, nullOn } from "../system-error.ts";
 
 // Identifies a thread of the operating system, so that another process can tell later whether it still runs. Process
@@ -92,6 +93,21 @@ export function threadTimes(): ReadonlyMap<string | null, number> {
       times.set(name, TICK_MS * (Number(fields[FIELD_USER_TICKS]) + Number(fields[FIELD_SYSTEM_TICKS])));
   }
   return times;
+}
+
+/** Returns a function that gives the figures of the calling thread from now on; undefined if the system has none. */
+export function watchSchedule(): () => ThreadSchedule | undefined {
+  const start = ownSchedule();
+  return () => {
+    const now = ownSchedule();
+    return start && now && { ranMs: now.ranMs - start.ranMs, waitedMs: now.waitedMs - start.waitedMs };
+  };
+}
+
+function ownSchedule(): ThreadSchedule | undefined {
+  const text = nullOn("any", () => readFileSync("/proc/thread-self/schedstat", "latin1")) ?? "";
+  const [ranMs = 0, waitedMs = 0] = text.split(" ").map((nanoseconds) => Math.round(Number(nanoseconds) / 1e6));
+  return ranMs > 0 ? { ranMs, waitedMs } : undefined;
 }
 
 // The priority of threads when more of them are ready than there are cores. Linux has a nice value per thread, and sets

@@ -1,0 +1,62 @@
+/** Advice of `doctor` and of the console about a machine that is too slow. A notice changes the status of no check. */
+import { type NodeFigures, RECENT_MS, type ShardFigures } from "../core/reports/node-figures.ts";
+import { showMs, showPercent } from "../core/text/quantities.ts";
+import { intervalOf } from "./overview.ts";
+import type { Figures } from "./shard-rows.ts";
+import { MORE_CORES, starvedShare } from "./starvation.ts";
+
+/** A rolling restart of three nodes, with the balancing after it, causes fewer changes in a shard. */
+const LEADER_CHANGES_MIN = 5;
+
+export interface Notice {
+  readonly topic: "elections" | "processor";
+  /** Null if it concerns the whole cluster. */
+  readonly node: string | null;
+  readonly message: string;
+  readonly advice: string;
+}
+
+export function noticesIn(earlier: Figures | null, figures: Figures): readonly Notice[] {
+  const starved = [...starvedNodes(earlier, figures)];
+  return [...frequentElections(figures, starved.length > 0), ...starved];
+}
+
+function* starvedNodes(earlier: Figures | null, figures: Figures): Iterable<Notice> {
+  for (const { name, report } of figures.nodes) {
+    if (report === null) continue;
+    const before = intervalOf(earlier, figures, name)?.before;
+    const present = before === undefined ? null : starvedShare(report, before);
+    const share = present ?? starvedShare(report);
+    if (share === null) continue;
+    const when = present === null ? "since its start" : "during this check";
+    const message = `${name} is starved of processor time: it waited for a core ${showPercent(share)} of the time ${when}.`;
+    yield { topic: "processor", node: name, message, advice: MORE_CORES };
+  }
+}
+
+function* frequentElections({ nodes }: Figures, isStarved: boolean): Iterable<Notice> {
+  const frequent = nodes
+    .flatMap(
+      ({ report }) => report?.shards.map((one) => ({ shard: one.shard, count: recentChanges(one, report) })) ?? [],
+    )
+    .filter(({ count }) => count >= LEADER_CHANGES_MIN)
+    .sort((a, b) => b.count - a.count);
+  const [worst] = frequent;
+  if (worst === undefined) return;
+  const shardCount = new Set(frequent.map(({ shard }) => shard)).size;
+  const where = shardCount === 1 ? "" : ` in ${shardCount} shards`;
+  const cause = isStarved
+    ? "A starved node misses heartbeats, so give it processor time first."
+    : "Unless you restarted nodes or moved leaders, look for paused processes, slow disks and lost connections in the logs.";
+  yield {
+    topic: "elections",
+    node: null,
+    message: `Elections are frequent${where}: shard ${worst.shard} has had ${worst.count} elections within ${showMs(RECENT_MS)}.`,
+    advice: `Each election delays requests. ${cause}\nIf the machines stay this slow, raise heartbeatMs and electionMs on every node.`,
+  };
+}
+
+/** An older release counts only since its start, so its mean rate stands in. The first leader is no change. */
+function recentChanges({ recentLeaderChanges, leaderChanges }: ShardFigures, { uptimeMs }: NodeFigures): number {
+  return recentLeaderChanges ?? Math.floor((leaderChanges - 1) * Math.min(1, RECENT_MS / uptimeMs));
+}
