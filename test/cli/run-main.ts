@@ -10,6 +10,11 @@ export interface Finished {
   readonly err: string;
 }
 
+/** A command reports its progress only if it runs for some seconds, so these lines depend on the machine's speed. */
+export function withoutProgress(err: string): string {
+  return err.replace(/^[^:\n]+: (\d+% )?[\d,]+ \w+, [\d,]+\/s(, .* left)?\n/gm, "");
+}
+
 export function spawnMain(args: readonly string[], env: Record<string, string> = {}, program = PROGRAM) {
   return Bun.spawn([...program, ...args], {
     stdin: "pipe",
@@ -33,7 +38,7 @@ export async function runMain(
     new Response(child.stderr).text(),
     child.exited,
   ]);
-  return { code, out, err };
+  return { code, out, err: withoutProgress(err) };
 }
 
 /** Runs a command that needs a checkout, so never from the single program. */

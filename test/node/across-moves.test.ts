@@ -29,7 +29,9 @@ const keysOf = (entries) => entries.map(({ key }) => key);
 
 /** A database with the bucket `b`, in which the document of each key has its place in KEYS. */
 async function start(settings = {}, options = {}) {
-  const server = await serveGrowing({ shards: 3, workers: 0, ...options });
+  // Some requests are held back for a whole move.
+  const timeoutMs = 60_000;
+  const server = await serveGrowing({ shards: 3, workers: 0, requestTimeoutMs: timeoutMs, timeoutMs, ...options });
   const { database, node, ask } = server;
   const { growth } = node.coordinator;
   const peers: RespPeer[] = [];
@@ -37,7 +39,7 @@ async function start(settings = {}, options = {}) {
   const bucket = database.bucket("b");
   await Promise.all(KEYS.map((key, n) => bucket.put(key, { n, at: [n, 1] })));
   await ask("USE", "b");
-  const client = await connect({ nodes: [server.address] });
+  const client = await connect({ nodes: [server.address], timeoutMs });
   const ended = async (ticket: number): Promise<void> => {
     const find = async () => (await outcome(growth.progress())).outcomes.find((one) => one.ticket === ticket);
     await until(async () => (await find()) !== undefined);

@@ -8,7 +8,7 @@ import type { Argument } from "../../../src/cli/resp/request.ts";
 import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../../src/client/target.ts";
 import { open } from "../../../src/embedded.ts";
-import type { Finished } from "../run-main.ts";
+import { type Finished, withoutProgress } from "../run-main.ts";
 
 const SIGNALS = ["SIGHUP", "SIGINT", "SIGTERM"] as const;
 
@@ -56,7 +56,7 @@ export async function cli(...args: string[]): Promise<Finished> {
   for (const signal of SIGNALS) {
     for (const listener of process.listeners(signal)) if (!before.has(listener)) process.off(signal, listener);
   }
-  return { code, ...written };
+  return { code, out: written.out, err: withoutProgress(written.err) };
 }
 
 /** Every key as `key=value` in Latin-1, followed by `@expiry` if it has one. */
