@@ -71,7 +71,7 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const stop = command.exitWithParent ? AbortSignal.any([signals, parentGone()]) : signals;
   // Timers of the environment and workers do not keep a process alive, and the ports are not open yet.
   const letGo = holdProcess();
-  const node = await startWarm(settings, log);
+  const node = await startWarm(settings, log, command.exitWithParent);
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
   const { shards, workers } = node.settings;
   const shape = `each node runs ${showCount(shards, "shard")} and ${showCount(Math.min(workers, shards), "worker")}\n`;
@@ -103,24 +103,26 @@ export async function runNode(command: NodeCommand): Promise<number> {
   return 0;
 }
 
-async function startWarm(settings: NodeSettings, log: Logger): Promise<RunningNode> {
+/** `startsWithOthers`: all members of its cluster start now. */
+async function startWarm(settings: NodeSettings, log: Logger, startsWithOthers: boolean): Promise<RunningNode> {
   // The threads load their code while this one loads the rest of its own.
   await startSpareThreads(settings);
-  const [{ startNode }, { warmUp }] = await Promise.all([
+  const [{ startNode }, { warmUp, warmUpPlan }] = await Promise.all([
     import("../node/start-node.ts"),
     import("../node/warm-up.ts"),
   ]);
   const environment = realEnvironment(log, settings.requested.memory?.memoryBytes);
-  const mayHaveTables = hasDatabase(settings.data);
-  const prepare = async (fixed: NodeSettings): Promise<void> => {
-    await warmUp(fixed, environment, mayHaveTables);
+  const hasTables = hasDatabase(settings.data);
+  const isAwaited = !startsWithOthers && (hasTables || settings.join !== undefined);
+  const prepare = async (fixed: NodeSettings, memberCount: number): Promise<void> => {
+    await warmUp(fixed, environment, warmUpPlan({ memberCount, hasTables, isAwaited }));
     Bun.gc(true);
   };
   // Test runners set this variable. Their nodes serve few requests, so an early start matters more. A bundler would
   // replace `process.env.NODE_ENV` by its value at the time of the build.
   const { NODE_ENV } = process.env;
   const warmsUp = settings.warmUp ?? NODE_ENV !== "test";
-  return await startNode(settings, environment, warmsUp ? prepare : undefined).finally(endSpareThreads);
+  return await startNode(settings, environment, warmsUp ? { prepare } : {}).finally(endSpareThreads);
 }
 
 /** Resolves with the node's failure, or with the reason to stop it. */

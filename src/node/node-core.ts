@@ -21,7 +21,7 @@ import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { closeToOthers } from "../env/disk/private-files.ts";
 import { NodeGate } from "../env/disk/node-gate.ts";
-import { type RunningShards, shardsInWorkers, shardsOnThisThread } from "./node-shards.ts";
+import { type RunningShards, shardsInWorkers, shardsOnThisThread, WorkerGroup } from "./node-shards.ts";
 import { poolBytes } from "./resource-plan.ts";
 import { type ThreadCode, threadCode } from "./thread-code.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
@@ -127,10 +127,11 @@ export async function openCore(
   claim: Claim,
   environment: Environment,
   logs = new NodeLogs(environment.log, claim.settings),
+  group = new WorkerGroup(),
 ): Promise<NodeCore> {
   let core: NodeCore;
   try {
-    core = new NodeCore(claim, environment, logs, await threadCode(claim.settings));
+    core = new NodeCore(claim, environment, logs, await threadCode(claim.settings), group);
   } catch (cause) {
     claim.lock.release();
     throw cause;
@@ -164,7 +165,7 @@ export class NodeCore {
   /** True if a worker was lost: its shards will not report that they have stopped. */
   #hasLostWorker = false;
 
-  constructor(claim: Claim, environment: Environment, logs: NodeLogs, code: ThreadCode) {
+  constructor(claim: Claim, environment: Environment, logs: NodeLogs, code: ThreadCode, group: WorkerGroup) {
     const { settings, identity, lock } = claim;
     const { hold } = lock;
     this.settings = settings;
@@ -187,7 +188,8 @@ export class NodeCore {
     const hasPeers = identity.members.members.length > 1;
     const ofStorage = { ...this.environment, log: logs.of("storage") };
     const housing = { environment: ofStorage, settings, identity, hasPeers, code, hold: hold?.share };
-    const shards = settings.workers === 0 ? shardsOnThisThread(housing, stir) : shardsInWorkers(housing, events, logs);
+    const shards =
+      settings.workers === 0 ? shardsOnThisThread(housing, stir) : shardsInWorkers(housing, events, logs, group);
     this.shards = shards;
     const network = this.gated(environment.network);
     const open: OpenShard =

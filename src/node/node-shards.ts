@@ -90,6 +90,24 @@ export interface WorkerEvents {
   repliesCame(): void;
 }
 
+/**
+ * The workers that host the shards of a node. The scratch nodes of a warm-up share one such group, so that all their
+ * work compiles code in the threads of the real node. They need equal settings, start one after the other, and add no
+ * shards.
+ */
+export class WorkerGroup {
+  readonly workers: ShardWorker[] = [];
+  readonly nodes: WorkerEvents[] = [];
+
+  readonly died = (reason: string): void => {
+    for (const node of this.nodes) node.died(reason);
+  };
+
+  readonly repliesCame = (): void => {
+    for (const node of this.nodes) node.repliesCame();
+  };
+}
+
 /** `stir` asks for a turn of a shard that has got work from another thread. */
 export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => void): RunningShards {
   const { environment, settings, code } = housing;
@@ -139,9 +157,19 @@ export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => v
  * Assigns shards to workers in turn. A worker opens its shards when it starts. An added shard gets a new worker while
  * the plan has one more, and otherwise joins the worker with the fewest shards.
  */
-export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: NodeLogs): RunningShards {
+export function shardsInWorkers(
+  housing: Housing,
+  events: WorkerEvents,
+  logs: NodeLogs,
+  group: WorkerGroup,
+): RunningShards {
   const { environment, settings, code } = housing;
   assert(code.shard !== null, "shards in workers have code to run");
+  const { workers } = group;
+  const isFirst = group.nodes.length === 0;
+  // The shards of a worker need different numbers in its rings.
+  const numberOffset = group.nodes.length * settings.shards;
+  group.nodes.push(events);
   const workerCount = Math.min(settings.workers, settings.shards);
   const threads = compactorThreads(
     code.compactor,
@@ -165,11 +193,11 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
   const newWorker = (compactors: readonly CompactorEnd[], blockCacheBytes: number): ShardWorker =>
     new ShardWorker(
       { ...options, compactors, blockCacheBytes, threadName: newThreadName() },
-      events.died,
-      events.repliesCame,
+      group.died,
+      group.repliesCame,
     );
   const graphs = graphOptions(housing);
-  const workers = threads.ends.map((ends) => newWorker(ends, settings.blockCacheBytes));
+  if (isFirst) workers.push(...threads.ends.map((ends) => newWorker(ends, settings.blockCacheBytes)));
   const plan = new ShardPlan(housing);
   const threadOf: number[] = [];
   let ofLocal: ShardWorker | undefined;
@@ -189,7 +217,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     const { memory, parts } = plan.memoryFor(shard);
     const worker = workerFor(shard);
     const link = worker.add(
-      { shard: shardId(shard), memory, options: { ...shardOptions(plan.owner, shard), graphs } },
+      { shard: shardId(numberOffset + shard), memory, options: { ...shardOptions(plan.owner, shard), graphs } },
       onReply,
     );
     if (shard >= settings.shards && worker.shardCount === 1) worker.start();
@@ -203,7 +231,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     threadNames: () => workers.map(({ threadName }) => threadName),
     start: () => {
       threads.start();
-      for (const worker of workers) worker.start();
+      if (isFirst) for (const worker of workers) worker.start();
     },
     poll: () => {
       for (const worker of [...workers, ofLocal]) worker?.drain();

@@ -11,6 +11,7 @@ import { firstUserOf } from "./node-access.ts";
 import { claimDirectory, openCore } from "./node-core.ts";
 import { NodeLogs } from "./node-logs.ts";
 import { connectionsWithin, descriptorObjection, openPorts, withPort } from "./node-ports.ts";
+import type { WorkerGroup } from "./node-shards.ts";
 import { openNetworks } from "./node-tls.ts";
 import type { NodeStatus } from "../server/http/http-node.ts";
 
@@ -32,16 +33,22 @@ export interface RunningNode {
   onShutdown(run: () => void): void;
 }
 
+interface StartOptions {
+  /** Runs before the shards open, with the settings and the number of members that follow from the directory. */
+  readonly prepare?: (settings: NodeSettings, memberCount: number) => Promise<void>;
+  /** The workers that the node shares with other scratch nodes. */
+  readonly group?: WorkerGroup;
+}
+
 /**
  * Resolves once clients are served. Throws the EnvelopeError that prevents the start: DIRECTORY_IN_USE,
  * FOREIGN_DIRECTORY, NEWER_FORMAT, MISSING_FILE, CORRUPTION, IO, DISKFULL, CONFIG for an address in use, the reason why
- * it cannot join, or NO_MEMBER if it was removed during its absence. `prepare` runs before the shards open, with the
- * settings that follow from the directory.
+ * it cannot join, or NO_MEMBER if it was removed during its absence.
  */
 export async function startNode(
   given: NodeSettings,
   outside: Environment,
-  prepare?: (settings: NodeSettings) => Promise<void>,
+  { prepare, group }: StartOptions = {},
 ): Promise<RunningNode> {
   const logs = new NodeLogs(outside.log, given);
   const environment = { ...outside, log: logs.of("node") };
@@ -71,8 +78,8 @@ export async function startNode(
     networks.handshakesMax,
     environment.log,
   );
-  await prepare?.(settings);
-  const core = await openCore(claim, peerEnvironment, logs);
+  await prepare?.(settings, memberCount);
+  const core = await openCore(claim, peerEnvironment, logs, group);
   // The local shard of quorum buckets is counted, because it may be opened later.
   core.growthObjection = (count) =>
     descriptorObjection(

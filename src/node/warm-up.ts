@@ -1,9 +1,12 @@
 /**
  * Gets the code of SET and GET compiled before a server accepts its first client, which would otherwise wait for the
- * interpreter and share the cores with the compiler. A scratch node serves a short load in the threads that the real
- * node uses next. Its files and its network are in memory, and its log is discarded, so it leaves no trace. It has
- * default settings, so it reads no key or password, and contacts no peer or collector. Main thread.
+ * interpreter and share the cores with the compiler. Scratch nodes serve a short load in the threads that the real node
+ * uses next. For a member of a cluster they form a cluster too, so that leading, following and forwarding are compiled.
+ *
+ * Their files and their network are in memory, and their logs are discarded, so they leave no trace. They have default
+ * settings, so they read no key or password, and contact no peer or collector. Main thread.
  */
+import { at } from "../core/assert.ts";
 import { utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Clock } from "../env/clock.ts";
@@ -11,20 +14,47 @@ import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import type { Environment, Logger } from "../env/environment.ts";
 import { MemoryNetwork } from "../env/network/memory-network.ts";
 import type { Connection, Network } from "../env/network.ts";
-import { type NodeSettings, settingsFrom } from "./config.ts";
-import { startNode } from "./start-node.ts";
+import { type NodeSettings, type SettingValues, settingsFrom } from "./config.ts";
+import { WorkerGroup } from "./node-shards.ts";
+import { type RunningNode, startNode } from "./start-node.ts";
 import { SPARE_THREADS } from "./thread-code.ts";
 
-const PLAN = {
-  /**
-   * The batches of a client, for each scratch node. The compiler treats an object as a constant while it is the only
-   * one of its kind, and would discard that code for the real node. So a first scratch node serves only a few.
-   */
-  rounds: [5, 500],
+export interface WarmUpPlan {
+  /** The scratch nodes that run together. Several form a cluster. */
+  readonly nodeCount: number;
+  /** The clients of each node. */
+  readonly clientCount: number;
+  /** The batches of a client, for each start of these nodes. */
+  readonly rounds: readonly number[];
+  /** One of so many batches reads, and the others write. */
+  readonly readEvery: number;
   /** A slow machine gets a shorter warm-up instead of a later start. */
-  loadMsMax: 500,
-};
-const CLIENTS = 4;
+  readonly loadMsMax: number;
+  /** Whether the load also reads from tables. */
+  readonly hasTables: boolean;
+}
+
+/** The facts about the real node that decide its plan. */
+interface Start {
+  readonly memberCount: number;
+  readonly hasTables: boolean;
+  /** Whether other members may be serving clients already. */
+  readonly isAwaited: boolean;
+}
+
+/**
+ * The compiler treats an object as a constant while it is the only one of its kind, and would discard that code for the
+ * real node. So a first single node serves only a few batches.
+ */
+const SINGLE = { nodeCount: 1, clientCount: 4, rounds: [5, 500], readEvery: 3, loadMsMax: 500 };
+/** A read in a cluster needs a round of its own, so a member spends less of its time on reads. */
+const MEMBER = { nodeCount: 3, clientCount: 3, rounds: [300], readEvery: 6, loadMsMax: 3_500 };
+/** A cluster that already serves may lack its majority until this member is back. */
+const AWAITED_MEMBER = { ...MEMBER, loadMsMax: 1_000 };
+/** The batches of a member's clients while the other members have none. Some code runs only under such a load. */
+const OPENING_ROUNDS = 2;
+/** Shorter times would get the code of ticks compiled, which no client needs. Longer ones delay the first election. */
+const TIMES = { heartbeatMs: 90, electionMs: 180 };
 const THREADS_MS_MAX = 1_000;
 const KEYS = 499;
 const VALUE = "v".repeat(100);
@@ -39,43 +69,82 @@ const SIZES = {
 const SILENT: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 const [PLUS, DOLLAR, MINUS] = utf8("+$-");
 
+export function warmUpPlan({ memberCount, hasTables, isAwaited }: Start): WarmUpPlan {
+  if (memberCount === 1) return { ...SINGLE, hasTables };
+  return { ...(isAwaited ? AWAITED_MEMBER : MEMBER), hasTables };
+}
+
 /**
- * `hasTables` also covers reads from tables. Returns the number of replies. A failure only ends the warm-up: if it
- * matters, the real node meets and reports it too.
+ * Returns the number of replies. A failure only ends the warm-up: if it matters, the real node meets and reports it
+ * too.
  */
-export async function warmUp(
-  real: NodeSettings,
-  outside: Environment,
-  hasTables: boolean,
-  { rounds, loadMsMax } = PLAN,
-): Promise<number> {
+export async function warmUp(real: NodeSettings, outside: Environment, plan: WarmUpPlan): Promise<number> {
   const { clock } = outside;
   const workers = Math.min(real.workers, real.shards);
   const threads = { workers, shards: Math.max(1, workers), compactors: 0 };
-  const given = { ...SIZES, ...threads, durability: real.durability, logLevel: "silent" as const };
+  const common = { ...SIZES, ...threads, durability: real.durability, logLevel: "silent" as const };
   let replyCount = 0;
-  for (const roundCount of rounds) {
+  for (const roundCount of plan.rounds) {
     const network = new MemoryNetwork(clock);
-    const environment = { ...outside, log: SILENT, network, disk: new MemoryDisk() };
-    const node = await startNode(settingsFrom(given, "the warm-up", 1), environment).catch((cause) => {
+    const group = new WorkerGroup();
+    const nodes: RunningNode[] = [];
+    try {
+      for (const [i, place] of placesOf(plan.nodeCount).entries()) {
+        // Members with equal seeds would campaign at the same ticks.
+        const environment = { ...outside, seed: outside.seed ^ i, log: SILENT, network, disk: new MemoryDisk() };
+        nodes.push(await startNode(settingsFrom({ ...common, ...place }, "the warm-up", 1), environment, { group }));
+      }
+      const load = { network, clock, endMs: clock.monotonicMs() + plan.loadMsMax };
+      replyCount += await serve(nodes, load, plan, roundCount);
+    } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
       outside.log.debug("the warm-up has failed", { why: cause.message });
-      return null;
-    });
-    if (node === null) break;
-    const endMs = clock.monotonicMs() + loadMsMax;
-    const run = async (batches: Iterator<string[]>): Promise<void> => {
-      const count = await send(network, node.clientAddress, batches, clock, endMs);
-      replyCount += count;
-    };
-    if (hasTables) await run(tableBatches());
-    await Promise.all(Array.from({ length: CLIENTS }, (_, client) => run(batchesOf(client, roundCount, hasTables))));
-    await node.stop();
-    const lastMs = clock.monotonicMs() + THREADS_MS_MAX;
-    while (SPARE_THREADS.length < workers && clock.monotonicMs() < lastMs) {
-      await new Promise<void>((resolve) => clock.after(1, resolve));
+      break;
+    } finally {
+      await Promise.all(nodes.map((node) => node.stop()));
+      await spareThreads(nodes.length === 0 ? 0 : workers, clock);
     }
   }
+  return replyCount;
+}
+
+/** The settings that differ between the scratch nodes. Their addresses exist only in the network in memory. */
+function placesOf(nodeCount: number): SettingValues[] {
+  if (nodeCount === 1) return [{}];
+  const peers = Array.from({ length: nodeCount }, (_, i) => ({ name: `n${i + 1}`, address: `127.0.0.1:${100 + i}` }));
+  return peers.map(({ name }, i) => {
+    const ports = { client: `127.0.0.1:${200 + i}`, http: `127.0.0.1:${300 + i}` };
+    return { ...TIMES, ...ports, id: name, data: name, peers };
+  });
+}
+
+/** Waits until the threads of the stopped nodes can take the next shards. */
+async function spareThreads(count: number, clock: Clock): Promise<void> {
+  const lastMs = clock.monotonicMs() + THREADS_MS_MAX;
+  while (SPARE_THREADS.length < count && clock.monotonicMs() < lastMs) {
+    await new Promise<void>((resolve) => clock.after(1, resolve));
+  }
+}
+
+/** Where the clients connect, and when they stop. */
+interface Load {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly endMs: number;
+}
+
+/** Runs the clients of all nodes. Returns the number of replies. */
+async function serve(nodes: RunningNode[], load: Load, plan: WarmUpPlan, roundCount: number): Promise<number> {
+  let replyCount = 0;
+  const run = async ({ clientAddress }: RunningNode, batches: Iterator<string[]>): Promise<void> => {
+    const count = await send(load, clientAddress, batches);
+    replyCount += count;
+  };
+  const clientsOf = (node: RunningNode, rounds: number): Promise<void>[] =>
+    Array.from({ length: plan.clientCount }, (_, client) => run(node, batchesOf(client, rounds, plan)));
+  if (plan.hasTables) await run(at(nodes, 0), tableBatches());
+  if (nodes.length > 1) for (const node of nodes) await Promise.all(clientsOf(node, OPENING_ROUNDS));
+  await Promise.all(nodes.flatMap((node) => clientsOf(node, roundCount)));
   return replyCount;
 }
 
@@ -84,14 +153,15 @@ function* tableBatches(): Generator<string[]> {
   yield [command("FLUSH")];
 }
 
-/** Mostly single commands, because the code that runs once in a turn needs many turns. A third of them are reads. */
-function* batchesOf(client: number, roundCount: number, hasTables: boolean): Generator<string[]> {
+/** Mostly single commands, because the code that runs once in a turn needs many turns. */
+function* batchesOf(client: number, roundCount: number, { readEvery, hasTables }: WarmUpPlan): Generator<string[]> {
   for (let round = 0; round < roundCount; round++) {
     const batch = [];
     for (let i = round % 16 === client ? 8 : 1; i > 0; i--) {
       const number = (round * 37 + client * 100 + i) % KEYS;
       const prefix = hasTables && round % 12 !== 0 ? "old" : "key";
-      batch.push(round % 3 === 0 ? command("GET", `${prefix}:${number}`) : command("SET", `key:${number}`, VALUE));
+      const isRead = round % readEvery === 0;
+      batch.push(isRead ? command("GET", `${prefix}:${number}`) : command("SET", `key:${number}`, VALUE));
     }
     yield batch;
   }
@@ -104,7 +174,7 @@ function command(...words: string[]): string {
 }
 
 /** Sends each batch when the last one is answered, until `endMs` or an error. Returns the number of replies. */
-function send(network: Network, address: string, batches: Iterator<string[]>, clock: Clock, endMs: number) {
+function send({ network, clock, endMs }: Load, address: string, batches: Iterator<string[]>): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<number>();
   let [sent, answered] = [0, 0];
   const sendNext = (connection: Connection): void => {

@@ -5,16 +5,27 @@ import { join } from "node:path";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { parseTargets } from "../../src/client/target.ts";
+import { pinoLog } from "../../src/env/pino-log.ts";
 import { realEnvironment } from "../../src/env/real-environment.ts";
 import { settingsFrom } from "../../src/node/config.ts";
 import { endSpareThreads, SPARE_THREADS, startSpareThreads } from "../../src/node/thread-code.ts";
-import { warmUp } from "../../src/node/warm-up.ts";
+import { warmUp, warmUpPlan } from "../../src/node/warm-up.ts";
 import { follow } from "../cli/cluster/followed-cluster.ts";
 import { spawnMain, temporaryDirectory } from "../cli/run-main.ts";
 
 const ANY_PORTS = ["--client", "--peer", "--http"].flatMap((flag) => [flag, "127.0.0.1:0"]);
 
-test.each([0, 2])("with %d workers all commands are answered, without disk, network or log", async (workers) => {
+// Each start gets 499 keys and a FLUSH. The 16 batches of a client have 23 commands, because one of them has 8.
+const SINGLE_REPLIES = 2 * (500 + 4 * 23);
+// The three clients of each member also send two batches first. Two of these six batches have 8 commands.
+const MEMBER_REPLIES = 500 + 3 * (20 + 3 * 23);
+
+test.each([
+  [1, 0, SINGLE_REPLIES],
+  [1, 2, SINGLE_REPLIES],
+  [3, 0, MEMBER_REPLIES],
+  [3, 2, MEMBER_REPLIES],
+])("%d members, %d workers: all is answered without disk, network or log", async (memberCount, workers, replies) => {
   const refuse = () => expect.unreachable();
   const untouched = new Proxy({} as never, { get: refuse });
   const environment = { ...realEnvironment(untouched), disk: untouched, network: untouched };
@@ -22,11 +33,24 @@ test.each([0, 2])("with %d workers all commands are answered, without disk, netw
   await startSpareThreads(settings);
   const threads = SPARE_THREADS.map(({ threadId }) => threadId);
   try {
-    // Each of two nodes gets 499 keys and a FLUSH, and from each of 4 clients 16 batches, one of 8 commands.
-    const replyCount = await warmUp(settings, environment, true, { rounds: [16, 16], loadMsMax: 50_000 });
-    expect(replyCount).toBe(2 * (500 + 4 * 23));
+    const usual = warmUpPlan({ memberCount, hasTables: true, isAwaited: false });
+    const plan = { ...usual, rounds: usual.rounds.map(() => 16), loadMsMax: 50_000 };
+    expect(await warmUp(settings, environment, plan)).toBe(replies);
     expect(threads).toHaveLength(workers);
     expect(SPARE_THREADS.map(({ threadId }) => threadId).sort()).toEqual(threads.sort());
+  } finally {
+    endSpareThreads();
+  }
+});
+
+test("a warm-up whose time is over before a leader is elected returns its thread", async () => {
+  const settings = settingsFrom({ workers: 1, shards: 1 }, "a test", 2);
+  await startSpareThreads(settings);
+  const threads = [...SPARE_THREADS];
+  try {
+    const plan = { ...warmUpPlan({ memberCount: 3, hasTables: true, isAwaited: true }), loadMsMax: 0 };
+    expect(await warmUp(settings, realEnvironment(pinoLog("silent", {})), plan)).toBeLessThan(MEMBER_REPLIES);
+    expect(SPARE_THREADS.map(({ threadId }) => threadId)).toEqual(threads.map(({ threadId }) => threadId));
   } finally {
     endSpareThreads();
   }
