@@ -26,6 +26,7 @@ export function groupOptions(node: NodeParts, shard: number, voters: readonly No
     heartbeatTicks: times.heartbeatTicks,
     electionTicks: times.electionTicks,
     leaseMs: times.leaseMs,
+    sparesVoter: settings.sharesMachine,
     appendBytesMax: settings.appendBytesMax,
     inflightBytesMax: node.groupLimits.inflightBytesMax,
     inflightCountMax: settings.inflightCountMax,

@@ -22,6 +22,10 @@ export function splitAddress(address: string): { hostname: string; port: number 
   return { hostname, port };
 }
 
+export function isLoopback(host: string): boolean {
+  return host === "localhost" || host === "::1" || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
+}
+
 // The host name by which a certificate identifies a node: one of its alternative names must be `n1.orders` for node n1
 // of cluster orders. No name server has to know it.
 

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
-import { splitAddress } from "../core/address.ts";
+import { isLoopback, splitAddress } from "../core/address.ts";
 import type { NodeSettings } from "./config.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -256,8 +256,4 @@ function readText(path: string): string {
     if (!(cause instanceof EnvelopeError)) throw cause;
     throw new EnvelopeError("CONFIG", `initialPasswordFile cannot be read: ${cause.message}`);
   }
-}
-
-export function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
 }

@@ -5,14 +5,14 @@
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { RealClock } from "../env/real-clock.ts";
-import { splitAddress } from "../core/address.ts";
+import { isLoopback, splitAddress } from "../core/address.ts";
 import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { PortState } from "./own-figures.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Listener } from "../env/network.ts";
-import { isLoopback, NodeAccess } from "./node-access.ts";
+import { NodeAccess } from "./node-access.ts";
 import { NodeMonitor } from "./node-monitor.ts";
 import type { NodeCore } from "./node-core.ts";
 import type { NodeNetworks } from "./node-tls.ts";

@@ -33,6 +33,8 @@ export class Elections {
   #changed = true;
   /** Whether this member has refused a pre-vote for its older log, and has heard no leader since. */
   #hasRefusedOlder = false;
+  /** Whether a voter with an older log has asked for a pre-vote since this member last heard a leader or campaigned. */
+  #isAheadOfCandidate = false;
   #restraint: Restraint = { mayCampaign: true, mayVote: true };
 
   constructor(
@@ -76,7 +78,15 @@ export class Elections {
   get isDue(): boolean {
     // A candidate waits until its own vote is on disk. Otherwise a slow disk would fall behind by ever more terms.
     const waitsForDisk = this.role === "candidate" && !this.#hardState.isSaved;
-    return this.#timer.isExpired && !waitsForDisk;
+    return (this.#timer.isExpired && !waitsForDisk) || this.replacesSpare;
+  }
+
+  /**
+   * A spare voter lacks entries and cannot win an election (spare-voter.ts). If its timeout ends first, the other voter
+   * campaigns in its place, so that the failover takes no longer.
+   */
+  get replacesSpare(): boolean {
+    return this.#isAheadOfCandidate && this.role === "follower" && !this.isLoyal;
   }
 
   // ---- roles
@@ -105,6 +115,7 @@ export class Elections {
   }
 
   campaign(): void {
+    this.#isAheadOfCandidate = false;
     this.#timer.restart();
     if (this.#options.preVote && !this.#log.configurations.isAlone(this.#options.id)) this.#becomePreCandidate();
     else this.#becomeCandidate(false);
@@ -119,7 +130,7 @@ export class Elections {
   lead(): void {
     assert(this.#hardState.isSaved && this.#hardState.vote === this.#options.id, "a leader's own vote is on disk");
     this.#timer.reset();
-    this.#hasRefusedOlder = false;
+    this.#hasRefusedOlder = this.#isAheadOfCandidate = false;
     this.#enterRole("leader", this.#options.id);
   }
 
@@ -135,8 +146,12 @@ export class Elections {
     assert(this.role !== "leader", "one leader a term");
     assert(this.leader === NO_NODE || this.leader === leader, "one leader a term");
     this.#timer.hear();
-    this.#hasRefusedOlder = false;
+    this.#hasRefusedOlder = this.#isAheadOfCandidate = false;
     if (this.role !== "follower" || this.leader !== leader) this.follow(this.#hardState.term, leader);
+  }
+
+  get #hasSpare(): boolean {
+    return this.#options.sparesVoter === true && this.#log.configurations.current.voters.length === 3;
   }
 
   get #mayVote(): boolean {
@@ -153,7 +168,9 @@ export class Elections {
   onPreVote(message: PreVoteRequest): void {
     const { term } = this.#hardState;
     const granted = message.term > term && this.#mayVote && !this.isLoyal && this.#isWorthy(message);
-    if (!this.isLoyal && !this.#log.isUpToDate(message.lastIndex, message.lastTerm)) this.#hasRefusedOlder = true;
+    const isOlder = !this.#log.isUpToDate(message.lastIndex, message.lastTerm);
+    if (isOlder && !this.isLoyal) this.#hasRefusedOlder = true;
+    if (isOlder && this.role === "follower" && this.#hasSpare && this.isElectable) this.#isAheadOfCandidate = true;
     this.reply("preVoteReply", message.from, granted ? message.term : term, granted);
   }
 
@@ -164,6 +181,7 @@ export class Elections {
     const granted = isFree && this.#mayVote && (message.isTransfer || !this.isLoyal) && this.#isWorthy(message);
     if (granted) {
       this.#hardState.voteFor(message.from);
+      this.#isAheadOfCandidate = false;
       this.#timer.reset();
       if (this.role === "preCandidate") this.#enterRole("follower", NO_NODE);
     }

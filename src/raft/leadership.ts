@@ -5,7 +5,8 @@
  * reported them.
  *
  * Proposals only append to the log. `prepare`, called once per Ready, creates the messages, so everything of one turn
- * is sent together.
+ * is sent together. The commit index travels with appends and heartbeats. It gets a message of its own only if the
+ * driver asks for that (`announce`).
  */
 import { assert } from "../core/assert.ts";
 import { type LogIndex, NO_NODE, type NodeId, type Term } from "../core/ids.ts";
@@ -17,6 +18,7 @@ import type { RaftLog } from "./raft-log.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import type { ConfigurationRefusal, RaftOptions, ReadRefusal, Refusal } from "./ready.ts";
 import { Roster } from "./roster.ts";
+import { SpareVoter } from "./spare-voter.ts";
 import { Transfer } from "./transfer.ts";
 
 const NO_ENTRIES: readonly RaftEntry[] = [];
@@ -40,6 +42,9 @@ export class Leadership {
   readonly #transfer: Transfer;
   /** When the newest read round with answers of a majority was sent. */
   #supportedMs = Number.NEGATIVE_INFINITY;
+  /** All members get the entries up to this one at once, and then their commit. */
+  #announcedIndex = 0;
+  readonly #spare: SpareVoter;
 
   constructor(options: RaftOptions, term: Term, log: RaftLog, outbox: Outbox, releaseIndex: LogIndex) {
     this.#options = options;
@@ -49,6 +54,7 @@ export class Leadership {
     this.#releasedBefore = releaseIndex;
     this.#transfer = new Transfer(options.electionTicks);
     this.#roster = new Roster(options);
+    this.#spare = new SpareVoter(options, log);
     this.startIndex = (log.lastIndex + 1) as LogIndex;
     this.#append(options.emptyEntry(this.startIndex, term), null);
     this.#configure();
@@ -110,6 +116,10 @@ export class Leadership {
     if (leaseMs === 0 || !this.#transfer.keepsPromises || this.#log.commitIndex < this.startIndex) return null;
     const holds = this.#roster.isAlone || nowMs < this.#supportedMs + leaseMs;
     return holds ? this.#log.commitIndex : null;
+  }
+
+  announce(index: number): void {
+    this.#announcedIndex = Math.max(this.#announcedIndex, index);
   }
 
   /** State of another member; null if it is none. */
@@ -268,17 +278,32 @@ export class Leadership {
   }
 
   #prepareMessages(newRound: boolean): void {
+    const spare = this.#chooseSpare();
     for (const peer of this.#roster.peers) {
-      const sent = this.#replicate(peer);
+      const sent = peer !== spare && this.#replicate(peer);
       if (this.#heartbeatDue || (newRound && !sent)) this.#sendHeartbeat(peer, this.#rounds.number);
-      else if (!sent && peer.toldCommit < Math.min(this.#log.commitIndex, peer.matchIndex))
-        this.#sendHeartbeat(peer, 0);
+      else if (!sent && this.#isCommitDue(peer)) this.#sendHeartbeat(peer, 0);
       if (peer.snapshot !== null && (peer.isOfferDue || this.#heartbeatDue)) this.#sendOffer(peer, peer.snapshot);
     }
     if (this.#transfer.isOn) {
       if (this.#hasAnsweredAll || this.#transfer.isPressing) this.#handOver(this.#transfer.to);
     } else if (this.isRemoved) this.#handOver(this.successor(() => true));
     this.#askForOldEntries();
+  }
+
+  /** The voter whose new entries wait for later ones; null if there is none. */
+  #chooseSpare(): Progress | null {
+    const { voters, isVoter } = this.#roster;
+    if (this.#options.sparesVoter !== true || !isVoter || voters.length !== 2) return null;
+    const spare = this.#spare.choose(voters[0]!, voters[1]!);
+    const isDue = this.#heartbeatDue || this.#transfer.isOn || (spare?.nextIndex ?? 0) <= this.#announcedIndex;
+    return isDue ? null : spare;
+  }
+
+  /** Whether the member needs a message only for the commit index. A single voter and a transfer delay nothing. */
+  #isCommitDue({ toldCommit, matchIndex }: Progress): boolean {
+    if (toldCommit >= Math.min(this.#log.commitIndex, matchIndex)) return false;
+    return toldCommit < this.#announcedIndex || this.#roster.isAlone || this.#transfer.isOn;
   }
 
   /** Whether all its writes and reads have been answered. A leader that steps down cannot answer them any more. */

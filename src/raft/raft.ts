@@ -225,6 +225,14 @@ export class Raft {
     return this.#leadership.transferTo(to) ? true : "notVoter";
   }
 
+  /**
+   * Leader only: all members get the entries up to `index` at once, and then their commit. Otherwise the commit index
+   * waits for the next append or heartbeat, and the entries of a spare voter wait too. The entries need not exist yet.
+   */
+  announce(index: number): void {
+    this.#leadership?.announce(index);
+  }
+
   /** Leader only: state of another member; null if it is none. */
   progressOf(id: NodeId): MemberProgress | null {
     return this.#leadership?.progressOf(id) ?? null;
@@ -453,6 +461,7 @@ export class Raft {
     switch (message.type) {
       case "preVote":
         this.#elections.onPreVote(message);
+        if (this.#elections.replacesSpare) this.campaign();
         break;
       case "vote":
         this.#elections.onVote(message);

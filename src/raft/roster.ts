@@ -13,7 +13,8 @@ export class Roster {
   readonly #options: RaftOptions;
   /** All other members. */
   peers: readonly Progress[] = [];
-  #voters: readonly Progress[] = [];
+  /** The other voters. */
+  voters: readonly Progress[] = [];
   isVoter = false;
   /** Whether the leader is the only voter. */
   isAlone = false;
@@ -32,7 +33,7 @@ export class Roster {
       this.find(id) ?? new Progress(id, nextIndex, new Inflight(inflightCountMax, inflightBytesMax));
     const others = voters.filter(isOther).map(progressOf);
     this.peers = [...others, ...learners.filter(isOther).map(progressOf)];
-    this.#voters = others;
+    this.voters = others;
     this.isVoter = voters.includes(self);
     this.isAlone = this.isVoter && others.length === 0;
     this.#reached = new Float64Array(voters.length);
@@ -43,7 +44,7 @@ export class Roster {
   }
 
   isOtherVoter(id: NodeId): boolean {
-    return this.#voters.some((voter) => voter.id === id);
+    return this.voters.some((voter) => voter.id === id);
   }
 
   /** The largest index that every other member has on disk. */
@@ -56,23 +57,23 @@ export class Roster {
   /** The largest index that a majority has on disk. */
   matchReached(own: number): number {
     const reached = this.#reached;
-    for (let i = 0; i < this.#voters.length; i++) reached[i] = this.#voters[i]!.matchIndex;
-    if (this.isVoter) reached[this.#voters.length] = own;
+    for (let i = 0; i < this.voters.length; i++) reached[i] = this.voters[i]!.matchIndex;
+    if (this.isVoter) reached[this.voters.length] = own;
     return majorityReached(reached);
   }
 
   /** The newest read round that a majority has answered. */
   roundReached(own: number): number {
     const reached = this.#reached;
-    for (let i = 0; i < this.#voters.length; i++) reached[i] = this.#voters[i]!.readRound;
-    if (this.isVoter) reached[this.#voters.length] = own;
+    for (let i = 0; i < this.voters.length; i++) reached[i] = this.voters[i]!.readRound;
+    if (this.isVoter) reached[this.voters.length] = own;
     return majorityReached(reached);
   }
 
   /** Whether a majority has answered since the last call. */
   checkQuorum(): boolean {
     this.#reached.fill(1);
-    for (let i = 0; i < this.#voters.length; i++) if (!this.#voters[i]!.active) this.#reached[i] = 0;
+    for (let i = 0; i < this.voters.length; i++) if (!this.voters[i]!.active) this.#reached[i] = 0;
     for (const peer of this.peers) peer.active = false;
     return majorityReached(this.#reached) === 1;
   }
@@ -80,7 +81,7 @@ export class Roster {
   /** The eligible voter with the most entries on disk; null if there is none. */
   successor(isEligible: (voter: NodeId) => boolean): NodeId | null {
     let best: Progress | null = null;
-    for (const voter of this.#voters) {
+    for (const voter of this.voters) {
       if (isEligible(voter.id) && (best === null || voter.matchIndex > best.matchIndex)) best = voter;
     }
     return best?.id ?? null;

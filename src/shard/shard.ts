@@ -35,6 +35,9 @@ import { DefectLog } from "../core/defects.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;
 
+/** These requests name the index that they wait for. */
+const READS: ReadonlySet<ShardRequest["type"]> = new Set(["read", "gets", "resumeRead"]);
+
 export class Shard {
   /** Reads of applied state for callers on the shard's thread. */
   readonly reader: ShardReader;
@@ -222,6 +225,8 @@ export class Shard {
   }
 
   #take(request: ShardRequest): void {
+    // Main sends a delayed commit index directly before a question, which must find the acknowledged writes applied.
+    if ("requestId" in request && !READS.has(request.type)) this.#apply();
     switch (request.type) {
       case "append":
         return this.#data.append(request);

@@ -15,6 +15,7 @@ import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
+import { HeldReport } from "./held-report.ts";
 import { Shard } from "./shard.ts";
 import { type GraphThread, graphThread } from "./vectors/graph-thread.ts";
 
@@ -30,10 +31,11 @@ export function runWorker(
   const graphs = graphThread(data.shards[0]?.options.graphs, data.rings.requests);
   const env = { ...given, graphs };
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
-  const shards = new Map<ShardId, HostedShard>();
+  const shards = new Map<ShardId, { readonly shard: HostedShard; readonly report: HeldReport }>();
   const all: HostedShard[] = [];
+  const reports: HeldReport[] = [];
   const host = ({ shard, options, memory }: WorkerShard<ShardOptions>): void => {
-    const opened = openShard(env, options, memory, (reply) => {
+    const report = new HeldReport(env.clock, (reply) => {
       port.open();
       const start = port.writer.length;
       encodeReply(shard, reply, port.writer, port.attach);
@@ -43,8 +45,10 @@ export function runWorker(
       // Main sends these answers while this thread searches the next keys or waits for a sync.
       if (reply.type === "values" || reply.type === "readResult") port.flush();
     });
-    shards.set(shard, opened);
+    const opened = openShard(env, options, memory, report.reply);
+    shards.set(shard, { shard: opened, report });
     all.push(opened);
+    reports.push(report);
     port.flush();
   };
   for (const shard of data.shards) host(shard);
@@ -52,20 +56,22 @@ export function runWorker(
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
-      const shard = shards.get(decodeShard(reader));
+      const hosted = shards.get(decodeShard(reader));
       if (reader.remaining === 0) return host(nextShard());
-      assert(shard !== undefined, "main speaks to the shards of this worker only");
+      assert(hosted !== undefined, "main speaks to the shards of this worker only");
       const request = decodeRequest(reader);
       // The shard counts the work of entries.
       if (request.type !== "append") noteWork(end - start);
-      shard.handle(request);
+      hosted.report.noteRequest(request);
+      hosted.shard.handle(request);
     });
     graphs?.drain();
     for (const shard of all) shard.takeAndWrite();
     port.flush();
     for (const shard of all) shard.applyCommitted();
+    for (const report of reports) report.sendIfDue();
     port.flush();
-    if (!stepAll(all)) sleep(port, all, env.clock, graphs);
+    if (!stepAll(all)) sleep(port, all, reports, env.clock, graphs);
   }
   graphs?.stop();
   sendRest(port);
@@ -78,10 +84,17 @@ function stepAll(shards: readonly HostedShard[]): boolean {
   return isMore;
 }
 
-function sleep(port: WorkerRingPort, shards: readonly HostedShard[], clock: Clock, graphs?: GraphThread): void {
+function sleep(
+  port: WorkerRingPort,
+  shards: readonly HostedShard[],
+  reports: readonly HeldReport[],
+  clock: Clock,
+  graphs?: GraphThread,
+): void {
   port.flush();
   let idleMs = collectAtRest(clock);
   for (const shard of shards) if (!shard.stopped) idleMs = Math.min(idleMs, shard.idleMs);
+  for (const report of reports) idleMs = Math.min(idleMs, report.dueInMs);
   if (shards.some((shard) => !shard.stopped)) port.wait(idleMs, graphs);
 }
 

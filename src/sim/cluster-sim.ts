@@ -143,7 +143,11 @@ class ClusterSim {
     const terms = cast.hasHousehold ? termsOfHousehold(usualTerms, seed) : usualTerms;
     this.#troubledMs = Math.min(terms.troubledMs, shortening.troubledMsMax);
     const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, terms);
-    this.#shape = { ...shapeInWeather(shape, weather, scenario, seed), ...smallPoolOf(seed) };
+    this.#shape = {
+      ...shapeInWeather(shape, weather, scenario, seed),
+      ...smallPoolOf(seed),
+      sharesMachine: seed % 2 === 1,
+    };
     const wire = new Wire(this.#scheduler, wireOf(random, scenario));
     this.#syncDelayMs = syncDelayOf(random, scenario);
     this.#scenario = scenario;
@@ -295,7 +299,7 @@ class ClusterSim {
       } catch (thrown) {
         this.#thrown(thrown);
       }
-      this.#watch.look(this.#scheduler.running);
+      this.#watch.look(this.#scheduler.running, this.#scheduler.nowMs);
       this.#promise.look();
       this.#growth?.look();
       this.#moveHunt?.look();

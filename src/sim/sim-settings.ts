@@ -51,6 +51,7 @@ export function settingsOf(
     clusterName: CLUSTER,
     durability: SYNC,
     syncsAllPins: true,
+    sharesMachine: shape.sharesMachine === true,
     peerAddress: addressOf(nodeName),
     peers: names.map((name) => ({ name, address: addressOf(name) })),
   };

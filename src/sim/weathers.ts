@@ -74,6 +74,8 @@ export interface SimClusterShape {
   readonly receiptBytesMax?: number;
   /** In a small pool, even reads of a few bytes wait for their grants. */
   readonly poolBytes?: number;
+  /** Whether leaders have a spare voter (raft/spare-voter.ts). */
+  readonly sharesMachine?: boolean;
   /** Only runs with quorum buckets have these two. */
   readonly quorumLimits?: QuorumLimits;
   readonly rackCount?: number;

@@ -38,8 +38,14 @@ export class StillClock implements Clock {
   monotonicMs(): number {
     return this.nowMs;
   }
-  after(): { cancel(): void } {
-    return { cancel: () => undefined };
+  readonly #timers = new Set<() => void>();
+  after(_ms: number, run: () => void): { cancel(): void } {
+    this.#timers.add(run);
+    return { cancel: () => this.#timers.delete(run) };
+  }
+  /** Runs the timers that are set now, whatever their length. */
+  runTimers(): void {
+    for (const run of [...this.#timers]) if (this.#timers.delete(run)) run();
   }
   soon(): void {}
 }
@@ -156,6 +162,11 @@ export class LeadingGroup {
     this.#grant("voteReply", this.group.term);
     this.turn();
     this.acknowledge();
+  }
+
+  /** Empties the lists of requests and messages. */
+  forget(): void {
+    this.requests.length = this.sent.length = this.#done = 0;
   }
 
   /** The shard applies what is committed. */

@@ -54,6 +54,14 @@ describe("a group under chaos keeps every promise and recovers", () => {
   );
 
   test(
+    "three voters, of which one is spare",
+    () => {
+      expect(runSeeds(1500, 20, 3, { sparesVoter: true })).toBeGreaterThan(20);
+    },
+    PATIENCE,
+  );
+
+  test(
     "five voters",
     () => {
       expect(runSeeds(2000, 30, 5, {})).toBeGreaterThan(20);

@@ -76,6 +76,7 @@ export class NoticeSource {
   #askShard(done: () => void): void {
     const interest = joinedInterest([...this.#listeners.values()].map((listener) => listener.interest));
     this.wants = interest.wants;
+    this.#group.hasListeners = this.#listeners.size > 0;
     this.#group.ask({ type: "listen", interest, nowMs: Math.floor(this.#clock.wallMs()) }, done);
   }
 

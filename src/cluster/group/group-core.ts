@@ -6,6 +6,7 @@ import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { Raft } from "../../raft/raft.ts";
 import type { RaftBoot } from "../../raft/ready.ts";
 import { emptyEntry } from "../../record/entry-format.ts";
+import { type ApplyDemand, CommitDelay } from "../link/commit-delay.ts";
 import { DiskRequests } from "../link/disk-requests.ts";
 import { Gathering } from "../writes/gathering.ts";
 import type { GroupContext } from "./group-events.ts";
@@ -21,6 +22,7 @@ export interface GroupCore {
   readonly proposer: Proposer;
   readonly reader: LocalReader;
   readonly disk: DiskRequests;
+  readonly commits: CommitDelay;
 }
 
 /** Converts the recovered state of a shard for the core. Throws CORRUPTION. */
@@ -35,7 +37,13 @@ export function raftBoot(boot: ShardBoot, firstMembers: Configuration): RaftBoot
   return { ...boot, term: boot.hardTerm, vote: boot.hardVote, configurations };
 }
 
-export function openGroupCore(context: GroupContext, boot: ShardBoot, port: ShardPort, seed: number): GroupCore {
+export function openGroupCore(
+  context: GroupContext,
+  boot: ShardBoot,
+  group: ApplyDemand & { readonly port: ShardPort },
+  seed: number,
+): GroupCore {
+  const { port } = group;
   const { options, clock, events } = context;
   const { shard, firstMembers, logRetainBytes, usage, memory, ...limits } = options;
   const raft = new Raft(
@@ -54,7 +62,8 @@ export function openGroupCore(context: GroupContext, boot: ShardBoot, port: Shar
   const pace = new WritePace(port.state, clock, events.wake);
   const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs, new PendingExtensions(port.state));
   proposer.clock.observe(boot.stampHigh, boot.stampLow);
-  const disk = new DiskRequests(port.link, boot.commitIndex, logRetainBytes);
-  const reader = new LocalReader(raft, port, clock, proposer, disk, events.wake);
-  return { raft, proposer, reader, disk };
+  const commits = new CommitDelay({ raft, link: port.link, clock, demand: group, wake: events.wake }, boot.commitIndex);
+  const disk = new DiskRequests(port.link, commits, logRetainBytes);
+  const reader = new LocalReader(raft, port, clock, proposer, commits, events.wake);
+  return { raft, proposer, reader, disk, commits };
 }

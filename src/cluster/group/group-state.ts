@@ -46,6 +46,10 @@ export abstract class GroupState {
   isPaused = false;
   /** Whether a bucket may have a change feed here. The sweep clears it. */
   hasFeeds = false;
+  /** Whether nodes listen to the notices of this shard (changes/notice-source.ts). */
+  hasListeners = false;
+  /** Whether blocked clients wait for its writes (waits/wait-queues.ts). */
+  hasWaiters = false;
   /** Runs when more has been applied. */
   onApplied: (() => void) | null = null;
   onNotices: (batch: Uint8Array) => void = () => undefined;

@@ -6,7 +6,14 @@
  * Invariant: a group accepts operations only as a leader that has applied its own first entry and is not handing over.
  * So its clock is above every stamp in the log, and it knows every fence in the log. Main thread only.
  */
-import type { ReadRequest, ShardBoot, ShardReply, ShardStats, SystemChange } from "../../bridge/shard-protocol.ts";
+import type {
+  ReadRequest,
+  ShardBoot,
+  ShardReply,
+  ShardRequest,
+  ShardStats,
+  SystemChange,
+} from "../../bridge/shard-protocol.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
@@ -56,13 +63,17 @@ export class ShardGroup extends GroupState {
       else this.#onReply(reply);
     });
     hasPort = true;
-    this.#questions = new ShardQuestions(this.port.link, this.#events.wake);
+    this.#questions = new ShardQuestions({ send: (request) => this.#sendAfterCommit(request) }, this.#events.wake);
     if (early !== null) this.#open(early);
   }
 
   /** Admits operations; null unless this node accepts them. Do not keep the object. */
   get admission(): Admission | null {
     return this.accepting ? this.#admission : null;
+  }
+
+  get isObserved(): boolean {
+    return this.hasListeners || this.hasWaiters || this.#questions.isAnyOpen;
   }
 
   /** Executes the gathered reads; those that memory can answer are answered now. */
@@ -87,6 +98,11 @@ export class ShardGroup extends GroupState {
       return waiter.resolve(0, errorResult("UNAVAILABLE", "the shard is closed"));
     this.core.reader.read(read, { minIndex, asker: this.self, proof: "index", grant: UNCHARGED }, waiter, 0);
     this.#events.wake();
+  }
+
+  /** Something waits until this replica has applied the entry. The caller requests a turn. */
+  expectApplied(index: number): void {
+    this.core?.commits.expect(index);
   }
 
   ask(question: Question, done: (answer: Answer) => void): void {
@@ -159,7 +175,7 @@ export class ShardGroup extends GroupState {
   stop(tidyUntilMs: number): void {
     if (this.hasFailed) return;
     this.core?.disk.release(this.core.raft.releaseIndex);
-    this.port.link.send({ type: "stop", tidyUntilMs });
+    this.#sendAfterCommit({ type: "stop", tidyUntilMs });
     this.flush();
     this.endTurn();
   }
@@ -191,12 +207,9 @@ export class ShardGroup extends GroupState {
     const nowMs = this.#context.clock.monotonicMs();
     const ready = raft.ready(nowMs);
     if (ready !== null) {
-      const hasEntries = ready.entries.length > 0;
-      const isAlone = hasEntries && raft.isAlone;
-      const wantResults = hasEntries && raft.role === "leader";
       // A node without others has no leadership to lose by a slow disk.
-      if (hasEntries && !isAlone) this.latency.begun(nowMs);
-      disk.send(ready, wantResults, wantResults && isAlone);
+      if (ready.entries.length > 0 && !raft.isAlone) this.latency.begun(nowMs);
+      disk.send(ready);
       for (const message of ready.messages) this.#events.send(this.shard, message);
       this.catchUp?.carryOut(ready);
       // Evict them early, because long-lived entries are freed only by a full garbage collection.
@@ -218,6 +231,12 @@ export class ShardGroup extends GroupState {
   /** A shard on this thread applies now, after the answers of the turn have left. */
   endTurn(): void {
     this.port.link.applyCommitted();
+  }
+
+  /** Sends a request that concerns all acknowledged writes. */
+  #sendAfterCommit(request: ShardRequest): void {
+    this.core?.commits.flush();
+    this.port.link.send(request);
   }
 
   #watchLeadership(): void {
@@ -322,7 +341,7 @@ export class ShardGroup extends GroupState {
 
   #open(boot: ShardBoot): void {
     const context = this.#context;
-    const core = openGroupCore(context, boot, this.port, this.#seed);
+    const core = openGroupCore(context, boot, this, this.#seed);
     const { raft } = core;
     const succession = new Succession(this, core, context);
     this.core = core;

@@ -13,15 +13,19 @@ type Unnumbered<One> = One extends Numbered ? Omit<One, "requestId"> : never;
 export type Question = Unnumbered<Numbered>;
 
 export class ShardQuestions {
-  readonly #link: ShardLink;
+  readonly #link: Pick<ShardLink, "send">;
   readonly #wake: () => void;
   readonly #listeners = new Map<number, (answer: Answer) => void>();
   #last = 0;
 
   /** `wake` requests the turn in which the question is sent. */
-  constructor(link: ShardLink, wake: () => void) {
+  constructor(link: Pick<ShardLink, "send">, wake: () => void) {
     this.#link = link;
     this.#wake = wake;
+  }
+
+  get isAnyOpen(): boolean {
+    return this.#listeners.size > 0;
   }
 
   /** `done` is called once, with the answer, or with `failed` if the shard has failed. */

@@ -30,7 +30,7 @@ import { NIL, type Result, stampedResult, ValueInPlace } from "../../record/resu
 import { resultBytes } from "../../record/result-bytes.ts";
 import { isCollection, VersionKind } from "../../record/version.ts";
 import type { Proof, Waiter } from "../api/request.ts";
-import type { DiskRequests } from "../link/disk-requests.ts";
+import type { CommitDelay } from "../link/commit-delay.ts";
 import { LEADER_LOST, PendingReads, type ReadGate, SHORT_VALUE_BYTES } from "./pending-reads.ts";
 import type { Proposer } from "../writes/proposer.ts";
 import { DeferredReads } from "./deferred-reads.ts";
@@ -45,6 +45,7 @@ import type { ShardPort } from "../link/shard-port.ts";
 
 type Asked = ReadAccount & Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
 type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions" | "onProposed">;
+type ReadersCommits = Pick<CommitDelay, "sentIndex" | "expect" | "expectOnFollowers">;
 
 /** Reads that memory could not answer, and their common terms. */
 interface Misses {
@@ -66,7 +67,7 @@ export class LocalReader {
   readonly #port: ShardPort;
   readonly #clock: Clock;
   readonly #proposer: ReadersProposer;
-  readonly #disk: Pick<DiskRequests, "sentCommit">;
+  readonly #commits: ReadersCommits;
   readonly #reads = new PendingReads();
   readonly #order = new ReadOrder(this.#reads);
   readonly #deferred: DeferredReads;
@@ -93,7 +94,7 @@ export class LocalReader {
     port: ShardPort,
     clock: Clock,
     proposer: ReadersProposer,
-    disk: Pick<DiskRequests, "sentCommit">,
+    commits: ReadersCommits,
     wake: () => void,
   ) {
     this.#deferred = new DeferredReads(this.#reads, port.link, clock, wake);
@@ -103,9 +104,9 @@ export class LocalReader {
     this.#heads = new HeadReads(port, this.#rows, (page, hash) => this.#fetchRow(page, hash));
     this.#clock = clock;
     this.#proposer = proposer;
-    this.#disk = disk;
+    this.#commits = commits;
     this.#unapplied = new UnappliedKeys(port.state);
-    proposer.onProposed = (index, term, bytes, hasOnlyPuts) => this.#unapplied.add(index, term, bytes, hasOnlyPuts);
+    proposer.onProposed = (index, term, bytes) => this.#unapplied.add(index, term, bytes);
   }
 
   get rowCacheBytes(): number {
@@ -173,6 +174,7 @@ export class LocalReader {
     const proposer = this.#proposer;
     proposer.readingMs(this.#clock.wallMs());
     const index = Math.max(this.#minIndex(minIndex), proposer.awaitedIndex(proposer.extensions.lastIndex));
+    if (asker !== this.#raft.id) this.#commits.expectOnFollowers(index);
     const result: Result = { kind: "integer", value: BigInt(index) };
     const gate = this.#gateFor("round", asker);
     if (gate === null) waiter.resolve(tag, result);
@@ -351,8 +353,9 @@ export class LocalReader {
   }
 
   #noteSent({ source, minIndex }: Asked, requestId: number): void {
-    const { sentCommit } = this.#disk;
-    if (source !== 0 && sentCommit > minIndex) this.#order.noteSent(source, requestId, sentCommit);
+    if (!this.#port.state.hasApplied(minIndex)) this.#commits.expect(minIndex);
+    const { sentIndex } = this.#commits;
+    if (source !== 0 && sentIndex > minIndex) this.#order.noteSent(source, requestId, sentIndex);
   }
 
   #minIndex(ownWriteIndex: number): number {

@@ -6,8 +6,7 @@
  * The steps of two-phase commits count as changing nothing, because a client's read of a locked key is parked until the
  * end of the lock is applied (locks/lock-gate.ts).
  *
- * Keys are hashed only when a read asks, and only while an entry may be slow to apply. So short puts cost nothing. Main
- * thread only.
+ * Keys are hashed only when a read asks, so writes alone cost nothing. Main thread only.
  */
 import type { SharedState } from "../../bridge/shared-state.ts";
 import { assert } from "../../core/assert.ts";
@@ -23,8 +22,6 @@ import { isCommitStep } from "../../record/system/commit-format.ts";
 
 /** Keys share a slot by their hashes, so a collision causes a needless wait. */
 const SLOT_COUNT = 8192;
-/** An entry of this length is slow to apply even if it has only puts. */
-const LONG_ENTRY_BYTES_MIN = 1024 * 1024;
 /** The commands without a row that leave the keys of users as they are. Any other one may change every key. */
 const WITHOUT_KEYS: ReadonlySet<number> = new Set([
   CommandType.openSession,
@@ -55,30 +52,26 @@ export class UnappliedKeys {
   #slots = new Float64Array(0);
   /** The last entry that may change any key. */
   #anyKeyIndex = 0;
-  /** The last entry that may be slow to apply; 0 once it is applied. */
-  #slowIndex = 0;
 
   constructor(state: Pick<SharedState, "hasApplied">) {
     this.#state = state;
   }
 
   /** The leader has proposed this entry. Its bytes do not change any more. */
-  add(index: number, term: number, bytes: Uint8Array, hasOnlyPuts: boolean): void {
+  add(index: number, term: number, bytes: Uint8Array): void {
     if (term !== this.#term) this.#beginTerm(term);
     this.#unlisted.push({ index, bytes });
-    if (!hasOnlyPuts || bytes.length >= LONG_ENTRY_BYTES_MIN) this.#slowIndex = index;
   }
 
   /** Releases the bytes of applied entries. */
   forgetApplied(): void {
     const unlisted = this.#unlisted;
     while (unlisted.length > 0 && this.#state.hasApplied(unlisted[0]!.index)) unlisted.shift();
-    if (this.#slowIndex !== 0 && this.#state.hasApplied(this.#slowIndex)) this.#slowIndex = 0;
   }
 
-  /** Whether the shard may be slow, and no unapplied entry changes the key with this hash. */
+  /** Whether no unapplied entry changes the key with this hash. */
   mayBePassed(bucket: number, hash: number): boolean {
-    if (this.#slowIndex === 0 || !isUserBucket(bucket)) return false;
+    if (!isUserBucket(bucket)) return false;
     if (this.#unlisted.length > 0) this.#listAll();
     const index = Math.max(this.#anyKeyIndex, this.#slots[hash & (SLOT_COUNT - 1)] ?? 0);
     return index === 0 || this.#state.hasApplied(index);
@@ -90,7 +83,6 @@ export class UnappliedKeys {
     this.#unlisted.length = 0;
     this.#slots.fill(0);
     this.#anyKeyIndex = 0;
-    this.#slowIndex = 0;
   }
 
   #listAll(): void {

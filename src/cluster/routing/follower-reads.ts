@@ -41,7 +41,15 @@ import type { ShardGroup } from "../group/shard-group.ts";
 /** The part of a group that follower reads use. */
 export type FollowingGroup = Pick<
   ShardGroup,
-  "shard" | "isWhole" | "isFollowing" | "commitIndex" | "appliedIndex" | "isFenced" | "isLocked" | "getApplied"
+  | "shard"
+  | "isWhole"
+  | "isFollowing"
+  | "commitIndex"
+  | "appliedIndex"
+  | "isFenced"
+  | "isLocked"
+  | "getApplied"
+  | "expectApplied"
 >;
 
 export interface FollowerReadEvents {
@@ -235,6 +243,7 @@ export class FollowerReads {
       const readers = this.#events.forwardingReaders();
       if (batch.reads.some(({ ordering }) => readers.has(ordering))) return this.#giveToLeader();
       batch.index = Number(result.value);
+      this.#group.expectApplied(batch.index);
       batch.knownMs = this.#clock.monotonicMs();
       this.#events.wake();
       return;

@@ -105,6 +105,7 @@ export class WaitQueues {
     }
     if (this.#sessions.size === 0 && this.#reports === "on") {
       this.#reports = "off";
+      this.#group.hasWaiters = false;
       this.#group.ask({ type: "reportWrites", isOn: false }, () => undefined);
     }
     // The node of a waiter may not know that its bucket was emptied. It learns the new id when it looks.
@@ -119,6 +120,7 @@ export class WaitQueues {
     const term = this.#group.term;
     this.#term = term;
     this.#reports = "asked";
+    this.#group.hasWaiters = true;
     this.#group.ask({ type: "reportWrites", isOn: true }, () => {
       if (term !== this.#term) return;
       this.#reports = "on";

@@ -62,7 +62,7 @@ export class Proposer {
   /** Whether the open entry should be proposed before the end of the turn. */
   entryIsFull = false;
   /** Gets each entry that Raft has accepted. Its bytes do not change any more. */
-  onProposed: (index: number, term: number, bytes: Uint8Array, hasOnlyPuts: boolean) => void = () => undefined;
+  onProposed: (index: number, term: number, bytes: Uint8Array) => void = () => undefined;
 
   /** `turnWallMs` gives the time of a write's stamp. The writes that arrive together share it. */
   constructor(
@@ -188,7 +188,7 @@ export class Proposer {
     const byteCount = this.#batch.byteCount;
     const proposed = this.#raft.propose(byteCount, (index, term) => {
       const bytes = this.#batch.seal(index, term);
-      this.onProposed(index, term, bytes, this.#entry.applyWaiters.length === 0);
+      this.onProposed(index, term, bytes);
       return bytes;
     });
     if (proposed === "notLeader") return this.abandon();

@@ -5,6 +5,7 @@
  *   - within one life of a node neither commit index nor applied index falls, unless it gives up its log, and applied
  *     never exceeds commit
  *   - a node's term never falls
+ *   - a shard learns the commit index soon after its last entry, although that index is delayed (commit-delay.ts)
  *   - a node that restarted with an empty disk learns no term and leads no shard
  */
 import type { ShardStatus as WholeStatus } from "../../cluster/health/status.ts";
@@ -14,6 +15,11 @@ import type { SimNode } from "../sim-node.ts";
 import type { StateWatch } from "./state-watch.ts";
 
 type ShardStatus = Pick<WholeStatus, "shard" | "role" | "term" | "commitIndex" | "appliedIndex">;
+
+/** How long a running node may keep the commit index from its shard while no entries follow. */
+const UNTOLD_MS_MAX = 50;
+/** A longer time between two events of a node counts as this, because its process may have been paused. */
+const EVENT_GAP_MS_MAX = 5;
 
 interface Progress {
   life: number;
@@ -28,6 +34,10 @@ interface Progress {
   applied: number;
   /** The term of its leadership if its log must still be compared with the committed entries; otherwise 0. */
   checksLogOf: number;
+  /** The end of its log and the time at the last look, and how long that log has waited for its commit index. */
+  lastIndex: number;
+  lookedMs: number;
+  untoldMs: number;
 }
 
 /** Is informed of moments at which a fault has the worst effect. */
@@ -57,7 +67,7 @@ export class NodeChecker {
   }
 
   /** `running`: the process of the last event. An event without a process changes a node only by starting it. */
-  look(running: SimProcess | null): void {
+  look(running: SimProcess | null, nowMs: number): void {
     for (const node of this.#nodes) {
       const { process } = node;
       if (process === null || (process !== running && process === this.#lives.get(node))) continue;
@@ -65,6 +75,7 @@ export class NodeChecker {
       for (const { group } of node.lanes) {
         const { shard, role, term, commitIndex, appliedIndex } = group;
         this.#lookAt(node, { shard, role, term, commitIndex, appliedIndex });
+        if (!group.isStopped) this.#checkCommitTold(node, shard, commitIndex, nowMs);
       }
     }
   }
@@ -106,9 +117,32 @@ export class NodeChecker {
     last.applied = appliedIndex;
   }
 
+  #checkCommitTold(node: SimNode, shard: number, commitIndex: number, nowMs: number): void {
+    const last = this.#progressOf(node, shard);
+    const { lastIndex, commitIndex: told } = node.logOf(shard);
+    const isWaiting = lastIndex === last.lastIndex && told < Math.min(commitIndex, lastIndex);
+    last.untoldMs = isWaiting ? last.untoldMs + Math.min(nowMs - last.lookedMs, EVENT_GAP_MS_MAX) : 0;
+    last.lastIndex = lastIndex;
+    last.lookedMs = nowMs;
+    if (last.untoldMs > UNTOLD_MS_MAX)
+      this.violations.push(`${node.name}/${shard} has not told its shard that entry ${commitIndex} is committed`);
+  }
+
   #progressOf(node: SimNode, shard: number): Progress {
     const ofNode = this.#progress.getOrInsert(node, []);
-    ofNode[shard] ??= { life: 0, emptied: 0, changes: 0, term: 0, ledTerm: 0, commit: 0, applied: 0, checksLogOf: 0 };
+    ofNode[shard] ??= {
+      life: 0,
+      emptied: 0,
+      changes: 0,
+      term: 0,
+      ledTerm: 0,
+      commit: 0,
+      applied: 0,
+      checksLogOf: 0,
+      lastIndex: 0,
+      lookedMs: 0,
+      untoldMs: 0,
+    };
     return ofNode[shard];
   }
 

@@ -79,6 +79,15 @@ export class NodeLog implements KnownLog {
     return this.#firstIndex;
   }
 
+  /** The last entry that the shard has got, and the last one that it knows to be committed. */
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
+  get commitIndex(): number {
+    return this.#commitIndex;
+  }
+
   termAt(index: number): number | undefined {
     if (index === this.#firstIndex - 1) return this.#previousTerm;
     return index <= this.#lastIndex ? this.#terms.get(index) : undefined;

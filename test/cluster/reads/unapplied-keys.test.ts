@@ -1,4 +1,4 @@
-/** A read waits for a slow shard only if an unapplied entry may change its key. */
+/** A read waits for the shard only if an unapplied entry may change its key. */
 import { expect, test } from "bun:test";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
@@ -39,7 +39,7 @@ const OR = encodeCombinedBits({ combination: BitCombination.or, keys: [utf8("a")
 
 test.each([
   ["a command", CommandType.append, "k", utf8("v")],
-  ["a put behind a slow command", CommandType.put, "k", utf8("v")],
+  ["a put", CommandType.put, "k", utf8("v")],
   ["the new name of a key", CommandType.rename, "a", utf8("k")],
   ["a command in a transaction", CommandType.transaction, "a", transaction(CommandType.combineBits, "k", OR)],
   [

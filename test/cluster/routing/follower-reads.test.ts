@@ -23,6 +23,7 @@ class FakeReplica implements FollowingGroup {
   readonly #open: (() => void)[] = [];
 
   isLocked = () => false;
+  expectApplied = () => undefined;
 
   isFenced(bucket: number): boolean {
     return bucket === this.fenced;

@@ -143,6 +143,9 @@ export class Member {
   readonly #options: RaftOptions;
   readonly #random: Random;
 
+  /** Whether its driver delays no entry and no commit index. */
+  announces = true;
+
   constructor(id: number, voters: readonly number[], options: Partial<RaftOptions>, durable: Durable, random: Random) {
     this.id = id;
     this.durable = durable;
@@ -156,6 +159,7 @@ export class Member {
 
   /** Takes the core's work; the disk part waits in `pending`, the rest is the caller's. */
   collect(): Ready | null {
+    if (this.announces) this.raft.announce(this.raft.lastIndex);
     const ready = this.raft.ready(this.nowMs);
     if (ready === null) return null;
     if (ready.hardState !== null) this.pending.push({ kind: "hardState", state: ready.hardState });

@@ -168,6 +168,28 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 100,
     weather: "mixed",
   },
+  "a read passes a put of its own key": {
+    changes: [
+      {
+        file: "src/cluster/reads/unapplied-keys.ts",
+        text: 'if (writeRow(type)?.keys === "own") this.#note(',
+        replacement: 'if (type === CommandType.put) return; if (writeRow(type)?.keys === "own") this.#note(',
+      },
+    ],
+    seedCount: 100,
+    weather: "mixed",
+  },
+  "a delayed commit index is never sent": {
+    changes: [
+      {
+        file: "src/cluster/link/commit-delay.ts",
+        text: "if (this.#isDelaying) this.#setTimer();",
+        replacement: "",
+      },
+    ],
+    seedCount: 100,
+    weather: "mixed",
+  },
   "a forwarded read does not wait for its own write": {
     changes: [
       {

@@ -54,7 +54,7 @@ export function runWipedMajority(seed: number): WipedRun {
   const advance = (ms: number, isDone = () => false): void => {
     const limitMs = scheduler.nowMs + ms;
     while (violations.length === 0 && !isDone() && scheduler.step(limitMs)) {
-      watch.look(scheduler.running);
+      watch.look(scheduler.running, scheduler.nowMs);
       for (const found of [watch.violations, rules.violations, states.violations]) violations.push(...found.splice(0));
     }
   };
