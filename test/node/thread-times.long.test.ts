@@ -1,5 +1,6 @@
 /** The processor time of each thread of shards, from which `doctor` tells whether one of them is the limit. */
 import { expect, test } from "bun:test";
+import { existsSync } from "node:fs";
 import { serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { until } from "../until.ts";
@@ -17,3 +18,16 @@ test.skipIf(process.platform !== "linux")("work in one shard counts for the thre
     return busy > idle + 100;
   });
 });
+
+test.skipIf(!existsSync("/proc/thread-self/schedstat"))(
+  "a node reports how long its main thread ran and waited",
+  async () => {
+    await using server = await serve({ path: ":memory:" });
+    const { mainThread, shards } = await until(async () => {
+      const { report } = JSON.parse(await server.ask("REPORT", "FIGURES")).nodes[0];
+      return report.mainThread.ranMs > 0 && report;
+    });
+    expect(mainThread.waitedMs).toBeGreaterThanOrEqual(0);
+    expect(shards[0].recentLeaderChanges).toBe(0);
+  },
+);
