@@ -1,6 +1,6 @@
 /** The rows of servers that have just started. Every round has a new process, whose code is not compiled yet. */
 import { untilIdle } from "../support/processes.ts";
-import { type Server, startClusterCommand, startNodes } from "../support/servers.ts";
+import { type Server, startClusterCommand, startFloor, startNodes } from "../support/servers.ts";
 import { takeTurns } from "../support/turns.ts";
 import {
   Contestant,
@@ -12,44 +12,79 @@ import {
   TEN_MILLION,
   USUAL,
 } from "./contestant.ts";
-import type { Traffic } from "./generator.ts";
-import { type Plan, type Result, type Row, type Suite, scaled } from "./row.ts";
+import { type Plan, type Row, type Suite, scaled } from "./row.ts";
+import { standard } from "./standard-generator.ts";
 import { MIXES } from "./workload.ts";
 
 const FIRST_SETS = 20_000;
 const YOUNG_SECONDS = 3;
 const RESTARTED_SECONDS = 2;
+const WARM_SECONDS = 10;
+const SETS = standard({ mix: "set", clients: 50, depth: 1 });
 
-interface FirstRow extends Row {
-  readonly isCluster: boolean;
+type Start = () => Promise<Server>;
+
+/** The name and the samples of each contestant. */
+interface Rounds {
+  readonly names: readonly string[];
+  readonly samples: readonly Sample[][];
 }
 
 /** The load begins as soon as the server answers. */
-const FIRST: Suite<FirstRow> = {
+const FIRST: Suite = {
+  rows: [{ name: "first-sets", work: "the first 20,000 SETs of a fresh node", unit: "/s", goal: 1 }],
+  async *run([row], plan) {
+    const starts = [() => startNodes({ flags: plan.nodeFlags }), ...respPeers(plan, true)];
+    const { names, samples } = await firstSets(starts, plan);
+    yield resultOf(row!, names, samples);
+  },
+};
+
+/** Both rows share the rounds of the cluster. One compares it with single servers, and the other with the floor. */
+const FIRST_OF_CLUSTER: Suite<Row & { readonly isBesideFloor: boolean }> = {
   rows: [
-    { name: "first-sets", work: "the first 20,000 SETs of a fresh node", unit: "/s", goal: 1, isCluster: false },
-    { name: "first-sets-cluster", work: "the same of `bun run cluster`", unit: "/s", goal: 0.6, isCluster: true },
+    { name: "first-sets-cluster", work: "the same of `bun run cluster`", unit: "/s", goal: 0.6, isBesideFloor: false },
+    { name: "floor-first", work: "the same, beside three bare processes", unit: "/s", goal: 0.8, isBesideFloor: true },
   ],
   async *run(selected, plan) {
-    const traffic: Traffic = { mix: "set", clients: 50, depth: 1, requests: scaled(FIRST_SETS, plan) };
+    const singles = selected.some(({ isBesideFloor }) => !isBesideFloor) ? respPeers(plan, true) : [];
+    const floor = selected.some(({ isBesideFloor }) => isBesideFloor) ? floorPeers(plan) : [];
+    const { names, samples } = await firstSets([startClusterAtLeader, ...singles, ...floor], plan);
     for (const row of selected) {
-      const start = row.isCluster ? startClusterCommand : () => startNodes({ flags: plan.nodeFlags });
-      yield await measureFresh({ ...row, traffic }, start, plan, (contestant) => contestant.run(traffic));
+      const isKept = (_: unknown, i: number): boolean => i === 0 || i > singles.length === row.isBesideFloor;
+      yield resultOf(row, names.filter(isKept), samples.filter(isKept));
     }
+  },
+};
+
+/** Its processes last for all rounds. It stands here as the counterpart of `floor-first`. */
+const WARM_CLUSTER: Suite = {
+  rows: [{ name: "floor-warm", work: `the same after ${WARM_SECONDS} s of load`, unit: "/s", goal: 0.8 }],
+  async *run([row], plan) {
+    using started = new DisposableStack();
+    const all: Contestant[] = [];
+    for (const start of [startClusterAtLeader, ...floorPeers(plan)])
+      all.push(started.use(new Contestant(await start(), USUAL, plan)));
+    // The floor has little code to compile.
+    for (const [i, one] of all.entries())
+      await one.run({ ...SETS, seconds: (i === 0 ? WARM_SECONDS : 2) * plan.seconds });
+    const samples = await takeTurns(all, plan.rounds, (one) => one.run({ ...SETS, seconds: plan.seconds }));
+    yield resultOf(row!, namesOf(all), samples);
   },
 };
 
 const YOUNG: Suite<ServerRow> = {
   rows: [youngRow("set", 1, 1.2), youngRow("set", 16, 1.6), youngRow("get", 1, 1), youngRow("get", 16, 1.1)],
   async *run(selected, plan) {
-    const start = (): Promise<Server> => startNodes({ flags: plan.nodeFlags });
+    const starts = [() => startNodes({ flags: plan.nodeFlags }), ...respPeers(plan, true)];
     for (const row of selected) {
-      yield await measureFresh(row, start, plan, async (contestant, isOwn) => {
+      const { names, samples } = await measureFresh(starts, plan, async (contestant, isOwn) => {
         if (row.traffic.mix === "get") await contestant.fill();
         // The peers have no compiler to wait for. They only need their keys.
         await contestant.generate({ ...row.traffic, seconds: (isOwn ? YOUNG_SECONDS : 1) * plan.seconds });
         return await contestant.run({ ...row.traffic, seconds: plan.seconds });
       });
+      yield resultOf(row, names, samples);
     }
   },
 };
@@ -87,7 +122,7 @@ const RESTARTED: Suite<ServerRow> = {
   },
 };
 
-export const COLD: readonly Suite[] = [FIRST, YOUNG, RESTARTED];
+export const COLD: readonly Suite[] = [FIRST, FIRST_OF_CLUSTER, WARM_CLUSTER, YOUNG, RESTARTED];
 
 /** Some kernels drop idle files from their cache although memory is free. A round would then measure the disk. */
 async function readFiles(directory: string): Promise<void> {
@@ -98,29 +133,34 @@ async function readFiles(directory: string): Promise<void> {
 
 function youngRow(mix: "set" | "get", depth: number, goal: number): ServerRow {
   const work = `${MIXES[mix].text}, ${depth} deep, after ${YOUNG_SECONDS} s of load`;
-  return { name: `young-${mix}-${depth}`, work, unit: "/s", goal, traffic: { mix, clients: 50, depth } };
+  return { name: `young-${mix}-${depth}`, work, unit: "/s", goal, traffic: standard({ mix, clients: 50, depth }) };
 }
 
+/** All clients use the leader, as they do in the floor. */
+async function startClusterAtLeader(): Promise<Server> {
+  const server = await startClusterCommand();
+  return { ...server, ports: server.ports.slice(0, 1) };
+}
+
+function floorPeers({ peers }: Plan): Start[] {
+  return peers.has("floor") ? [startFloor] : [];
+}
+
+function firstSets(starts: readonly Start[], plan: Plan): Promise<Rounds> {
+  return measureFresh(starts, plan, (contestant) => contestant.run({ ...SETS, requests: scaled(FIRST_SETS, plan) }));
+}
+
+/** The first of `starts` starts EnvelopeDB. */
 async function measureFresh(
-  row: ServerRow,
-  startOwn: () => Promise<Server>,
+  starts: readonly Start[],
   plan: Plan,
   measure: (contestant: Contestant, isOwn: boolean) => Promise<Sample>,
-): Promise<Result> {
-  using started = new DisposableStack();
-  const starts = [startOwn, ...respPeers(plan, true)];
-  const contestants: Contestant[] = [];
-  for (const start of starts) {
-    const contestant = started.use(new Contestant(await start(), USUAL, plan));
-    // This server only serves to compile the generator.
-    await contestant.run({ ...row.traffic, mix: "set", requests: Infinity, seconds: plan.seconds / 2 });
-    contestant.server[Symbol.dispose]();
-    contestants.push(contestant);
-  }
-  const samples = await takeTurns([...contestants.keys()], plan.rounds, async (i) => {
-    await contestants[i]!.replaceServer(starts[i]!);
-    using _ = contestants[i]!.server;
-    return await measure(contestants[i]!, i === 0);
+): Promise<Rounds> {
+  const names: string[] = [];
+  const samples = await takeTurns([...starts.keys()], plan.rounds, async (i) => {
+    using contestant = new Contestant(await starts[i]!(), USUAL, plan);
+    names[i] = contestant.server.name;
+    return await measure(contestant, i === 0);
   });
-  return resultOf(row, namesOf(contestants), samples);
+  return { names, samples };
 }

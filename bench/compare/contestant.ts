@@ -1,12 +1,14 @@
 /** A server with its load generator, and the result of several such contestants. */
 import { join } from "node:path";
 import { processorMicros, untilIdle } from "../support/processes.ts";
+import { BENCHMARK_PROGRAM } from "../support/redis-benchmark.ts";
 import { startRemote } from "../support/remote.ts";
 import { type Server, startKvrocks, startRedis } from "../support/servers.ts";
-import { medians } from "../support/turns.ts";
+import { median } from "../support/turns.ts";
 import type { GeneratorFunctions } from "./generator-process.ts";
 import type { Generated, Traffic } from "./generator.ts";
 import { type Plan, type Result, type Row, scaled } from "./row.ts";
+import { StandardGenerator } from "./standard-generator.ts";
 
 export interface ServerRow extends Row {
   readonly traffic: Traffic;
@@ -24,30 +26,24 @@ export interface Data {
 export const USUAL: Data = { keys: 100_000, valueBytes: 100 };
 export const TEN_MILLION: Data = { ...USUAL, keys: 10_000_000 };
 const FILL_BATCH_BYTES = 25_600;
+export const HAS_BENCHMARK_PROGRAM = Bun.which(BENCHMARK_PROGRAM) !== null;
 
 export class Contestant implements Disposable {
-  #server: Server;
+  readonly server: Server;
   readonly #data: Data;
-  readonly #generator = startRemote<GeneratorFunctions>(join(import.meta.dir, "generator-process.ts"));
+  readonly #standard: StandardGenerator;
+  /** It starts at its first use, so that it takes no time from a server that does not need it. */
+  #generator: ReturnType<typeof startRemote<GeneratorFunctions>> | undefined;
 
   constructor(server: Server, data: Data, plan: Plan) {
-    this.#server = server;
+    this.server = server;
     this.#data = { ...data, keys: scaled(data.keys, plan) };
-  }
-
-  get server(): Server {
-    return this.#server;
-  }
-
-  /** Ends the server and starts another. The generator stays, so its code is compiled already. */
-  async replaceServer(start: () => Promise<Server>): Promise<void> {
-    this.#server[Symbol.dispose]();
-    this.#server = await start();
+    this.#standard = new StandardGenerator(this.#data);
   }
 
   /** The processor time includes the background work that follows the load. */
   async run(traffic: Traffic): Promise<Sample> {
-    const { pids } = this.#server;
+    const { pids } = this.server;
     const before = processorMicros(pids);
     const generated = await this.generate(traffic);
     await untilIdle(pids);
@@ -56,8 +52,12 @@ export class Contestant implements Disposable {
 
   /** Returns with the last reply, while the server may still be busy. */
   generate(traffic: Traffic): Promise<Generated> {
-    const { protocol, ports } = this.#server;
+    const { protocol, ports } = this.server;
+    const { command } = traffic;
+    if (command !== undefined && protocol === "resp" && HAS_BENCHMARK_PROGRAM)
+      return this.#standard.generate(this.server, { ...traffic, command });
     const { keys, valueBytes } = this.#data;
+    this.#generator ??= startRemote<GeneratorFunctions>(join(import.meta.dir, "generator-process.ts"));
     return this.#generator.call("run", { target: { protocol, ports, valueBytes }, keys, traffic });
   }
 
@@ -72,8 +72,8 @@ export class Contestant implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#generator[Symbol.dispose]();
-    this.#server[Symbol.dispose]();
+    this.#generator?.[Symbol.dispose]();
+    this.server[Symbol.dispose]();
   }
 }
 
@@ -88,10 +88,13 @@ export function respPeers({ peers }: Plan, isSynced: boolean): (() => Promise<Se
 
 export function resultOf(row: Row, names: readonly string[], samples: readonly Sample[][]): Result {
   const field = row.unit === "/s" ? "rate" : row.unit === " ms" ? "tailMs" : "serverMicros";
-  const figures = samples.map((own, i) => {
-    const { generatorShare, serverMicros } = medians(own);
-    return { contestant: names[i]!, values: own.map((sample) => sample[field]), generatorShare, serverMicros };
-  });
+  const figures = samples.map((own, i) => ({
+    contestant: names[i]!,
+    values: own.map((sample) => sample[field]),
+    program: own[0]!.program,
+    generatorShare: median(own.map(({ generatorShare }) => generatorShare)),
+    serverMicros: median(own.map(({ serverMicros }) => serverMicros)),
+  }));
   return { row, figures };
 }
 

@@ -56,29 +56,44 @@ export const SCRIPT = `redis.call('get', KEYS[1]) redis.call('incr', KEYS[1]) re
 
 const OK = "+OK\r\n";
 
+const SCRIPT_SHA = Bun.SHA1.hash(SCRIPT, "hex");
+const RANDOM_KEY = "key:__rand_int__";
+
+interface Compound {
+  readonly text: string;
+  /** The same request for valkey-benchmark. */
+  readonly command: string | undefined;
+  request(value: Buffer): Buffer;
+  reply(value: Buffer): Buffer;
+}
+
 /** RESP requests with several keys or commands. Each counts as one request. */
 export const COMPOUNDS = {
   mset: {
     text: "MSET of 10",
+    command: "mset",
     request: (value) => command("MSET", ...times(10, BLANK_KEY, value)),
     reply: () => joined(OK),
   },
   mget: {
     text: "MGET of 10",
+    command: `mget ${times(10, RANDOM_KEY).join(" ")}`,
     request: () => command("MGET", ...times(10, BLANK_KEY)),
     reply: (value) => joined("*10\r\n", ...times(10, bulk(value))),
   },
   multi: {
     text: "MULTI of 2 SETs",
+    command: undefined,
     request: (value) => joined(command("MULTI"), ...times(2, command("SET", BLANK_KEY, value)), command("EXEC")),
     reply: () => joined(OK, ...times(2, "+QUEUED\r\n"), "*2\r\n", OK, OK),
   },
   script: {
     text: "script of four calls",
-    request: () => command("EVALSHA", Bun.SHA1.hash(SCRIPT, "hex"), "1", `count:${BLANK_KEY}`, "60000"),
+    command: `evalsha ${SCRIPT_SHA} 1 count:${RANDOM_KEY} 60000`,
+    request: () => command("EVALSHA", SCRIPT_SHA, "1", `count:${BLANK_KEY}`, "60000"),
     reply: () => joined(":1\r\n"),
   },
-} as const satisfies Record<string, { text: string; request(value: Buffer): Buffer; reply(value: Buffer): Buffer }>;
+} as const satisfies Record<string, Compound>;
 
 export type CompoundName = keyof typeof COMPOUNDS;
 

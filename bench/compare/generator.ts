@@ -1,6 +1,7 @@
 /**
- * The load generator for all servers. Each connection sends `depth` requests and waits for their replies. With a `rate`, requests
- * are due at fixed times, and their latency counts from then: a stall also shows in the requests that it held back.
+ * The load generator for the traffic and the protocols that standard-generator.ts cannot send. Each connection sends
+ * `depth` requests and waits for their replies. With a `rate`, requests are due at fixed times, and their latency counts
+ * from then: a stall also shows in the requests that it held back.
  */
 import { build } from "hdr-histogram-js";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
@@ -18,6 +19,8 @@ export interface Traffic {
   readonly mix: MixName;
   /** Sent in place of the operations of the mix, which then only chooses the keys. */
   readonly compound?: CompoundName;
+  /** The same traffic as a command of valkey-benchmark. That program then sends it to a server that speaks RESP. */
+  readonly command?: string | undefined;
   readonly clients: number;
   readonly depth: number;
   /** The run ends at the first of these limits. */
@@ -40,6 +43,8 @@ export interface Generated {
   readonly tailMs: number;
   /** Of one core. Near 1, the generator may be the limit. */
   readonly generatorShare: number;
+  /** The program that has sent the requests, if this generator has not. */
+  readonly program?: string;
 }
 
 export async function generate(target: Target, workload: Workload, traffic: Traffic): Promise<Generated> {
@@ -58,7 +63,7 @@ export async function generate(target: Target, workload: Workload, traffic: Traf
   return await run.measure();
 }
 
-async function loadScript(port: number): Promise<void> {
+export async function loadScript(port: number): Promise<void> {
   using client = await RespClient.connect({ targets: parseTargets(`127.0.0.1:${port}`), protocol: 2 });
   await client.command("SCRIPT", "LOAD", SCRIPT);
 }

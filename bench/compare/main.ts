@@ -8,6 +8,7 @@ import { printTable } from "../support/table.ts";
 import { chartOf } from "./chart.ts";
 import { COLD } from "./cold-rows.ts";
 import { COLLECTIONS } from "./collection-rows.ts";
+import { HAS_BENCHMARK_PROGRAM } from "./contestant.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
 import { barsIn, cellsOf, remarksOf, withResult } from "./report.ts";
@@ -35,6 +36,7 @@ const PEERS: Readonly<Record<string, string | null>> = {
   lmdb: missingPackage("lmdb"),
   "classic-level": missingPackage("classic-level"),
   sqlite: null,
+  floor: null,
 };
 
 interface Flags extends Pick<Plan, "rounds" | "seconds" | "scale"> {
@@ -81,6 +83,8 @@ if (flags.list) {
 async function compare(names: readonly string[]): Promise<void> {
   const wanted = flags.peers ?? Object.keys(PEERS);
   for (const peer of wanted) if (PEERS[peer] !== null) console.error(`Without ${peer}: ${PEERS[peer]}.`);
+  if (!HAS_BENCHMARK_PROGRAM)
+    console.error("Without valkey-benchmark or redis-benchmark on the PATH, the comparison uses its own generator.");
   const peers = new Set(wanted.filter((peer) => PEERS[peer] === null));
   const plan: Plan = { ...flags, peers, nodeFlags: flags.nodeFlags ?? [] };
   const first = "row".padEnd(Math.max(...names.map((name) => name.length)));
@@ -90,7 +94,7 @@ async function compare(names: readonly string[]): Promise<void> {
     "best peer".padEnd(25),
     "ratio (rounds)",
     "goal".padEnd(13),
-    "generator",
+    "generator".padEnd(26),
     "remarks",
   );
   for (const suite of SUITES) {

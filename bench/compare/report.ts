@@ -15,7 +15,8 @@ export function cellsOf(result: Result): string[] {
   const [best] = ratiosOf(result);
   const compared = best === undefined ? [own] : [own, best.peer];
   const shares = compared.flatMap(({ generatorShare: share }) => (share === undefined ? [] : Math.round(share * 100)));
-  const generator = shares.length === 0 ? "" : `${shares.join(", ")} %`;
+  const program = own.program === undefined ? "" : `${own.program}: `;
+  const generator = shares.length === 0 ? "" : `${program}${shares.join(", ")} %`;
   if (best === undefined) {
     const goal = row.limit === undefined ? "" : verdict(`≤ ${row.limit}`, median(own.values) <= row.limit);
     return [amount(row, own), "", "", goal, generator];

@@ -16,6 +16,8 @@ export interface Figures {
   readonly contestant: string;
   /** One for each round. */
   readonly values: readonly number[];
+  /** The load generator, unless it is that of the comparison. */
+  readonly program?: string | undefined;
   /** The share of a core that the load generator used. */
   readonly generatorShare?: number;
   /** The server's processor time for an operation. */

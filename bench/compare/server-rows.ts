@@ -1,7 +1,7 @@
 /** The rows of warm servers: one node beside Valkey, Kvrocks and memcached, three nodes beside three of etcd. */
 import { memoryBytes, untilIdle } from "../support/processes.ts";
 import { type Server, startEtcd, startMemcached, startNodes } from "../support/servers.ts";
-import { medians, takeTurns } from "../support/turns.ts";
+import { median, takeTurns } from "../support/turns.ts";
 import {
   Contestant,
   type Data,
@@ -16,6 +16,7 @@ import {
 import { COMPOUNDS, type CompoundName } from "./dialects.ts";
 import type { Traffic } from "./generator.ts";
 import { type Plan, type Result, type Suite, scaled } from "./row.ts";
+import { standard } from "./standard-generator.ts";
 import { MIXES, type MixName } from "./workload.ts";
 
 interface Setup extends Data {
@@ -44,7 +45,7 @@ const THREE_NODES: Suite = {
     using own = new Contestant(await startNodes({ nodes: 3, flags }), USUAL, plan);
     using peer = plan.peers.has("etcd") ? new Contestant(await startEtcd(3), USUAL, plan) : null;
     const contestants = peer === null ? [own] : [own, peer];
-    const traffic: Traffic = { mix: "set", clients: 50, depth: 1, seconds: 2 * plan.seconds };
+    const traffic = standard({ mix: "set", clients: 50, depth: 1, seconds: 2 * plan.seconds });
     const turns = (): Promise<Sample[][]> => takeTurns(contestants, plan.rounds, (one) => one.run(traffic));
     for (const contestant of contestants) await contestant.run({ ...traffic, seconds: 5 * plan.seconds });
     const fresh = await turns();
@@ -93,7 +94,13 @@ export const SERVERS: readonly Suite[] = [
     row("server-set-16", "set", 16, 1.6),
     row("server-get-1", "get", 1, 1),
     row("server-get-16", "get", 16, 1.25),
-    { ...row("server-p99", "set", 1, 1), work: "p99 of SET at 70 % of the slower one's rate", unit: " ms" },
+    {
+      name: "server-p99",
+      work: "p99 of SET at 70 % of the slower one's rate",
+      unit: " ms",
+      goal: 1,
+      traffic: { mix: "set", clients: 50, depth: 1 },
+    },
   ]),
   TAIL,
   oneNode(USUAL, [
@@ -144,12 +151,13 @@ export function serverMatrix(size: string, valueBytes: number, keys: number): Su
 }
 
 function row(name: string, mix: MixName, depth: number, goal: number): ServerRow {
-  return { name, work: `${MIXES[mix].text}, ${depth} deep`, unit: "/s", goal, traffic: { mix, clients: 50, depth } };
+  const traffic = standard({ mix, clients: 50, depth });
+  return { name, work: `${MIXES[mix].text}, ${depth} deep`, unit: "/s", goal, traffic };
 }
 
 function compoundRow(name: string, compound: CompoundName, depth: number, goal: number): ServerRow {
   const work = COMPOUNDS[compound].text + (depth === 1 ? "" : `, ${depth} deep`);
-  return { name, work, unit: "/s", goal, traffic: { mix: "set", compound, clients: 50, depth } };
+  return { name, work, unit: "/s", goal, traffic: standard({ mix: "set", compound, clients: 50, depth }) };
 }
 
 function largeValues(kilobytes: number, keys: number, getGoal: number): Suite {
@@ -198,7 +206,7 @@ async function measure(row: ServerRow, contestants: readonly Contestant[], plan:
   const samples = await turns(plan.rounds, row.traffic);
   if (row.unit !== " ms") return resultOf(row, namesOf(contestants), samples);
   // Only the fastest peer takes part, because the rate of a slow one would leave the others almost idle.
-  const rates = samples.map((own) => medians(own).rate);
+  const rates = samples.map((own) => median(own.map(({ rate }) => rate)));
   const peerRate = Math.max(...rates.slice(1));
   const isKept = (_: unknown, i: number): boolean => i === 0 || rates[i] === peerRate;
   const paced = { ...row.traffic, rate: PARTIAL_LOAD * Math.min(...rates.filter(isKept)) };

@@ -32,11 +32,16 @@ export function scratchDirectory(): { readonly path: string } & Disposable {
 
 /** Runs a program to its end and returns its standard output. Throws if it fails. */
 export async function outputOf(command: readonly string[]): Promise<string> {
+  return (await runToEnd(command)).output;
+}
+
+/** As `outputOf`, with the processor time that the program has used. */
+export async function runToEnd(command: readonly string[]): Promise<{ output: string; micros: number }> {
   const child = Bun.spawn([...command], { stdout: "pipe", stderr: "pipe" });
   using _ = cleanedUp(() => child.kill());
   const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   if (code !== 0) throw new Error(`${command.join(" ")} ended with ${code}: ${errors}`);
-  return output;
+  return { output, micros: Number(child.resourceUsage()!.cpuTime.total) };
 }
 
 /** User and system time of processes and of their children, such as the one in which Redis rewrites its log. */

@@ -96,6 +96,18 @@ async function leaderAmong(places: readonly NodePlace[]): Promise<number> {
   throw new Error("the cluster has elected no leader");
 }
 
+/** The three processes of compare/floor.ts. Only the leader, which is the first, has a port for clients. */
+export async function startFloor(): Promise<Server> {
+  const ports = await freePorts(3);
+  const program = [process.execPath, join(import.meta.dir, "../compare/floor.ts")];
+  const commands = [ports, ...ports.slice(1).map((port) => [port])].map((own) => [...program, ...own.map(String)]);
+  return await startProcesses(
+    { name: "floor", protocol: "resp", ports: ports.slice(0, 1) },
+    commands,
+    acceptsConnections,
+  );
+}
+
 export async function startMemcached(): Promise<Server> {
   const ports = await freePorts(1);
   // The user matters only to root, as which memcached refuses to run.
@@ -126,6 +138,14 @@ async function startPeer(
 ): Promise<Server> {
   const version = await outputOf([commands[0]![0]!, "--version"]);
   const name = `${version.split(" ")[0]!.replace("kvrocks", "Kvrocks")} ${/\d+\.\d+/.exec(version)?.[0]}`;
+  return await startProcesses({ name, protocol, ports }, commands, isReady);
+}
+
+async function startProcesses(
+  { name, protocol, ports }: Pick<Server, "name" | "protocol" | "ports">,
+  commands: readonly string[][],
+  isReady: (port: number) => Promise<boolean>,
+): Promise<Server> {
   using starting = new DisposableStack();
   const { path } = starting.use(scratchDirectory());
   const log = Bun.file(join(path, "errors.log"));
