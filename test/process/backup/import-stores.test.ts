@@ -44,11 +44,8 @@ const bytes = (text: string) => Buffer.from(text, "latin1");
 const latin1 = (part: Uint8Array) => Buffer.from(part).toString("latin1");
 const listed = (model: Map<string, string>) => [...model.keys()].sort().map((key) => `${key}=${model.get(key)}`);
 const numbered = (count: number) => new Map(Array.from({ length: count }, (_, i) => [`k${10_000 + i}`, `value ${i}`]));
-/** An import reports its progress only if it takes long, so those lines are left out. */
-const runImport = async (path: string, ...flags: string[]) => {
-  const ended = await server.cli("import", path, "--checkpoint", `${path}.checkpoint`, ...flags);
-  return { ...ended, err: ended.err.replaceAll(/^import: \d+% .*\n/gm, "") };
-};
+const runImport = (path: string, ...flags: string[]) =>
+  server.cli("import", path, "--checkpoint", `${path}.checkpoint`, ...flags);
 const fileWith = (path: string, extension: string) =>
   join(path, readdirSync(path).find((name) => name.endsWith(extension))!);
 const filesOf = (path: string) =>
