@@ -122,6 +122,10 @@ export class Leadership {
     this.#announcedIndex = Math.max(this.#announcedIndex, index);
   }
 
+  noteForwarder(id: NodeId): void {
+    this.#spare.forwarder = id;
+  }
+
   /** State of another member; null if it is none. */
   progressOf(id: NodeId): MemberProgress | null {
     return this.#roster.find(id) ?? null;

@@ -233,6 +233,11 @@ export class Raft {
     this.#leadership?.announce(index);
   }
 
+  /** Leader only: this member has forwarded operations, so another one should be the spare voter. */
+  noteForwarder(id: NodeId): void {
+    this.#leadership?.noteForwarder(id);
+  }
+
   /** Leader only: state of another member; null if it is none. */
   progressOf(id: NodeId): MemberProgress | null {
     return this.#leadership?.progressOf(id) ?? null;

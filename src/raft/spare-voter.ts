@@ -6,6 +6,7 @@
  * The spare voter is the one that has less on disk. So a voter that is slow or dead becomes the spare one as soon as
  * the other has acknowledged a later entry. The driver sends that entry when a commit is late (`Raft.announce`).
  */
+import { NO_NODE, type NodeId } from "../core/ids.ts";
 import type { Progress } from "./progress.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { RaftOptions } from "./ready.ts";
@@ -18,6 +19,8 @@ export class SpareVoter {
   /** A group must still be in memory when it is sent. */
   readonly #groupBytesMax: number;
   #spare: Progress | null = null;
+  /** The voter that last forwarded operations. Its threads are awake anyway, so it wins a tie. */
+  forwarder: NodeId = NO_NODE;
 
   constructor({ tailBytesMax }: RaftOptions, log: RaftLog) {
     this.#log = log;
@@ -27,7 +30,8 @@ export class SpareVoter {
   /** The one of the two other voters whose new entries can wait; null if both need them now. */
   choose(one: Progress, other: Progress): Progress | null {
     const isTie = one.matchIndex === other.matchIndex;
-    const spare = (isTie ? this.#spare === one : one.matchIndex < other.matchIndex) ? one : other;
+    const losesTie = other.id === this.forwarder || (one.id !== this.forwarder && this.#spare === one);
+    const spare = (isTie ? losesTie : one.matchIndex < other.matchIndex) ? one : other;
     const quick = spare === one ? other : one;
     this.#spare = spare;
     const { persistedIndex, commitIndex, lastIndex, heldBytes } = this.#log;

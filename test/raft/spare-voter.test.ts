@@ -43,6 +43,12 @@ test("a voter that does not answer becomes the spare one", () => {
   expect(propose()).toEqual([3]);
 });
 
+test("a voter that forwards operations is not the spare one", () => {
+  const { one, propose } = lead();
+  one.raft.noteForwarder(3);
+  expect(propose()).toEqual([3]);
+});
+
 test("no voter is spare while the leader's disk is behind", () => {
   const { one, propose } = lead();
   propose();

@@ -28,6 +28,7 @@ export class ForwardServers {
   /** Takes a frame of operations from a peer's process. Throws PROTOCOL. */
   received(from: NodeId, session: number, lane: Lane, { type, body }: Frame): void {
     this.frameCount += 1;
+    lane.group.noteForwarder(from);
     const key = `${from}/${lane.group.shard}`;
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {
