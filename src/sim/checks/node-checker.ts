@@ -119,8 +119,9 @@ export class NodeChecker {
 
   #checkCommitTold(node: SimNode, shard: number, commitIndex: number, nowMs: number): void {
     const last = this.#progressOf(node, shard);
-    const { lastIndex, commitIndex: told } = node.logOf(shard);
-    const isWaiting = lastIndex === last.lastIndex && told < Math.min(commitIndex, lastIndex);
+    const { lastIndex, commitIndex: told, isWriting } = node.logOf(shard);
+    // Raft holds back entries that supersede those being written, and so their commit too (raft/raft-log.ts).
+    const isWaiting = !isWriting && lastIndex === last.lastIndex && told < Math.min(commitIndex, lastIndex);
     last.untoldMs = isWaiting ? last.untoldMs + Math.min(nowMs - last.lookedMs, EVENT_GAP_MS_MAX) : 0;
     last.lastIndex = lastIndex;
     last.lookedMs = nowMs;

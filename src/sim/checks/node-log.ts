@@ -84,6 +84,10 @@ export class NodeLog implements KnownLog {
     return this.#lastIndex;
   }
 
+  get isWriting(): boolean {
+    return this.#persistedIndex < this.#lastIndex;
+  }
+
   get commitIndex(): number {
     return this.#commitIndex;
   }
