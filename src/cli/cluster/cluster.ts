@@ -106,10 +106,10 @@ function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
 
 /**
  * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's highest
- * compiler tier, and with an earlier start of the next one, the first seconds are one and a half times as fast. Deep
- * pipelines then never become as fast as with that tier. Variables in this command's environment override these.
+ * compiler tier the first seconds are faster. Deep pipelines then never become as fast as with that tier. Variables in
+ * this command's environment override this.
  */
-const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0", BUN_JSC_jitPolicyScale: "0.4" };
+const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0" };
 
 class NodeProcess {
   readonly place: NodePlace;
