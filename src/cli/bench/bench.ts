@@ -8,14 +8,15 @@ import { fixedCredentials } from "../../env/credentials.ts";
 import type { Network } from "../../env/network.ts";
 import { RealNetwork } from "../../env/network/real-network.ts";
 import { TlsNetwork } from "../../env/network/tls-network.ts";
+import { withRetries } from "../../env/retries.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Level } from "../../core/levels.ts";
 import { Random } from "../../core/random.ts";
 import type { Reply } from "../resp/reply.ts";
-import { RespClient } from "../resp/resp-client.ts";
+import { mayPass, RespClient } from "../resp/resp-client.ts";
 import type { Target, TargetTls } from "../../client/target.ts";
 import { Load, type LoadCounts, type LoadOptions } from "./bench-load.ts";
-import { fill } from "./fill.ts";
+import { fill, STUCK_MS_MAX } from "./fill.ts";
 import { type Distribution, keyDistribution } from "./key-distribution.ts";
 import { ProgressLine } from "../progress.ts";
 import { exitCodeOf, stopSignals } from "../stop-signals.ts";
@@ -77,7 +78,7 @@ export interface BenchResult extends Workload {
  */
 export async function runBench(options: BenchOptions): Promise<number> {
   const stop = stopSignals();
-  await using scratch = options.scratch ? await createScratch(options) : null;
+  await using scratch = options.scratch ? await createScratch(options, stop) : null;
   // If every operation failed, a single request finds the reason, such as a port with or without TLS.
   const ping = (): Promise<Reply> => ask(options.targets, PING_MS_MAX, "PING");
   const result = await measure(options, scratch?.name ?? options.bucket ?? null, stop).catch(async (cause: unknown) => {
@@ -90,16 +91,28 @@ export async function runBench(options: BenchOptions): Promise<number> {
   return result.errorCount === 0 ? 0 : 1;
 }
 
-async function createScratch({ targets, level }: BenchOptions): Promise<{ readonly name: string } & AsyncDisposable> {
+async function createScratch(
+  { targets, level }: BenchOptions,
+  signal: AbortSignal,
+): Promise<{ readonly name: string } & AsyncDisposable> {
   const name = `bench-${crypto.randomUUID().slice(0, 8)}`;
-  const change = async (action: string, ...settings: string[]): Promise<void> => {
-    const reply = await ask(targets, BUCKET_MS_MAX, "BUCKET", action, name, ...settings);
+  const throwIfError = (action: string, reply: Reply): void => {
     if (reply.kind !== "error") return;
     throw new EnvelopeError("UNAVAILABLE", `BUCKET ${action} ${name} failed: ${reply.code} ${reply.message}`);
   };
-  await change("CREATE", ...(level === undefined ? [] : ["CONSISTENCY", "quorum"]));
+  const settings = level === undefined ? [] : ["CONSISTENCY", "quorum"];
+  using client = await RespClient.connect({ targets, replyTimeoutMs: BUCKET_MS_MAX });
+  const created = await withRetries({ giveUpAfterMs: STUCK_MS_MAX, signal, onRetry: printWarning }, async () => {
+    const reply = await client.command("BUCKET", "CREATE", name, ...settings);
+    if (mayPass(reply)) throwIfError("CREATE", reply);
+    return reply;
+  });
+  // The name is random, so only an earlier attempt can have created the bucket.
+  if (created.kind !== "error" || !created.message.endsWith("exists already")) throwIfError("CREATE", created);
+  const drop = async (): Promise<void> =>
+    throwIfError("DROP", await ask(targets, BUCKET_MS_MAX, "BUCKET", "DROP", name));
   const left = ({ message }: Error): void => printWarning(`the bucket ${name} may be left; drop it (${message})`);
-  return { name, [Symbol.asyncDispose]: () => change("DROP").catch(left) };
+  return { name, [Symbol.asyncDispose]: () => drop().catch(left) };
 }
 
 /** One command on a connection of its own. */

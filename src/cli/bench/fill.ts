@@ -1,21 +1,13 @@
 /** Writes every key of a load before it is measured. A key whose write has met a passing fault is written again. */
-import { ERRORS, EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { PASSING } from "../resp/resp-client.ts";
 import { LOST_CONNECTION, type LoadCounts, type LoadOptions } from "./bench-load.ts";
 
 const BATCH_BYTES = 100_000;
 const CLIENTS = 4;
 const PAUSE_MS = 100;
 /** The fill ends if it has written no key for this time. */
-const STUCK_MS_MAX = 60_000;
-/** A full disk or quota permits a repetition, but does not pass by itself. */
-const INSUFFICIENT_STORAGE = 507;
-
-const PASSING_WORDS: ReadonlySet<string> = new Set([
-  LOST_CONNECTION,
-  ...Object.values(ERRORS)
-    .filter(({ retry, http }) => (retry === "safe" || retry === "unknown") && http !== INSUFFICIENT_STORAGE)
-    .map(({ word }) => word),
-]);
+export const STUCK_MS_MAX = 60_000;
 
 /** Runs a load for so many operations. */
 type Pass = (options: LoadOptions, opCount: number) => Promise<LoadCounts>;
@@ -45,6 +37,7 @@ export async function fill(options: LoadOptions, keyCount: number, stop: AbortSi
 /** Throws UNAVAILABLE if an operation has failed. With `isPatient`, passing faults do not count. */
 export function throwIfFailed({ errors }: LoadCounts, what: string, isPatient: boolean): void {
   for (const [word, { first }] of errors) {
-    if (!isPatient || !PASSING_WORDS.has(word)) throw new EnvelopeError("UNAVAILABLE", `${what}: ${word} ${first}`);
+    const mayPass = word === LOST_CONNECTION || PASSING.has(word);
+    if (!isPatient || !mayPass) throw new EnvelopeError("UNAVAILABLE", `${what}: ${word} ${first}`);
   }
 }

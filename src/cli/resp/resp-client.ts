@@ -9,7 +9,7 @@ import type { Argument } from "./request.ts";
 import type { Target } from "../../client/target.ts";
 
 /** The first words of temporary errors, Redis's own included. After all but UNKNOWN the command was not executed. */
-const PASSING: ReadonlySet<string> = new Set([
+export const PASSING: ReadonlySet<string> = new Set([
   ...["TRYAGAIN", "UNKNOWN", "BUSY", "RATELIMIT", "NOQUORUM"],
   ...["LOADING", "CLUSTERDOWN", "MASTERDOWN", "NOREPLICAS", "READONLY"],
 ]);

@@ -39,3 +39,25 @@ test("it gives up after a minute in which no key was written", async () => {
   expect(await fill(stuck)).toMatchObject({ code: 1, err: expect.stringContaining("not filled: UNKNOWN lost") });
   expect(nowMs).toBe(100_000);
 });
+
+/** Answers the BUCKET commands in turn. The result has their actions. */
+async function create(...answers: Behaviour[]): Promise<{ code: number; err: string; actions: string[] }> {
+  await using server = await FakeServer.start();
+  const actions: string[] = [];
+  server.behave = ([name, action]) => (name === "BUCKET" ? (answers[actions.push(action) - 1] ?? "+OK\r\n") : "normal");
+  const { code, err } = await cli("bench", "--target", server.address, "--scratch", "--ops", "1", "--keys", "1");
+  return { code, err, actions };
+}
+
+test.each<[string, Behaviour, Behaviour]>([
+  ["an unknown outcome without an effect", "-UNKNOWN lost\r\n", "+OK\r\n"],
+  ["an unknown outcome with an effect", "-UNKNOWN lost\r\n", "-ERR bucket b exists already\r\n"],
+  ["a lost connection", "hangUp", "+OK\r\n"],
+])("the creation of the bucket is repeated after %s", async (_, first, second) => {
+  expect(await create(first, second)).toMatchObject({ code: 0, actions: ["CREATE", "CREATE", "DROP"] });
+});
+
+test("a refused creation is not repeated", async () => {
+  const err = expect.stringContaining("failed: NOPERM no");
+  expect(await create("-NOPERM no\r\n")).toEqual({ code: 1, err, actions: ["CREATE"] });
+});
