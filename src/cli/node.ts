@@ -71,7 +71,7 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const stop = command.exitWithParent ? AbortSignal.any([signals, parentGone()]) : signals;
   // Timers of the environment and workers do not keep a process alive, and the ports are not open yet.
   const letGo = holdProcess();
-  const node = await startWarm(settings, log, command.exitWithParent);
+  const node = await startWarm(settings, log, command.exitWithParent, stop);
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
   const { shards, workers } = node.settings;
   const shape = `each node runs ${showCount(shards, "shard")} and ${showCount(Math.min(workers, shards), "worker")}\n`;
@@ -104,7 +104,12 @@ export async function runNode(command: NodeCommand): Promise<number> {
 }
 
 /** `startsWithOthers`: all members of its cluster start now. */
-async function startWarm(settings: NodeSettings, log: Logger, startsWithOthers: boolean): Promise<RunningNode> {
+async function startWarm(
+  settings: NodeSettings,
+  log: Logger,
+  startsWithOthers: boolean,
+  stop: AbortSignal,
+): Promise<RunningNode> {
   // The threads load their code while this one loads the rest of its own.
   await startSpareThreads(settings);
   const [{ startNode }, { warmUp, warmUpPlan }] = await Promise.all([
@@ -115,7 +120,7 @@ async function startWarm(settings: NodeSettings, log: Logger, startsWithOthers: 
   const hasTables = hasDatabase(settings.data);
   const isAwaited = !startsWithOthers && (hasTables || settings.join !== undefined);
   const prepare = async (fixed: NodeSettings, memberCount: number): Promise<void> => {
-    await warmUp(fixed, environment, warmUpPlan({ memberCount, hasTables, isAwaited }));
+    await warmUp(fixed, environment, warmUpPlan({ memberCount, hasTables, isAwaited }), stop);
     Bun.gc(true);
   };
   // Test runners set this variable. Their nodes serve few requests, so an early start matters more. A bundler would

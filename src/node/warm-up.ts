@@ -75,10 +75,15 @@ export function warmUpPlan({ memberCount, hasTables, isAwaited }: Start): WarmUp
 }
 
 /**
- * Returns the number of replies. A failure only ends the warm-up: if it matters, the real node meets and reports it
- * too.
+ * Returns the number of replies. `stop` ends the load early. A failure only ends the warm-up: if it matters, the real
+ * node meets and reports it too.
  */
-export async function warmUp(real: NodeSettings, outside: Environment, plan: WarmUpPlan): Promise<number> {
+export async function warmUp(
+  real: NodeSettings,
+  outside: Environment,
+  plan: WarmUpPlan,
+  stop?: AbortSignal,
+): Promise<number> {
   const { clock } = outside;
   const workers = Math.min(real.workers, real.shards);
   const threads = { workers, shards: Math.max(1, workers), compactors: 0 };
@@ -94,7 +99,7 @@ export async function warmUp(real: NodeSettings, outside: Environment, plan: War
         const environment = { ...outside, seed: outside.seed ^ i, log: SILENT, network, disk: new MemoryDisk() };
         nodes.push(await startNode(settingsFrom({ ...common, ...place }, "the warm-up", 1), environment, { group }));
       }
-      const load = { network, clock, endMs: clock.monotonicMs() + plan.loadMsMax };
+      const load = { network, clock, endMs: clock.monotonicMs() + plan.loadMsMax, stop };
       replyCount += await serve(nodes, load, plan, roundCount);
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
@@ -131,6 +136,7 @@ interface Load {
   readonly network: Network;
   readonly clock: Clock;
   readonly endMs: number;
+  readonly stop: AbortSignal | undefined;
 }
 
 /** Runs the clients of all nodes. Returns the number of replies. */
@@ -173,13 +179,13 @@ function command(...words: string[]): string {
   return text;
 }
 
-/** Sends each batch when the last one is answered, until `endMs` or an error. Returns the number of replies. */
-function send({ network, clock, endMs }: Load, address: string, batches: Iterator<string[]>): Promise<number> {
+/** Sends each batch when the last one is answered, until the load ends or fails. Returns the number of replies. */
+function send({ network, clock, endMs, stop }: Load, address: string, batches: Iterator<string[]>): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<number>();
   let [sent, answered] = [0, 0];
   const sendNext = (connection: Connection): void => {
     const { value: batch } = batches.next();
-    if (batch === undefined) return connection.terminate();
+    if (batch === undefined || stop?.aborted === true) return connection.terminate();
     const bytes = utf8(batch.join(""));
     sent += batch.length;
     connection.write(bytes, 0, bytes.length);

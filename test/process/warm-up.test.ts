@@ -1,5 +1,5 @@
 /** A node warms its code up before it serves, and nobody can tell afterwards. Other tests start their nodes cold. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
@@ -54,6 +54,22 @@ test("a warm-up whose time is over before a leader is elected returns its thread
   } finally {
     endSpareThreads();
   }
+});
+
+test("a stop signal ends the load of a warm-up", async () => {
+  const settings = settingsFrom({ workers: 0 }, "a test", 2);
+  const plan = { ...warmUpPlan({ memberCount: 3, hasTables: false, isAwaited: false }), loadMsMax: 600_000 };
+  const environment = realEnvironment(pinoLog("silent", {}));
+  const stop = new AbortController();
+  // The first timer of this length belongs to the first client.
+  const after = environment.clock.after.bind(environment.clock);
+  using _ = spyOn(environment.clock, "after").mockImplementation((ms, run) => {
+    if (ms > 500_000 && ms <= plan.loadMsMax) after(0, () => stop.abort());
+    return after(ms, run);
+  });
+  const replyCount = await warmUp(settings, environment, { ...plan, rounds: [16] }, stop.signal);
+  expect(stop.signal.aborted).toBe(true);
+  expect(replyCount).toBeLessThanOrEqual(20);
 });
 
 test("a warm node has the files, keys, counters and log of a cold one", async () => {
