@@ -22,8 +22,9 @@ export function splitAddress(address: string): { hostname: string; port: number 
   return { hostname, port };
 }
 
-export function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
+/** Whether an address of the form host:port can only be reached from its own machine. */
+export function isLoopback(address: string): boolean {
+  return /^\[?(localhost|::1|127(\.\d{1,3}){3})\]?:\d+$/.test(address);
 }
 
 // The host name by which a certificate identifies a node: one of its alternative names must be `n1.orders` for node n1

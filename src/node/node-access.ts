@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
-import { isLoopback, splitAddress } from "../core/address.ts";
+import { isLoopback } from "../core/address.ts";
 import type { NodeSettings } from "./config.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -102,7 +102,7 @@ export class NodeAccess {
       filesKept: settings.auditFilesKept,
     });
     audit.start(settings.id);
-    const isForOthers = !addresses.every((address) => isLoopback(splitAddress(address).hostname));
+    const isForOthers = !addresses.every(isLoopback);
     if (settings.insecureOpen && isForOthers) {
       environment.log.warn("INSECURE: until there is a user, every client that reaches the ports has all rights", {
         because: "insecureOpen is set",

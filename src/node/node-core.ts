@@ -377,8 +377,7 @@ function clusterSettings(settings: NodeSettings) {
     clusterName: settings.cluster,
     peerAddress: settings.peer,
     peers: settings.peers,
-    sharesMachine:
-      settings.peers.length > 0 && settings.peers.every(({ address }) => isLoopback(splitAddress(address).hostname)),
+    sharesMachine: settings.peers.length > 0 && settings.peers.every(({ address }) => isLoopback(address)),
     rack: settings.rack,
     replicationFactor: settings.replicationFactor,
     replaceAfterMs: parseDuration(settings.replaceAfter) ?? undefined,

@@ -159,7 +159,7 @@ function encryptionOf({ environment }: NodeCore, settings: NodeSettings, address
   const tls = { client, peer, http, redisCluster: client };
   const plainPorts = (["client", "peer", "http", "redisCluster"] as const).filter((port) => {
     const address = addresses[port] ?? null;
-    return address !== null && tls[port] === "off" && !isLoopback(splitAddress(address).hostname);
+    return address !== null && tls[port] === "off" && !isLoopback(address);
   });
   if (plainPorts.length > 0)
     environment.log.warn("the files are encrypted, but some ports have no TLS", { plainPorts });

@@ -11,8 +11,9 @@ import type { Progress } from "./progress.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { RaftOptions } from "./ready.ts";
 
-const GROUP_ENTRIES_MAX = 16;
-const GROUP_BYTES_MAX = 128 * 1024;
+/** A group of delayed entries ends at either limit, so that writing or applying it takes little time. */
+export const GROUP_ENTRIES_MAX = 16;
+export const GROUP_BYTES_MAX = 128 * 1024;
 
 export class SpareVoter {
   readonly #log: RaftLog;

@@ -7,6 +7,7 @@ import { type Reply, textsOf } from "./reply.ts";
 import type { Argument } from "./request.ts";
 import { CLOSED, mayPass, RespClient } from "./resp-client.ts";
 import { parseTarget, type Target } from "../../client/target.ts";
+import { isLoopback } from "../../core/address.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { outcomeOf, type RetryOptions, withRetries } from "../../env/retries.ts";
 import type { Request, ServerConnection } from "./connection.ts";
@@ -127,10 +128,6 @@ async function sendAll(connection: ServerConnection, commands: readonly Request[
     if (!(cause instanceof EnvelopeError && cause.code === "IO")) connection.close(CLOSED);
     throw cause;
   }
-}
-
-function isLoopback(address: string): boolean {
-  return /^(127\.|localhost:|\[::1\])/.test(address);
 }
 
 function checked(reply: Reply, args: readonly Argument[]): Reply {

@@ -23,6 +23,7 @@ import { writeRow } from "../../keys/command-table.ts";
 import type { RaftEntry } from "../../raft/messages.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
+import { GROUP_BYTES_MAX, GROUP_ENTRIES_MAX } from "../../raft/spare-voter.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { ENTRY_HEADER_BYTES } from "../../record/entry-format.ts";
 
@@ -30,9 +31,6 @@ import { ENTRY_HEADER_BYTES } from "../../record/entry-format.ts";
 const IDLE_MS = 5;
 /** It also does so after this many intervals with appends, so that a slow stream of entries is not delayed for long. */
 const INTERVALS_MAX = 10;
-/** A group ends at either limit, so that applying it delays the next sync only briefly. */
-const GROUP_ENTRIES_MAX = 16;
-const GROUP_BYTES_MAX = 128 * 1024;
 /** After something has waited, this many entries are not delayed, because it will probably wait again. */
 const PROMPT_ENTRIES = 16;
 
