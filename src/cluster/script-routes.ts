@@ -186,6 +186,8 @@ export class Peeks {
     if (shard === null) return null;
     const { group, admission, term, commitIndex, settledMs } = shard;
     const { state, memtables } = group.port;
+    // The read that follows may pass delayed puts, and then the next peeks would fail too.
+    if (!state.hasApplied(commitIndex)) group.expectApplied(commitIndex);
     if (group.term !== term || !state.readable(commitIndex) || group.isFenced(id)) return null;
     if (group.locks.any && group.isLocked(id, rangeOf(key))) return null;
     const found = memtables.find(id, key, 0, key.length, murmur3(key, 0, key.length, id));
