@@ -34,6 +34,8 @@ export interface WarmUpPlan {
   readonly hasTables: boolean;
 }
 
+type Mix = Pick<WarmUpPlan, "readEvery" | "hasTables">;
+
 /** The facts about the real node that decide its plan. */
 interface Start {
   readonly memberCount: number;
@@ -48,13 +50,14 @@ interface Start {
  */
 const SINGLE = { nodeCount: 1, clientCount: 4, rounds: [5, 500], readEvery: 3, loadMsMax: 500 };
 /** A read in a cluster needs a round of its own, so a member spends less of its time on reads. */
-const MEMBER = { nodeCount: 3, clientCount: 3, rounds: [300], readEvery: 6, loadMsMax: 3_500 };
+const MEMBER = { nodeCount: 3, clientCount: 3, rounds: [240], readEvery: 6, loadMsMax: 4_000 };
 /** A cluster that already serves may lack its majority until this member is back. */
 const AWAITED_MEMBER = { ...MEMBER, loadMsMax: 1_000 };
 /** The batches of a member's clients while the other members have none. Some code runs only under such a load. */
 const OPENING_ROUNDS = 2;
 /** Shorter times would get the code of ticks compiled, which no client needs. Longer ones delay the first election. */
 const TIMES = { heartbeatMs: 90, electionMs: 180 };
+const ONLY_WRITES: Mix = { readEvery: Number.POSITIVE_INFINITY, hasTables: false };
 const THREADS_MS_MAX = 1_000;
 const KEYS = 499;
 const VALUE = "v".repeat(100);
@@ -146,11 +149,13 @@ async function serve(nodes: RunningNode[], load: Load, plan: WarmUpPlan, roundCo
     const count = await send(load, clientAddress, batches);
     replyCount += count;
   };
-  const clientsOf = (node: RunningNode, rounds: number): Promise<void>[] =>
-    Array.from({ length: plan.clientCount }, (_, client) => run(node, batchesOf(client, rounds, plan)));
+  const clientsOf = (node: RunningNode, rounds: number, mix: Mix = plan): Promise<void>[] =>
+    Array.from({ length: plan.clientCount }, (_, client) => run(node, batchesOf(client, rounds, mix)));
   if (plan.hasTables) await run(at(nodes, 0), tableBatches());
   if (nodes.length > 1) for (const node of nodes) await Promise.all(clientsOf(node, OPENING_ROUNDS));
   await Promise.all(nodes.flatMap((node) => clientsOf(node, roundCount)));
+  // Reads end the delays that save wake-ups (cluster/link/commit-delay.ts), so their code needs writes alone.
+  if (nodes.length > 1) for (const node of nodes) await Promise.all(clientsOf(node, roundCount, ONLY_WRITES));
   return replyCount;
 }
 
@@ -160,13 +165,13 @@ function* tableBatches(): Generator<string[]> {
 }
 
 /** Mostly single commands, because the code that runs once in a turn needs many turns. */
-function* batchesOf(client: number, roundCount: number, { readEvery, hasTables }: WarmUpPlan): Generator<string[]> {
+function* batchesOf(client: number, roundCount: number, { readEvery, hasTables }: Mix): Generator<string[]> {
   for (let round = 0; round < roundCount; round++) {
     const batch = [];
     for (let i = round % 16 === client ? 8 : 1; i > 0; i--) {
       const number = (round * 37 + client * 100 + i) % KEYS;
-      const prefix = hasTables && round % 12 !== 0 ? "old" : "key";
-      const isRead = round % readEvery === 0;
+      const prefix = hasTables && round % 12 !== 11 ? "old" : "key";
+      const isRead = round % readEvery === readEvery - 1;
       batch.push(isRead ? command("GET", `${prefix}:${number}`) : command("SET", `key:${number}`, VALUE));
     }
     yield batch;

@@ -17,8 +17,9 @@ const ANY_PORTS = ["--client", "--peer", "--http"].flatMap((flag) => [flag, "127
 
 // Each start gets 499 keys and a FLUSH. The 16 batches of a client have 23 commands, because one of them has 8.
 const SINGLE_REPLIES = 2 * (500 + 4 * 23);
-// The three clients of each member also send two batches first. Two of these six batches have 8 commands.
-const MEMBER_REPLIES = 500 + 3 * (20 + 3 * 23);
+// The three clients of each member also send two batches first, and 16 of writes last. Two of the first six batches
+// have 8 commands.
+const MEMBER_REPLIES = 500 + 3 * (20 + 2 * 3 * 23);
 
 test.each([
   [1, 0, SINGLE_REPLIES],
