@@ -198,7 +198,7 @@ interface ServeOptions {
     readonly requestsPerSecond?: number;
     /** Commands above the rate wait. They are refused when their mean wait exceeds this time (default: 1,000). */
     readonly rateDelayMs?: number;
-    /** Running time after which a script is stopped. */
+    /** Processor time after which a script is stopped. */
     readonly scriptTimeMs?: number;
     /** How long a slow script may delay other clients. */
     readonly scriptStallMs?: number;

@@ -169,7 +169,7 @@ import {
 } from "fs";
 import { hostname as hostname2 } from "os";
 
-// src/env/boot-time.ts
+// src/env/system-clocks.ts
 import { FFIType, ptr } from "bun:ffi";
 
 // src/env/c-library.ts
@@ -187,16 +187,20 @@ function cFunctions(functions) {
   return null;
 }
 
-// src/env/boot-time.ts
-var CLOCK = process.platform === "darwin" ? 6 : 7;
+// src/env/system-clocks.ts
+var BOOT_CLOCK = process.platform === "darwin" ? 6 : 7;
+var THREAD_CLOCK = process.platform === "darwin" ? 16 : 3;
 function openBootTime() {
+  return openClock(BOOT_CLOCK);
+}
+function openClock(clock) {
   const symbols = cFunctions({ clock_gettime: { args: [FFIType.i32, FFIType.ptr], returns: FFIType.i32 } });
   const time = new Int32Array(new ArrayBuffer(16));
   const address = ptr(time);
-  if (symbols === null || symbols.clock_gettime(CLOCK, address) !== 0)
+  if (symbols === null || symbols.clock_gettime(clock, address) !== 0)
     return null;
   return () => {
-    symbols.clock_gettime(CLOCK, address);
+    symbols.clock_gettime(clock, address);
     return time[0] * 1000 + time[2] / 1e6;
   };
 }

@@ -341,7 +341,7 @@ function parseByteSize(text) {
 }
 var TIMER_MS_MAX = 2 ** 31 - 1;
 
-// src/env/boot-time.ts
+// src/env/system-clocks.ts
 import { FFIType, ptr } from "bun:ffi";
 
 // src/env/c-library.ts
@@ -359,16 +359,23 @@ function cFunctions(functions) {
   return null;
 }
 
-// src/env/boot-time.ts
-var CLOCK = process.platform === "darwin" ? 6 : 7;
+// src/env/system-clocks.ts
+var BOOT_CLOCK = process.platform === "darwin" ? 6 : 7;
+var THREAD_CLOCK = process.platform === "darwin" ? 16 : 3;
 function openBootTime() {
+  return openClock(BOOT_CLOCK);
+}
+function openThreadTime() {
+  return openClock(THREAD_CLOCK);
+}
+function openClock(clock) {
   const symbols = cFunctions({ clock_gettime: { args: [FFIType.i32, FFIType.ptr], returns: FFIType.i32 } });
   const time = new Int32Array(new ArrayBuffer(16));
   const address = ptr(time);
-  if (symbols === null || symbols.clock_gettime(CLOCK, address) !== 0)
+  if (symbols === null || symbols.clock_gettime(clock, address) !== 0)
     return null;
   return () => {
-    symbols.clock_gettime(CLOCK, address);
+    symbols.clock_gettime(clock, address);
     return time[0] * 1000 + time[2] / 1e6;
   };
 }
@@ -398,6 +405,7 @@ function unfakedTimer(ms, run) {
 
 // src/env/real-clock.ts
 var bootTime;
+var threadTime;
 
 class RealClock {
   missesSuspension;
@@ -414,6 +422,10 @@ class RealClock {
   }
   monotonicMs() {
     return this.#read();
+  }
+  threadMs() {
+    threadTime ??= openThreadTime() ?? (() => performance.now());
+    return threadTime();
   }
   after(ms, run) {
     if (ms > TIMER_MS_MAX)
@@ -4684,6 +4696,7 @@ function decodeRequest(from) {
         commitIndex: logIndex(from.u64()),
         applyThrough: logIndex(from.u64()),
         wantResults: from.flag(),
+        mayHoldReports: from.flag(),
         entries: decodeEntries2(from)
       };
     case REQUEST.commit:
@@ -4758,6 +4771,52 @@ function encodeResults(results, into) {
     into.u64(index);
     into.u32(ordinal);
     encodeResult(result, into);
+  }
+}
+
+// src/shard/held-report.ts
+var HOLD_MS = 5;
+
+class HeldReport {
+  #clock;
+  #send;
+  #mayHold = false;
+  #report = null;
+  #dueMs = 0;
+  constructor(clock, send) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+  get dueInMs() {
+    return this.#report === null ? Number.POSITIVE_INFINITY : Math.max(0, this.#dueMs - this.#clock.monotonicMs());
+  }
+  noteRequest(request) {
+    if (request.type === "append")
+      this.#mayHold = request.mayHoldReports === true;
+    else if (request.type === "commit")
+      this.#mayHold = false;
+    if (!this.#mayHold)
+      this.#release();
+  }
+  reply = (reply) => {
+    if (this.#mayHold && reply.type === "applied" && reply.results.length === 0 && reply.system.length === 0) {
+      if (this.#report === null)
+        this.#dueMs = this.#clock.monotonicMs() + HOLD_MS;
+      this.#report = reply;
+      return;
+    }
+    this.#release();
+    this.#send(reply);
+  };
+  sendIfDue() {
+    if (this.dueInMs === 0)
+      this.#release();
+  }
+  #release() {
+    const report = this.#report;
+    this.#report = null;
+    if (report !== null)
+      this.#send(report);
   }
 }
 
@@ -5616,6 +5675,8 @@ var STORAGE_FIGURES = [
   "vectorBacklog",
   "vectorGraphsFull"
 ];
+var MINUTE_MS = 60000;
+var RECENT_MS = 10 * MINUTE_MS;
 
 // src/core/reports/histogram.ts
 var BOUNDS = Float64Array.of(...LATENCY_BOUNDS_MS, Number.POSITIVE_INFINITY);
@@ -41537,6 +41598,8 @@ function* candidates(graph, vector, { candidateCount, efSearch, testsPrefixes, p
 }
 
 // src/shard/shard.ts
+var READS3 = new Set(["read", "gets", "resumeRead"]);
+
 class Shard {
   reader;
   #host;
@@ -41684,6 +41747,8 @@ class Shard {
     this.#data.publishRoom();
   }
   #take(request) {
+    if ("requestId" in request && !READS3.has(request.type))
+      this.#apply();
     switch (request.type) {
       case "append":
         return this.#data.append(request);
@@ -41857,8 +41922,9 @@ function runWorker(given, data, nextShard) {
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
   const shards = new Map;
   const all = [];
+  const reports = [];
   const host = ({ shard, options, memory }) => {
-    const opened = openShard(env, options, memory, (reply) => {
+    const report = new HeldReport(env.clock, (reply) => {
       port.open();
       const start = port.writer.length;
       encodeReply2(shard, reply, port.writer, port.attach);
@@ -41868,8 +41934,10 @@ function runWorker(given, data, nextShard) {
       if (reply.type === "values" || reply.type === "readResult")
         port.flush();
     });
-    shards.set(shard, opened);
+    const opened = openShard(env, options, memory, report.reply);
+    shards.set(shard, { shard: opened, report });
     all.push(opened);
+    reports.push(report);
     port.flush();
   };
   for (const shard of data.shards)
@@ -41878,14 +41946,15 @@ function runWorker(given, data, nextShard) {
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
-      const shard = shards.get(decodeShard(reader));
+      const hosted = shards.get(decodeShard(reader));
       if (reader.remaining === 0)
         return host(nextShard());
-      assert(shard !== undefined, "main speaks to the shards of this worker only");
+      assert(hosted !== undefined, "main speaks to the shards of this worker only");
       const request = decodeRequest(reader);
       if (request.type !== "append")
         noteWork(end - start);
-      shard.handle(request);
+      hosted.report.noteRequest(request);
+      hosted.shard.handle(request);
     });
     graphs?.drain();
     for (const shard of all)
@@ -41893,9 +41962,11 @@ function runWorker(given, data, nextShard) {
     port.flush();
     for (const shard of all)
       shard.applyCommitted();
+    for (const report of reports)
+      report.sendIfDue();
     port.flush();
     if (!stepAll(all))
-      sleep(port, all, env.clock, graphs);
+      sleep(port, all, reports, env.clock, graphs);
   }
   graphs?.stop();
   sendRest(port);
@@ -41907,12 +41978,14 @@ function stepAll(shards) {
       isMore = true;
   return isMore;
 }
-function sleep(port, shards, clock, graphs) {
+function sleep(port, shards, reports, clock, graphs) {
   port.flush();
   let idleMs = collectAtRest(clock);
   for (const shard of shards)
     if (!shard.stopped)
       idleMs = Math.min(idleMs, shard.idleMs);
+  for (const report of reports)
+    idleMs = Math.min(idleMs, report.dueInMs);
   if (shards.some((shard) => !shard.stopped))
     port.wait(idleMs, graphs);
 }
