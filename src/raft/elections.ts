@@ -33,7 +33,10 @@ export class Elections {
   #changed = true;
   /** Whether this member has refused a pre-vote for its older log, and has heard no leader since. */
   #hasRefusedOlder = false;
-  /** Whether a voter with an older log has asked for a pre-vote since this member last heard a leader or campaigned. */
+  /**
+   * Whether a voter with an older log, or with older news of the leader, has asked for a pre-vote since this member last
+   * heard a leader or campaigned.
+   */
   #isAheadOfCandidate = false;
   #restraint: Restraint = { mayCampaign: true, mayVote: true };
 
@@ -82,8 +85,8 @@ export class Elections {
   }
 
   /**
-   * A spare voter lacks entries and cannot win an election (spare-voter.ts). If its timeout ends first, the other voter
-   * campaigns in its place, so that the failover takes no longer.
+   * A spare voter may lack entries, and has heard the leader longer ago (spare-voter.ts). So its timeout often ends
+   * first, although it cannot win. The other voter then campaigns in its place, so that the failover takes no longer.
    */
   get replacesSpare(): boolean {
     return this.#isAheadOfCandidate && this.role === "follower" && !this.isLoyal;
@@ -170,7 +173,8 @@ export class Elections {
     const granted = message.term > term && this.#mayVote && !this.isLoyal && this.#isWorthy(message);
     const isOlder = !this.#log.isUpToDate(message.lastIndex, message.lastTerm);
     if (isOlder && !this.isLoyal) this.#hasRefusedOlder = true;
-    if (isOlder && this.role === "follower" && this.#hasSpare && this.isElectable) this.#isAheadOfCandidate = true;
+    const isAhead = (isOlder || this.#timer.isPromised) && this.role === "follower";
+    if (isAhead && this.#hasSpare && this.isElectable) this.#isAheadOfCandidate = true;
     this.reply("preVoteReply", message.from, granted ? message.term : term, granted);
   }
 

@@ -45,6 +45,8 @@ export class Leadership {
   /** All members get the entries up to this one at once, and then their commit. */
   #announcedIndex = 0;
   readonly #spare: SpareVoter;
+  /** Whether the newest read round has left out a spare voter. */
+  #isSpareUnasked = false;
 
   constructor(options: RaftOptions, term: Term, log: RaftLog, outbox: Outbox, releaseIndex: LogIndex) {
     this.#options = options;
@@ -120,6 +122,15 @@ export class Leadership {
 
   announce(index: number): void {
     this.#announcedIndex = Math.max(this.#announcedIndex, index);
+  }
+
+  get readsWithoutSpare(): boolean {
+    return this.#isSpareUnasked && this.#rounds.waiting;
+  }
+
+  askSpare(): void {
+    this.#heartbeatDue = true;
+    this.#isSpareUnasked = false;
   }
 
   noteForwarder(id: NodeId): void {
@@ -283,9 +294,10 @@ export class Leadership {
 
   #prepareMessages(newRound: boolean): void {
     const spare = this.#chooseSpare();
+    if (newRound || this.#heartbeatDue) this.#isSpareUnasked = spare !== null;
     for (const peer of this.#roster.peers) {
       const sent = peer !== spare && this.#replicate(peer);
-      if (this.#heartbeatDue || (newRound && !sent)) this.#sendHeartbeat(peer, this.#rounds.number);
+      if (this.#heartbeatDue || (newRound && !sent && peer !== spare)) this.#sendHeartbeat(peer, this.#rounds.number);
       else if (!sent && this.#isCommitDue(peer)) this.#sendHeartbeat(peer, 0);
       if (peer.snapshot !== null && (peer.isOfferDue || this.#heartbeatDue)) this.#sendOffer(peer, peer.snapshot);
     }
@@ -295,7 +307,7 @@ export class Leadership {
     this.#askForOldEntries();
   }
 
-  /** The voter whose new entries wait for later ones; null if there is none. */
+  /** The voter that gets no new entries and no read round now; null if there is none. */
   #chooseSpare(): Progress | null {
     const { voters, isVoter } = this.#roster;
     if (this.#options.sparesVoter !== true || !isVoter || voters.length !== 2) return null;

@@ -233,6 +233,16 @@ export class Raft {
     this.#leadership?.announce(index);
   }
 
+  /** Whether reads wait for a round in which the spare voter was not asked. */
+  get readsWithoutSpare(): boolean {
+    return this.#leadership?.readsWithoutSpare === true;
+  }
+
+  /** Leader only: such a round is late, so all members get a heartbeat with the next Ready. */
+  askSpare(): void {
+    this.#leadership?.askSpare();
+  }
+
   /** Leader only: this member has forwarded operations, so another one should be the spare voter. */
   noteForwarder(id: NodeId): void {
     this.#leadership?.noteForwarder(id);

@@ -1,10 +1,11 @@
 /**
- * Chooses the voter that gets its entries in groups. The leader and one other voter are a majority of three, so no
- * commit needs the third. If all three share one machine, its syncs and wake-ups only take processor and disk from the
- * other two.
+ * Chooses the voter that gets its entries in groups, and is not asked in read rounds. The leader and one other voter
+ * are a majority of three, so no commit and no read needs the third. If all three share one machine, its syncs and
+ * wake-ups only take processor and disk from the other two.
  *
- * The spare voter is the one that has less on disk. So a voter that is slow or dead becomes the spare one as soon as
- * the other has acknowledged a later entry. The driver sends that entry when a commit is late (`Raft.announce`).
+ * The spare voter is the one that has less on disk, or else has answered the older round. So a voter that is slow or
+ * dead becomes the spare one as soon as the other has answered a later message. The driver sends that message when a
+ * commit or a round is late (`Raft.announce`, `Raft.askSpare`).
  */
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 import type { Progress } from "./progress.ts";
@@ -28,11 +29,11 @@ export class SpareVoter {
     this.#groupBytesMax = Math.min(GROUP_BYTES_MAX, tailBytesMax / 2);
   }
 
-  /** The one of the two other voters whose new entries can wait; null if both need them now. */
+  /** The one of the two other voters whose messages can wait; null if both need them now. */
   choose(one: Progress, other: Progress): Progress | null {
-    const isTie = one.matchIndex === other.matchIndex;
+    const lead = one.matchIndex - other.matchIndex || one.readRound - other.readRound;
     const losesTie = other.id === this.forwarder || (one.id !== this.forwarder && this.#spare === one);
-    const spare = (isTie ? losesTie : one.matchIndex < other.matchIndex) ? one : other;
+    const spare = (lead === 0 ? losesTie : lead < 0) ? one : other;
     const quick = spare === one ? other : one;
     this.#spare = spare;
     const { persistedIndex, commitIndex, lastIndex, heldBytes } = this.#log;

@@ -43,6 +43,20 @@ test("a voter that does not answer becomes the spare one", () => {
   expect(propose()).toEqual([3]);
 });
 
+test("a read round asks the spare voter only when it is late, and that voter then answers the next rounds", () => {
+  const { one } = lead();
+  const asked = () => replies(one.collect()?.messages ?? [], "heartbeat");
+  one.raft.readIndex(1);
+  expect(asked().map(({ to }) => to)).toEqual([2]);
+  expect(one.raft.readsWithoutSpare).toBe(true);
+  one.raft.askSpare();
+  const { readRound } = asked().find(({ to }) => to === 3);
+  one.raft.step({ type: "heartbeatReply", from: 3, to: 1, term: 1, readRound, lastIndex: 1 });
+  expect(one.collect().readStates).toHaveLength(1);
+  one.raft.readIndex(2);
+  expect(asked().map(({ to }) => to)).toEqual([3]);
+});
+
 test("a voter that forwards operations is not the spare one", () => {
   const { one, propose } = lead();
   one.raft.noteForwarder(3);
@@ -94,7 +108,7 @@ test("it keeps its promise to the leader first, and does not campaign if it hear
   for (const hearsLeader of [false, true]) {
     const { one, tick } = follower();
     tick(99);
-    tell(one, OLDER_CANDIDATE);
+    tell(one, { ...OLDER_CANDIDATE, lastIndex: 2 });
     expect(one.raft.role).toBe("follower");
     if (hearsLeader) tell(one, append(1, [2, 1], []));
     tick(hearsLeader ? 100 : 1);

@@ -8,9 +8,9 @@
  *   other commands on keys       at once                          the same
  *   anything else, or is long    at once                          at once
  *
- * A timer sends the index when no more entries follow. It also sends a spare voter its entries (raft/spare-voter.ts),
- * which commits them if the other follower is late. A read, a question or a listener that needs the applied state ends
- * the delay. While nothing waits, the shard also holds back its reports of applied entries (shard/held-report.ts).
+ * A timer sends the index when no more entries follow. It also turns to the spare voter (raft/spare-voter.ts) if the
+ * other follower is late with a commit or a read round. A read, a question or a listener that needs the applied state
+ * ends the delay. While nothing waits, the shard also holds back its reports of applied entries (shard/held-report.ts).
  *
  * The delay changes no answer, because everything that needs an entry waits until it is applied. Main thread only.
  */
@@ -38,12 +38,12 @@ const COMMAND = new CommandReader();
 
 /** The parts of a group that the delay uses. */
 export interface DelayedGroup {
-  readonly raft: Pick<Raft, "role" | "isAlone" | "lastIndex" | "announce">;
+  readonly raft: Pick<Raft, "role" | "isAlone" | "lastIndex" | "announce" | "readsWithoutSpare" | "askSpare">;
   readonly link: Pick<ShardLink, "send">;
   readonly clock: Pick<Clock, "after">;
   readonly demand: ApplyDemand;
   /** Requests a turn. */
-  wake(): void;
+  readonly wake: () => void;
 }
 
 export interface ApplyDemand {
@@ -68,8 +68,9 @@ export class CommitDelay {
   /** Whether the last request allowed the shard to hold back its reports. */
   #holdsReports = false;
   #isTimerSet = false;
-  /** Whether entries were appended since the timer was set. */
+  /** Whether entries were appended, and reads confirmed, since the timer was set. */
   #hasAppended = false;
+  #hasConfirmed = false;
   /** The intervals since the timer last sent the commit index. */
   #intervalCount = 0;
 
@@ -80,7 +81,7 @@ export class CommitDelay {
   }
 
   /** Gives the shard the entries of a Ready, and its commit index if that is due. */
-  send({ entries, commitIndex, roleChanged }: Ready): void {
+  send({ entries, commitIndex, roleChanged, readStates }: Ready): void {
     const { raft, link, demand } = this.#group;
     const isLeader = raft.role === "leader";
     this.#commitIndex = commitIndex;
@@ -108,7 +109,8 @@ export class CommitDelay {
       this.#holdsReports = !isAwaited;
       this.#hasAppended = true;
     } else if (isAwaited) this.flush();
-    if (this.#isDelaying) this.#setTimer();
+    if (readStates.length > 0) this.#hasConfirmed = true;
+    this.#setTimerIfNeeded();
   }
 
   /** Something on this node waits until this entry is applied. The caller requests a turn. */
@@ -150,24 +152,28 @@ export class CommitDelay {
     return raft.lastIndex > this.#announcedIndex && raft.role === "leader" && !raft.isAlone;
   }
 
-  #setTimer(): void {
-    if (this.#isTimerSet) return;
+  #setTimerIfNeeded(): void {
+    if (this.#isTimerSet || !(this.#isDelaying || this.#group.raft.readsWithoutSpare)) return;
     this.#isTimerSet = true;
-    this.#hasAppended = false;
+    this.#hasAppended = this.#hasConfirmed = false;
     this.#group.clock.after(IDLE_MS, this.#onTimer);
   }
 
   readonly #onTimer = (): void => {
+    const { raft, wake } = this.#group;
     this.#isTimerSet = false;
-    if (!this.#isDelaying) return;
-    this.#intervalCount += 1;
-    if (this.#hasAppended && this.#intervalCount < INTERVALS_MAX) return this.#setTimer();
-    this.#intervalCount = 0;
-    const { raft } = this.#group;
-    this.#announcedIndex = raft.lastIndex;
-    raft.announce(raft.lastIndex);
-    this.flush();
-    this.#group.wake();
+    if (raft.readsWithoutSpare && !this.#hasConfirmed) {
+      raft.askSpare();
+      wake();
+    }
+    if (this.#isDelaying && (!this.#hasAppended || ++this.#intervalCount === INTERVALS_MAX)) {
+      this.#intervalCount = 0;
+      this.#announcedIndex = raft.lastIndex;
+      raft.announce(raft.lastIndex);
+      this.flush();
+      wake();
+    }
+    this.#setTimerIfNeeded();
   };
 }
 

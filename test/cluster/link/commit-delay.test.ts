@@ -141,3 +141,11 @@ test("the spare voter gets an entry whose commit is late", () => {
   leading.acknowledge(3);
   expect(group.commitIndex).toBe(index);
 });
+
+test("the spare voter is asked for a read whose round is late", () => {
+  const { sent, read, idle } = lead({ sparesVoter: true });
+  expect(read("k", { asker: nodeId(1) })).toHaveLength(0);
+  expect(sent.map(({ to }) => to)).toEqual([2]);
+  idle();
+  expect(sent.map(({ to }) => to)).toEqual([2, 2, 3]);
+});

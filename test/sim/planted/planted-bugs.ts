@@ -183,8 +183,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/link/commit-delay.ts",
-        text: "if (this.#isDelaying) this.#setTimer();",
-        replacement: "",
+        text: "if (this.#commitIndex > this.sentIndex) return true;",
+        replacement: "if (this.#commitIndex > this.sentIndex) return false;",
       },
     ],
     seedCount: 100,
