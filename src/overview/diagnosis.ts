@@ -121,7 +121,7 @@ function* replication({ figures, shards, nodes, ring, orphans }: Evidence): Iter
     const doAllAnswer = figures.nodes.every(({ problem }) => !isSilent(problem));
     yield error(
       null,
-      `Shards without a leader: ${orphans.join(", ")}.`,
+      `There is no leader of shard ${orphans.join(", ")}.`,
       doAllAnswer
         ? AWAIT_ELECTION
         : [

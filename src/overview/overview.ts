@@ -172,7 +172,7 @@ function healthOf(
   if (shards.length === 0) return { health: "unavailable", reasons: ["no shard is known", ...faults] };
   const orphans = shards.filter(({ leader }) => leader === null).map(({ shard }) => shard);
   if (orphans.length === 0) return { health: faults.length > 0 ? "degraded" : "healthy", reasons: faults };
-  return { health: "unavailable", reasons: [`shards without a leader: ${orphans.join(", ")}`, ...faults] };
+  return { health: "unavailable", reasons: [`no leader of shard ${orphans.join(", ")}`, ...faults] };
 }
 
 function* faultsOf({ name, problem, report }: MemberReport<NodeFigures>, before?: NodeFigures): Iterable<string> {

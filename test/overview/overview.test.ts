@@ -82,7 +82,7 @@ test.each([
   ["shard", { disk: "slow" }, /^disk-speed: .*n2/],
   ["shard", { disk: "full" }, /^disk-space: .*n2 is full/],
   ["shard", { quarantined: 2 }, /^storage: n2 has 2 damaged files/],
-  ["shard", { readable: false }, /^replication: .*without a leader: 1. All members answer/],
+  ["shard", { readable: false }, /^replication: .*no leader of shard 1. All members answer/],
   ["shard", { lags: [{ name: "n3", entries: 20_000 }] }, /^replication: n3 is 20,000 entries behind/],
   ["storage", { tableBytes: 2 ** 30 }, /^shard-balance: .*shard 1 holds 1 GiB/],
 ])("%s with %j gives one finding", (part, fault, finding) => {
@@ -245,7 +245,7 @@ test("top names a starved processor instead of the disk, and shards without a le
   now.nodes[1].report.shards[1].readable = false;
   expect(overviewOf(null, now)).toMatchObject({
     health: "unavailable",
-    reasons: ["shards without a leader: 1", "n2 writes slowly because it lacks processor time"],
+    reasons: ["no leader of shard 1", "n2 writes slowly because it lacks processor time"],
   });
 });
 

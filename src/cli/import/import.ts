@@ -28,6 +28,7 @@ import { isPipe } from "./input-file.ts";
 import type { ImportOptions } from "./options.ts";
 import { ReplacedRecords } from "./replaced-records.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
+import type { Target } from "../../client/target.ts";
 import { rmSync } from "node:fs";
 
 const CHECKPOINT_EVERY_MS = 1_000;
@@ -45,7 +46,7 @@ interface Pass<Position> {
   retryCount: number;
 }
 
-/** Returns the exit code: 0 if every entry was stored, and if asked for was read back unchanged from every target. */
+/** Returns the exit code: 0 if every entry was stored, and if asked for was read back unchanged. */
 export async function runImport<Position>(
   task: ImportTask<Position>,
   options: ImportOptions,
@@ -62,14 +63,16 @@ export async function runImport<Position>(
   }
   let code = 0;
   for (const target of passes) {
-    const label = target === null ? "import" : `verify ${target.shown ?? target.address}`;
+    const label = target === null ? "import" : `verify ${nameOf(target)}`;
     const progress = new ProgressLine(label, task.unit, process.stderr);
     const input = await task.open((text) => progress.note(text));
     const onRetry = (reason: string): void => {
       pass.retryCount += 1;
       progress.noteRetry(reason);
     };
-    const targets = target === null ? options.targets : [target];
+    const others = options.targets.filter((one) => one !== target);
+    // The targets of an import are one database, so another node can answer for one that has died meanwhile.
+    const targets = target === null ? others : [target, ...(verifyOnly ? [] : others)];
     await using link = new KeyLink({ ...DEFAULT_TIMES, bucket, giveUpAfterMs, targets, onRetry });
     const pass: Pass<Position> = { options, input, progress, link, interrupted, retryCount: 0 };
     try {
@@ -79,7 +82,7 @@ export async function runImport<Position>(
         if (outcome === "incomplete") code = 1;
       } else {
         if (verifyOnly) await link.requireBucket();
-        if (!(await compare(pass, target.shown ?? target.address))) code = 1;
+        if (!(await compare(pass, target))) code = 1;
       }
     } finally {
       progress.endLine();
@@ -224,7 +227,7 @@ class ImportRun<Position> {
  */
 async function compare<Position>(
   { options, input, progress, link, interrupted }: Pass<Position>,
-  address: string,
+  target: Target,
 ): Promise<boolean> {
   const unread = { doneCount: 0, failedCount: 0, problems: [] };
   const found: Comparison = { readCount: 0, rightCount: 0, wrongCount: 0, missingCount: 0, wrong: [], unread };
@@ -259,8 +262,14 @@ async function compare<Position>(
   progress.finish(found.readCount);
   wrongSoFar.forEach(countWrong);
   const [summary, ...details] = input.compared(found);
-  print([`${address}: ${summary}`, ...details]);
+  if (link.target !== target)
+    progress.note(`${nameOf(target)} does not answer; verified through ${nameOf(link.target)}`);
+  print([`${nameOf(link.target)}: ${summary}`, ...details]);
   return found.wrongCount + unread.failedCount === 0;
+}
+
+function nameOf({ shown, address }: Target): string {
+  return shown ?? address;
 }
 
 function fail(tally: Tally, problem: string): void {

@@ -17,6 +17,7 @@ import { type LinkOptions, SessionWriter } from "./session-writer.ts";
 import type { SendRound } from "./rounds.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import type { Request } from "../resp/connection.ts";
+import type { Target } from "../../client/target.ts";
 
 const FIRST_BUCKET = "0";
 /** Every key would get these errors. */
@@ -42,6 +43,11 @@ export class KeyLink implements AsyncDisposable {
   constructor(options: Omit<LinkOptions, "signal">) {
     this.#options = { ...options, signal: this.#closing.signal };
     this.#client = new RespClient(options);
+  }
+
+  /** The target that has answered the last read, or is tried next. */
+  get target(): Target {
+    return this.#client.targets[0]!;
   }
 
   /** For each key, null if it was written, or the reason of its refusal. */

@@ -22,6 +22,23 @@ function latin1(text: string): string {
 }
 
 describe("import", () => {
+  test("--verify reads through another target for one that is dead, and --verify-only does not", async () => {
+    await using server = await FakeServer.start();
+    using directory = temporaryDirectory();
+    const file = join(directory.path, "in.jsonl");
+    writeFileSync(file, records(10).join("\n"));
+    using closed = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+    const dead = `127.0.0.1:${closed.port}`;
+    closed.stop(true);
+    const words = ["import", file, "--key", "id", "--target", `${server.address},${dead}`];
+    const run = await runMain([...words, "--verify"]);
+    expect(run.err).toContain(`${dead} does not answer; verified through ${server.address}`);
+    expect(run.out).not.toContain(dead);
+    expect(run.code).toBe(0);
+    const only = await runMain([...words, "--verify-only", "--give-up-after", "1s"]);
+    expect(only.code).toBe(1);
+  });
+
   test.each([
     ["plain", (text: string): Uint8Array => Buffer.from(text)],
     ["gzip", (text: string): Uint8Array => gzipSync(text)],
