@@ -34,8 +34,8 @@ export class Elections {
   /** Whether this member has refused a pre-vote for its older log, and has heard no leader since. */
   #hasRefusedOlder = false;
   /**
-   * Whether a voter with an older log, or with older news of the leader, has asked for a pre-vote since this member last
-   * heard a leader or campaigned.
+   * Whether a voter with an older log, or with older news of the leader, has asked for a pre-vote since this member
+   * last heard a leader or campaigned.
    */
   #isAheadOfCandidate = false;
   #restraint: Restraint = { mayCampaign: true, mayVote: true };
