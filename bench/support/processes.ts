@@ -12,14 +12,22 @@ const cleanups = new Set<() => void>();
 process.on("exit", () => {
   for (const cleanup of [...cleanups].reverse()) cleanup();
 });
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
+
+/** These signals would end the process without the cleanups. Tests share it, so it listens only while there are some. */
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+function exitAtSignal(): void {
+  process.exit(1);
+}
 
 /** Runs `cleanup` once: at disposal, or when this process ends. */
 export function cleanedUp(cleanup: () => void): Disposable {
+  if (cleanups.size === 0) for (const signal of SIGNALS) process.on(signal, exitAtSignal);
   cleanups.add(cleanup);
   return {
     [Symbol.dispose]() {
       if (cleanups.delete(cleanup)) cleanup();
+      if (cleanups.size === 0) for (const signal of SIGNALS) process.off(signal, exitAtSignal);
     },
   };
 }
