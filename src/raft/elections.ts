@@ -18,6 +18,7 @@ import type { Outbox } from "./outbox.ts";
 import { VoteTally } from "./quorum.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { RaftOptions, Restraint, Role } from "./ready.ts";
+import { GROUP_ENTRIES_MAX } from "./spare-voter.ts";
 
 export class Elections {
   readonly #options: RaftOptions;
@@ -153,8 +154,10 @@ export class Elections {
     if (this.role !== "follower" || this.leader !== leader) this.follow(this.#hardState.term, leader);
   }
 
-  get #hasSpare(): boolean {
-    return this.#options.sparesVoter === true && this.#log.configurations.current.voters.length === 3;
+  /** A candidate that lacks more than a group, and one that was on its way, is behind for another reason. */
+  #mayBeSpare({ lastIndex }: PreVoteRequest): boolean {
+    const hasSpare = this.#options.sparesVoter === true && this.#log.configurations.current.voters.length === 3;
+    return hasSpare && this.#log.lastIndex - lastIndex <= 2 * GROUP_ENTRIES_MAX;
   }
 
   get #mayVote(): boolean {
@@ -174,7 +177,7 @@ export class Elections {
     const isOlder = !this.#log.isUpToDate(message.lastIndex, message.lastTerm);
     if (isOlder && !this.isLoyal) this.#hasRefusedOlder = true;
     const isAhead = (isOlder || this.#timer.isPromised) && this.role === "follower";
-    if (isAhead && this.#hasSpare && this.isElectable) this.#isAheadOfCandidate = true;
+    if (isAhead && this.#mayBeSpare(message) && this.isElectable) this.#isAheadOfCandidate = true;
     this.reply("preVoteReply", message.from, granted ? message.term : term, granted);
   }
 

@@ -104,6 +104,14 @@ test("the voter with the longer log campaigns when the timeout of the spare one 
   expect(replies(tell(one, OLDER_CANDIDATE), "preVote")).toHaveLength(2);
 });
 
+test("it does not campaign for a voter that is far behind", () => {
+  const { one, tick } = follower();
+  const entries = Array.from({ length: 40 }, (_, i) => entry(3 + i, 1));
+  tell(one, append(1, [2, 1], entries));
+  tick(100);
+  expect(replies(tell(one, OLDER_CANDIDATE), "preVote")).toHaveLength(0);
+});
+
 test("it keeps its promise to the leader first, and does not campaign if it hears that leader again", () => {
   for (const hearsLeader of [false, true]) {
     const { one, tick } = follower();
