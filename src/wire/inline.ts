@@ -2,12 +2,18 @@
  * Commands typed as a line. Arguments are split as by Redis (`sdssplitargs`): blanks separate, "…" supports \n \r \t \b
  * \a \xHH and \anything, '…' only \', and a closing quote must end its argument.
  *
- * One addition: a last argument that begins with `{` or `[` is read unchanged to the end of the line, so that JSON can
- * be typed. It counts as the last one if its bracket closes at the end of the line or never. If the bracket closes
- * earlier (`SET {tag}key value`), Redis's rules apply.
+ * JSON can also be typed without quoting it. An argument that begins with `{` or `[` is read unchanged:
+ *
+ *   to the end of the line    if its bracket closes there, or never
+ *   to its closing bracket    if a blank follows that, and either it is valid JSON as the value of SET, or Redis's
+ *                             rules refuse the line
+ *
+ * So a line that is valid by Redis's rules keeps its words, as `SET {tag}key value` and `RPUSH list [1, 2] x` do.
  */
 import type { RequestArguments } from "./request-arguments.ts";
 import { BACKSLASH, CLOSE_BRACE, CLOSE_BRACKET, OPEN_BRACE, OPEN_BRACKET } from "../core/bytes/json-text.ts";
+import { byteString, text } from "../core/bytes/bytes.ts";
+import { isJson } from "../core/text/exact-json.ts";
 
 const DOUBLE_QUOTE = 0x22;
 const SINGLE_QUOTE = 0x27;
@@ -36,23 +42,38 @@ interface Split {
  * unbalanced. An empty line gives no arguments.
  */
 export function splitInline(line: Uint8Array, start: number, end: number, request: RequestArguments): boolean {
-  const split: Split = { line, end, into: new Uint8Array(end - start), cursor: start, written: 0 };
+  request.bytes = new Uint8Array(end - start);
+  const split: Split = { line, end, into: request.bytes, cursor: start, written: 0 };
+  return takeAll(split, request, false) || takeAll({ ...split, cursor: start, written: 0 }, request, true);
+}
+
+function takeAll(split: Split, request: RequestArguments, joinsBrackets: boolean): boolean {
+  const { line, end } = split;
+  // The brackets inside a closed one are not followed again, which would take quadratic time.
+  let closed = 0;
   request.count = 0;
-  request.bytes = split.into;
   for (;;) {
     while (split.cursor < end && isBlank(line[split.cursor]!)) split.cursor += 1;
     if (split.cursor >= end) return true;
-    const from = split.written;
-    if (request.count > 0 && isRawTail(line, split.cursor, end)) takeRest(split);
+    const { cursor, written } = split;
+    const opens = request.count > 0 && cursor >= closed && isOpening(line[cursor]!);
+    if (opens) closed = afterBracket(line, cursor, end);
+    if (opens && onlyBlanks(line, closed, end)) takeUntil(split, end);
+    else if (opens && isBlank(line[closed]!) && (joinsBrackets || isJsonOfSet(request, line.subarray(cursor, closed))))
+      takeUntil(split, closed);
     else if (!takeArgument(split)) return false;
-    request.push(from, split.written);
+    request.push(written, split.written);
   }
 }
 
-function takeRest(split: Split): void {
-  split.into.set(split.line.subarray(split.cursor, split.end), split.written);
-  split.written += split.end - split.cursor;
-  split.cursor = split.end;
+function isJsonOfSet({ count, bytes, starts, ends }: RequestArguments, value: Uint8Array): boolean {
+  return count === 2 && byteString(bytes, starts[0]!, ends[0]!).toLowerCase() === "set" && isJson(text(value));
+}
+
+function takeUntil(split: Split, end: number): void {
+  split.into.set(split.line.subarray(split.cursor, end), split.written);
+  split.written += end - split.cursor;
+  split.cursor = end;
 }
 
 function takeArgument(split: Split): boolean {
@@ -102,10 +123,8 @@ function put(split: Split, byte: number): void {
   split.written += 1;
 }
 
-/** Whether the argument at `cursor` opens a bracket that reaches the end of the line. */
-function isRawTail(line: Uint8Array, cursor: number, end: number): boolean {
-  const first = line[cursor];
-  if (first !== OPEN_BRACE && first !== OPEN_BRACKET) return false;
+/** The position after the bracket that closes the one at `cursor`, or `end` if there is none. */
+function afterBracket(line: Uint8Array, cursor: number, end: number): number {
   let depth = 0;
   let quoted = false;
   for (let i = cursor; i < end; i++) {
@@ -113,11 +132,15 @@ function isRawTail(line: Uint8Array, cursor: number, end: number): boolean {
     if (byte === BACKSLASH && quoted) i += 1;
     else if (byte === DOUBLE_QUOTE) quoted = !quoted;
     else if (quoted) continue;
-    else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) depth += 1;
+    else if (isOpening(byte)) depth += 1;
     else if (byte === CLOSE_BRACE || byte === CLOSE_BRACKET) depth -= 1;
-    if (depth === 0) return onlyBlanks(line, i + 1, end);
+    if (depth === 0) return i + 1;
   }
-  return true;
+  return end;
+}
+
+function isOpening(byte: number): boolean {
+  return byte === OPEN_BRACE || byte === OPEN_BRACKET;
 }
 
 function onlyBlanks(line: Uint8Array, start: number, end: number): boolean {
