@@ -97,12 +97,30 @@ describe.each(["embedded", "network"])("%s", (name) => {
     expect(await Promise.all(calls)).toEqual([2, 2, 2, 1, true]);
   });
 
+  test("pops serve as callbacks, whatever arguments they get", async () => {
+    const [list, set, sorted] = [bucket().asList("cb-l"), bucket().asSet("cb-s"), bucket().asSortedSet("cb-z")];
+    const workers = ["a", null, 7, { signal: "SIGTERM", waitMs: -1 }];
+    await Promise.all([list.push(1, 2, 3, 4, 5, 6, 7, 8), set.add("m"), sorted.set("m", 1)]);
+    expect(await Promise.all(workers.map(list.shift))).toEqual([1, 2, 3, 4]);
+    expect(await Promise.all(workers.map(list.pop))).toEqual([8, 7, 6, 5]);
+    expect((await Promise.all(workers.map(set.pop))).filter(Boolean)).toEqual(["m"]);
+    for (const pop of [sorted.popMin, sorted.popMax]) await Promise.all(workers.map(pop));
+    expect(await sorted.size()).toBe(0);
+    for (const result of [3, "id", null, true, [1], new AbortController()]) {
+      await list.push(9);
+      expect(await Promise.resolve(result).then(list.shift)).toBe(9);
+    }
+    const group = bucket().asStream("cb-x").group("g");
+    await group.create();
+    expect(await Promise.all(["ann", "bob"].map(group.read))).toEqual([[], []]);
+  });
+
   test("lasting errors end a wait at once", async () => {
     await bucket().put("text", 1);
     await expect(bucket().asList("text").pop(FOR_EVER)).rejects.toBeInstanceOf(WrongTypeError);
     await expect(bucket().asStream("none").group("g").read("me", 1, FOR_EVER)).rejects.toThrow("NOGROUP");
     await expect(databases[name].bucket("none").asList("a").pop(FOR_EVER)).rejects.toThrow("no such bucket");
-    for (const options of [{ waitMs: -1 }, { waitMs: "5" }, { waitMs: Number.NaN }, { signal: 1 }, null])
+    for (const options of [{ waitMs: -1 }, { waitMs: "5" }, { waitMs: Number.NaN }, { signal: 1 }])
       await expect(bucket().asList("a").pop(options)).rejects.toBeInstanceOf(InvalidArgumentError);
   });
 

@@ -17,6 +17,7 @@ export interface BucketCollections<T> {
 /** They apply to each call of the handle. */
 export type CollectionOptions = CallOptions;
 
+/** Each pop also has a form without arguments, so that it can serve as a callback. */
 export interface WaitOptions {
   /** How long to wait for an element: 0 (the default) to Infinity. Then the result is that of an empty collection. */
   readonly waitMs?: number;
@@ -49,7 +50,9 @@ export interface List<T> extends Collection<T> {
   push(...values: T[]): Promise<number>;
   unshift(...values: T[]): Promise<number>;
   pop(options?: WaitOptions): Promise<T | undefined>;
+  pop(): Promise<T | undefined>;
   shift(options?: WaitOptions): Promise<T | undefined>;
+  shift(): Promise<T | undefined>;
   at(index: number): Promise<T | undefined>;
   /** Rejects if the index does not exist. */
   set(index: number, value: T): Promise<void>;
@@ -67,6 +70,7 @@ export interface MemberSet extends Collection<string> {
   members(): Promise<Set<string>>;
   /** Removes a random member. */
   pop(options?: WaitOptions): Promise<string | undefined>;
+  pop(): Promise<string | undefined>;
 }
 
 export interface ScoredMember {
@@ -95,7 +99,9 @@ export interface SortedSet extends Collection<ScoredMember> {
   range(range?: ScoreRange): Promise<ScoredMember[]>;
   count(range?: Pick<ScoreRange, "min" | "max">): Promise<number>;
   popMin(options?: WaitOptions): Promise<ScoredMember | undefined>;
+  popMin(): Promise<ScoredMember | undefined>;
   popMax(options?: WaitOptions): Promise<ScoredMember | undefined>;
+  popMax(): Promise<ScoredMember | undefined>;
 }
 
 export interface StreamEntry<T> {

@@ -60,14 +60,14 @@ export class CollectionCalls<T> {
   }
 
   /** Returns the function for the pops of a handle. Most handles make none, so its state is created at the first. */
-  pops(queue: () => Queue): (pop: Pop, options?: WaitOptions) => Promise<CallResult> {
+  pops(queue: () => Queue): (pop: Pop, given: readonly unknown[]) => Promise<CallResult> {
     let taker: QueueTaker | undefined;
-    return async (pop, options) => {
+    return async (pop, given) => {
       taker ??= new QueueTaker(
         { calls: this.#calls, key: this.#key, options: this.#options, write: this.#write.bind(this) },
         queue(),
       );
-      return await taker.take(pop, options);
+      return await taker.take(pop, waitOptionsIn(given));
     };
   }
 
@@ -119,6 +119,14 @@ export class CollectionCalls<T> {
   }
 }
 
+/**
+ * The options among the last arguments of a pop. Pops also serve as callbacks, as in `workers.map(queue.pop)` and
+ * `.then(queue.shift)`, so only a single plain object counts.
+ */
+function waitOptionsIn([first, ...others]: readonly unknown[]): WaitOptions {
+  return others.length === 0 && Object.prototype.toString.call(first) === "[object Object]" ? first! : {};
+}
+
 const LIST: Queue = { of: "list", count: (send) => send("llen").then(Number) };
 const SET: Queue = { of: "set", count: (send) => send("scard").then(Number) };
 const SORTED_SET: Queue = { of: "zset", count: (send) => send("zcard").then(Number) };
@@ -156,8 +164,8 @@ export function listOf<T>(calls: CollectionCalls<T>): List<T> {
     size,
     push: (...values) => add("rpush", values),
     unshift: (...values) => add("lpush", values.reverse()),
-    pop: async (options) => calls.decode(await take({ name: "rpop" }, options)),
-    shift: async (options) => calls.decode(await take({ name: "lpop" }, options)),
+    pop: async (...given: unknown[]) => calls.decode(await take({ name: "rpop" }, given)),
+    shift: async (...given: unknown[]) => calls.decode(await take({ name: "lpop" }, given)),
     at: (index) => calls.read("lindex", index).then(calls.decode),
     set: async (index, value) => void (await calls.writeValues("lset", [index], [value])),
     slice,
@@ -174,7 +182,7 @@ export function setOf<T>(calls: CollectionCalls<T>): MemberSet {
     delete: (...members) => calls.writeEach("srem", members),
     has: (member) => calls.read("sismember", member).then(Boolean),
     members: async () => new Set(((await calls.read("smembers")) as Items).map(textOf)),
-    pop: async (options) => optional(textOf)(await take({ name: "spop" }, options)),
+    pop: async (...given: unknown[]) => optional(textOf)(await take({ name: "spop" }, given)),
     [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf)),
   };
 }
@@ -195,8 +203,8 @@ export function sortedSetOf<T>(calls: CollectionCalls<T>): SortedSet {
       return calls.read("zrange", ...order, "BYSCORE", "LIMIT", offset, limit, "WITHSCORES").then(scored);
     },
     count: ({ min = "-inf", max = "inf" } = {}) => calls.read("zcount", min, max).then(Number),
-    popMin: async (options) => scored((await take({ name: "zpopmin" }, options)) ?? [])[0],
-    popMax: async (options) => scored((await take({ name: "zpopmax" }, options)) ?? [])[0],
+    popMin: async (...given: unknown[]) => scored((await take({ name: "zpopmin" }, given)) ?? [])[0],
+    popMax: async (...given: unknown[]) => scored((await take({ name: "zpopmax" }, given)) ?? [])[0],
     [Symbol.asyncIterator]: () =>
       paged((count) => calls.read("zrange", count, count + PAGE_MEMBERS - 1, "WITHSCORES").then(scored)),
   };
@@ -231,9 +239,9 @@ function groupOf<T>(calls: CollectionCalls<T>, name: string): StreamGroup<T> {
         if (cause instanceof InvalidArgumentError && cause.message.includes("BUSYGROUP")) return false;
         throw cause;
       }),
-    async read(consumer, limit = 1, options) {
+    async read(consumer: string, limit = 1, ...given: unknown[]) {
       const args = ["GROUP", name, argumentBytes(consumer), "COUNT", limit, "STREAMS", ">"];
-      const streams = await take({ name: "xreadgroup", args, limit }, options);
+      const streams = await take({ name: "xreadgroup", args, limit }, given);
       return streamEntries(calls, (streams as Items | null)?.[1] ?? null);
     },
     acknowledge: (...ids) => calls.writeEach("xack", ids, name),

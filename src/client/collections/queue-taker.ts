@@ -64,7 +64,7 @@ export class QueueTaker {
   }
 
   /** The reply of the pop, or null if there was nothing. */
-  async take(pop: Pop, given: WaitOptions = {}): Promise<CallResult> {
+  async take(pop: Pop, given: WaitOptions): Promise<CallResult> {
     checkOptions("pop", given);
     const { calls, options } = this.#place;
     const { waitMs = 0, signal } = given;
