@@ -1,6 +1,7 @@
 /**
  * Converts a cell of a table to JSON: text, unless `--types` sets another type. Numbers keep their digits. A comma in a
- * number needs an option, because "1,234" means different numbers in different countries.
+ * number needs an option, because "1,234" means different numbers in different countries. The first
+ * rows of the table can rule such a reading out.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { isJson } from "../../core/text/exact-json.ts";
@@ -17,6 +18,8 @@ const GROUPED_NUMBER = /^-?[1-9]\d{0,2}(?:(?:,\d{3})*|(?:,\d{2})+),\d{3}(?:\.\d+
 const SPACED_NUMBER = /^-?[1-9]\d{0,2}(?:[\p{Zs}'’]\d{3})+(?:[.,]\d+)?$/u;
 const NULL_MARKER = /^(?:\\N|[(<[]?null[)>\]]?|nil|none|nan|#?n\/?a|<NA>|-+|\?|\.)$/i;
 const ONE_COMMA = /^-?\d+,\d+$/;
+/** Such as a pair of coordinates. It is one only if no option makes it a number. */
+const NUMBER_LIST = /^-?\d+(?:\.\d+)?(?:, ?-?\d+(?:\.\d+)?)+$/;
 /** Colours, hashes and codes such as 314e59. Programs write a number of that length with a point or a sign. */
 const HEXADECIMAL = /^(?=.{6})\d+[eE]\d+$/;
 const IP_ADDRESS = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.|$)){4}$/;
@@ -37,6 +40,10 @@ export class CellReader {
   readonly #firsts = new Map<string, { readonly kind: string; readonly line: number; readonly text: string } | null>();
   /** A marker is noted once, and not in an export, which has none. */
   #notesMarker: boolean;
+  /** The columns in which commas separate numbers, each with a cell that shows it. */
+  readonly #lists = new Map<string, string>();
+  /** A number whose point cannot be a mark between thousands, so that the table has no decimal commas. */
+  #pointed: string | null = null;
 
   /** `types`: null, a type for all columns, or `price:number,active:boolean`. Throws INVALID_ARGUMENT. */
   constructor(options: CellOptions, note: (text: string) => void, isExport: boolean) {
@@ -58,6 +65,14 @@ export class CellReader {
     return this.#types.byColumn.get(column) ?? this.#types.rest;
   }
 
+  /** Learns how numbers are written from a cell of the first rows, before any is read. */
+  survey(column: string, cell: string): void {
+    const [type, text] = [this.typeOf(column), cell.trim()];
+    if ((type !== "auto" && type !== "number") || COMMA_NUMBER.test(text) || GROUPED_NUMBER.test(text)) return;
+    if (NUMBER_LIST.test(text) && !this.#lists.has(column)) this.#lists.set(column, text);
+    if (text.includes(".") && NUMBER.test(text)) this.#pointed ??= text;
+  }
+
   read(column: string, cell: string, line: number): CellValue {
     const type = this.typeOf(column);
     const text = cell.trim();
@@ -68,7 +83,7 @@ export class CellReader {
     if (type === "auto") return this.#guessed(column, cell, line);
     const json = type === "number" ? this.numberOf(text) : type === "boolean" ? booleanOf(text) : jsonOf(text);
     if (json !== null) return { json };
-    const advice = type === "number" ? (spacedAdvice(column, text) ?? this.#commaAdvice(text)) : null;
+    const advice = type === "number" ? (this.#spacedAdvice(column, text) ?? this.#commaAdvice(text)) : null;
     return { problem: advice ?? `column ${column}: ${JSON.stringify(cell)} is no ${type}${nullAdvice(text)}` };
   }
 
@@ -86,14 +101,19 @@ export class CellReader {
 
   #guessed(column: string, cell: string, line: number): CellValue {
     const text = cell.trim();
+    const doubt = text.includes(",") ? this.#whyNoNumber(column, text) : null;
+    if (doubt !== null) {
+      if (this.#firsts.get(column) !== null) this.#warn(column, `stays text in line ${line}: ${doubt}`);
+      return { json: JSON.stringify(cell) };
+    }
     // Telephone numbers have spaces too, so these numbers need a declared type.
-    const spaced = spacedAdvice(column, text);
+    const spaced = this.#spacedAdvice(column, text);
     const number = spaced === null ? this.numberOf(text) : null;
     const isCode = HEXADECIMAL.test(text) || IP_ADDRESS.test(text) || (/e/i.test(text) && !Number.isFinite(+text));
     const boolean = /^(?:true|false)$/i.test(text) ? text.toLowerCase() : null;
     const json = isCode ? boolean : (number ?? boolean);
     const advice = number === null ? (spaced ?? this.#commaAdvice(text)) : null;
-    if (advice !== null && ONE_COMMA.test(text)) return { problem: advice };
+    if (advice !== null && ONE_COMMA.test(text)) return { problem: `column ${column}: ${advice}` };
     const kind = json === null ? "text" : boolean === null ? "a number" : "a boolean";
     const first = this.#firsts.get(column);
     if (first !== null && advice !== null) this.#warn(column, `stays text in line ${line}: ${advice}`);
@@ -108,6 +128,14 @@ export class CellReader {
     return { json: json ?? JSON.stringify(cell) };
   }
 
+  /** Why the first rows rule out that a cell with a comma is a number, or null. */
+  #whyNoNumber(column: string, text: string): string | null {
+    const list = this.#lists.get(column);
+    if (list !== undefined && NUMBER_LIST.test(text)) return `its commas separate numbers, as in ${list}`;
+    const isRuledOut = this.#pointed !== null && !this.#options.decimalComma && !GROUPED_NUMBER.test(text);
+    return isRuledOut && ONE_COMMA.test(text) ? `${text} has a comma, but ${this.#pointed} has a decimal point` : null;
+  }
+
   /** Other markers than those of SQL, such as NA, are often real text. */
   #noteMarker(column: string, text: string, line: number): void {
     if (!this.#notesMarker || (text !== "\\N" && text !== "NULL")) return;
@@ -120,6 +148,13 @@ export class CellReader {
     this.#note(`warning: column ${column} ${what}`);
   }
 
+  #spacedAdvice(column: string, text: string): string | null {
+    const hasComma = text.includes(",");
+    if (!SPACED_NUMBER.test(text) || (hasComma && this.#pointed !== null && !this.#options.decimalComma)) return null;
+    const option = hasComma ? "--decimal-comma" : "--thousands";
+    return `${text} may be a number with groups of digits: say ${option} --types ${column}:number`;
+  }
+
   /** Suggests the options that would make this text a number. Null if there are none. */
   #commaAdvice(text: string): string | null {
     if (!text.includes(",")) return null;
@@ -127,7 +162,7 @@ export class CellReader {
       ...(GROUPED_NUMBER.test(text)
         ? [`commas between thousands: say --thousands for ${text.replaceAll(",", "")}`]
         : []),
-      ...(COMMA_NUMBER.test(text) && !this.#options.decimalComma
+      ...(COMMA_NUMBER.test(text) && !this.#options.decimalComma && this.#pointed === null
         ? [`a decimal comma: say --decimal-comma for ${text.replaceAll(".", "").replace(",", ".")}`]
         : []),
     ];
@@ -138,12 +173,6 @@ export class CellReader {
 
 function nullAdvice(text: string): string {
   return NULL_MARKER.test(text) ? `; say --null '${text}' if that marks a missing value` : "";
-}
-
-function spacedAdvice(column: string, text: string): string | null {
-  if (!SPACED_NUMBER.test(text)) return null;
-  const option = text.includes(",") ? "--decimal-comma" : "--thousands";
-  return `${text} may be a number with groups of digits: say ${option} --types ${column}:number`;
 }
 
 function booleanOf(text: string): string | null {

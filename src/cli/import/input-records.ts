@@ -5,6 +5,7 @@
 
 import { CSV_HEADER } from "../export/export-format.ts";
 import { CellReader } from "./cell-types.ts";
+import { featuresOf, hasKeyedFeatures } from "./geo-json.ts";
 import { type InputFile, openInput } from "./input-file.ts";
 import type { InputRecords } from "./input-record.ts";
 import { jsonMembers, jsonValues } from "./json-values.ts";
@@ -19,6 +20,11 @@ const SNIFFED_BYTES = 4096;
 const TABLE_NAME = /\.(csv|tsv|tab)(\.(gz|zst))?$/i;
 const JSON_OBJECT = /^\{\s*"[^"\r\n]*"\s*:/;
 const QUOTED_CELL = /(?<=^|[,;\n])"(?:[^"]|"")*(?:"(?=[,;\r\n]|$)|$)/g;
+/** A first line that ends inside its object, in a way in which the next line continues it. */
+const CONTINUED_OBJECT = /^\{[^\r\n]*(?:[[{:,][ \t]*[\r\n]|[\r\n]\s*[,\]}])/;
+/** JSON lines have this, and a single JSON value cannot. */
+const NEXT_OBJECT = /\}\s*[\r\n]\s*\{/;
+const LINES_NAME = /\.(jsonl|ndjson)(\.(gz|zst))?$/i;
 const JSON_NAME = /\.(jsonl?|ndjson)(\.(gz|zst))?$/i;
 
 export interface InputReader extends Pick<InputFile, "fraction"> {
@@ -51,10 +57,14 @@ export function recordsOf(
   async function* records(): InputRecords {
     if (input.keyed) return yield* jsonMembers(utf8Chunks(source, input.encoding));
     const { head, chunks } = await peek(utf8Chunks(source, input.encoding), SNIFFED_BYTES);
-    const format = input.format ?? (input.columns ? "csv" : formatOf(new TextDecoder().decode(head), input.file));
+    const start = new TextDecoder().decode(head);
+    const format = input.format ?? (input.columns ? "csv" : formatOf(start, input.file));
     if (format !== "csv" && input.null) note("warning: --null is for tables, and does not change JSON");
     if (format === "csv") yield* tableRecords(chunks, table);
-    else yield* format === "json" ? jsonValues(chunks) : textLines(chunks);
+    else if (!input.format && key !== null && hasKeyedFeatures(start, key)) {
+      note("the input is GeoJSON, so its records are the elements of the array features");
+      yield* jsonValues(featuresOf(chunks));
+    } else yield* format === "json" ? jsonValues(chunks) : textLines(chunks);
   }
   return records();
 }
@@ -65,6 +75,8 @@ function formatOf(head: string, path: string): InputFormat {
   if (text.startsWith(CSV_HEADER) || (TABLE_NAME.test(path) && !JSON_OBJECT.test(text))) return "csv";
   // An object that continues after its first line is indented.
   if (text.startsWith("[") || /^\{\s*[\r\n]/.test(text)) return "json";
+  if (JSON_OBJECT.test(text) && CONTINUED_OBJECT.test(text) && !NEXT_OBJECT.test(text) && !LINES_NAME.test(path))
+    return "json";
   // A line inside a quoted cell may begin with a brace too.
   return /^\s*\{/m.test(text.replace(QUOTED_CELL, "")) || text === "" || JSON_NAME.test(path) ? "jsonl" : "csv";
 }

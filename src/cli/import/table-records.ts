@@ -5,6 +5,7 @@
 import { isUtf8 } from "node:buffer";
 import { pipeline, Readable } from "node:stream";
 import { parse } from "csv-parse";
+import { parse as parseAtOnce } from "csv-parse/sync";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import type { CellReader } from "./cell-types.ts";
 import { ExtraRows } from "./extra-rows.ts";
@@ -40,6 +41,7 @@ export async function* tableRecords(source: AsyncGenerator<Uint8Array>, options:
   const { head, chunks } = await peek(withLineFeeds(source, badLines), SAMPLE_BYTES);
   const layout = tableLayout(new TextDecoder().decode(head), requiredColumns(options), options);
   for (const note of layout.notes) options.note(note);
+  survey(head, layout, options);
   const form = {
     ...csvForm(layout.separator, options),
     ltrim: layout.isSpaced,
@@ -76,6 +78,14 @@ export async function* tableRecords(source: AsyncGenerator<Uint8Array>, options:
   if (fault !== null) batch.push({ line: endLine + 1, bytes: EMPTY_BYTES, problem: `no row from here on: ${fault}` });
   for (const note of reader.extras.notes()) options.note(note);
   yield batch;
+}
+
+/** The sample has a fixed length, so that the result does not depend on how the input is divided into chunks. */
+function survey(head: Uint8Array, { separator, heads, columns }: TableLayout, options: TableOptions): void {
+  const sample = head.subarray(0, head.lastIndexOf(LF[0]!, SAMPLE_BYTES - 1) + 1);
+  const rows: string[][] = parseAtOnce(new TextDecoder().decode(sample), csvForm(separator, options));
+  for (const row of rows.slice(heads.length))
+    for (const [i, column] of columns.entries()) options.cells.survey(column, row[i] ?? "");
 }
 
 /** Turns the rows below the header into records, in order. */

@@ -240,6 +240,24 @@ describe("types", () => {
     expect((await load(table, "--key id --thousands --decimal-comma")).err).toContain("only one of them");
   });
 
+  test("a comma is no decimal comma in a table with decimal points, nor in a column of pairs", async () => {
+    const table = 'id,area,position\na1,652,"33,65"\na2,180.5,"12.5,-69.9"\na3,0.44,"41,200"\n';
+    const { code, err, column } = await load(table, "--key id --types auto");
+    expect([code, column("area"), column("position")]).toEqual([
+      0,
+      [652, 180.5, 0.44],
+      ["33,65", "12.5,-69.9", "41,200"],
+    ]);
+    expect(err).toMatch(/^warning: column position stays text [^\n]*\n$/);
+    expect(err).not.toContain("--decimal-comma");
+    expect((await load(table, "--key id --types auto --decimal-comma")).column("position")[0]).toBe("33,65");
+    const prices = 'id,n,m\na,"1,5",1\nb,"6,718",0.5\n';
+    const loaded = await load(prices, "--key id --types auto");
+    expect([loaded.column("n"), loaded.err]).toEqual([["1,5"], containing("column n stays text")]);
+    expect(loaded.out).toMatch(/line 3: column n: .*--thousands for 6718; or give/);
+    expect((await load(prices, "--key id --types n:number,m:number")).out).not.toContain("--decimal-comma");
+  });
+
   test("auto keeps numbers, leaves codes as text, and warns of the mixture", async () => {
     const [numbers, codes] = [
       ["1", "-2.5", "1e5", "25e6", "1.5E+10", "1e-07"],
@@ -346,6 +364,38 @@ describe("other files", () => {
     const mongo = await load('{"_id":1}\n{"_id":{"$oid":"0a"}}\n{"_id":{"day":1}}', "--key _id", "in.jsonl");
     expect(mongo).toMatchObject({ keys: ["0a", "1"], out: containing("such as _id.day") });
     expect((await load('{"total":1,"data":[{"id":"a"}]}', "--key id", "in.json")).out).toContain("jq -c '.data[]'");
+    for (const wrapped of [
+      '{"data":[{"id":"a"},\n{"id":"b"}]}',
+      '{"data":[\n{"id":"a"}\n]}',
+      '{"n":1,\r\n"data":[{"id":1}]}',
+    ])
+      expect((await load(wrapped, "--key id", "in.json")).out).toContain("jq -c '.data[]'");
+    for (const cut of ['{"id":"a","b":[{"c":1},', '{"id":"a",'])
+      expect((await load(`${cut}\n{"id":"b"}\n{"id":"c"}\n`, "--key id", "in.txt")).keys).toEqual(["b", "c"]);
+  });
+
+  test("the features of GeoJSON are its records, however they are divided into lines", async () => {
+    const features = ["a", "b"].map((id) => ({ type: "Feature", id, properties: { features: [1], name: `"]}${id}` } }));
+    const whole = { type: "FeatureCollection", name: "features", crs: { features: [2] }, features, bbox: [1, 2] };
+    const line = JSON.stringify(whole);
+    const sorted = JSON.stringify({ features, type: whole.type });
+    for (const text of [
+      line,
+      sorted,
+      line.replace("}},{", "}},\n{"),
+      JSON.stringify(whole, null, 2),
+      `${line}\n${line}`,
+    ]) {
+      const loaded = await load(text, "--key id", "in.geojson");
+      expect(loaded).toMatchObject({ code: 0, keys: ["a", "b"], err: containing("array features") });
+      expect(loaded.column("properties")).toEqual(features.map(({ properties }) => properties));
+    }
+    expect((await load(line, "--key name", "in.geojson")).keys).toEqual(["features"]);
+    expect((await load(line, "--key features[0].id", "in.geojson")).keys).toEqual(["a"]);
+    expect((await load(`${line.slice(0, -1)},"id":"all"}`, "--key id", "in.geojson")).keys).toEqual(["all"]);
+    expect((await load(line.slice(0, -30), "--key id", "in.geojson")).code).toBe(1);
+    const unnamed = line.replace("}},{", "}},\n{").replace('"id":"b",', "");
+    expect((await load(unnamed, "--key id", "in.geojson")).out).toContain("line 2: no field id");
   });
 });
 
