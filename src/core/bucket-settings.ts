@@ -398,3 +398,7 @@ export function infoName(field: string): string {
 export function fitsKind(field: keyof BucketSettings, isQuorum: boolean): boolean {
   return !(isQuorum ? ORDERED_FIELDS : QUORUM_FIELDS).includes(field);
 }
+
+export function hasSizeQuota({ quotaBytes, quotaKeys }: BucketSettings): boolean {
+  return quotaBytes > 0 || quotaKeys > 0;
+}

@@ -163,3 +163,23 @@ test("new consumers do not grow a full bucket without end", async () => {
   await repeat(`xreadgroup group g ${"c".repeat(200)}% streams stream 0`, 500);
   expect((await size()) - before).toBeWithin(1000, 20_000);
 });
+
+test.each(["single", "spread"])(
+  "SMOVE adds no key to a full %s bucket, but works between its sets",
+  async (placement) => {
+    const sets = each(8, (i) => `s${i}`);
+    await stock(
+      0,
+      placement,
+      sets.map((key) => `sadd ${key} stays ${key === "s0" ? "moves" : key}`),
+    );
+    expect(await peer.ask(`BUCKET QUOTA b${bucketCount} KEYS 2`, "set a 1")).toStartWith("QUOTA");
+    for (const [i, key] of sets.entries()) {
+      expect(await peer.ask(`smove ${key} new${i} moves`)).toStartWith("QUOTA");
+      expect(await peer.ask(`smove ${key} s${(i + 1) % 8} moves`)).toBe("1");
+    }
+    expect(await peer.ask("MULTI", "smove s0 s1 moves", "smove s1 s2 moves", "EXEC")).toBe("1 1");
+    expect(await peer.ask("MULTI", "smove s2 new moves", "EXEC")).toContain("QUOTA");
+    expect(await peer.ask("smembers s2")).toContain("moves");
+  },
+);

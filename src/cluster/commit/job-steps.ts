@@ -1,6 +1,7 @@
 /**
  * Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only.
  */
+import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
 import { assert } from "../../core/assert.ts";
 import { noteAllocated } from "../../core/bytes/allocation.ts";
@@ -161,13 +162,16 @@ function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
   for (const { keys, writes, found } of parts) {
     for (const { position, value, cause } of writes) {
       const { ref, key, addedBytes } = keys[position]!;
-      if (ref.settings.quotaBytes === 0 || value === null) continue;
+      if (!hasSizeQuota(ref.settings) || value === null) continue;
       const before = found[position];
+      const isUnannouncedKey = addedBytes === 0 && before?.kind === "nil";
+      if (ref.settings.quotaBytes === 0 && !isUnannouncedKey) continue;
       const valueBytes = isPatch(cause) ? measurePatch(rangeOf(value)).valueBytes : value.length;
       const byteCount = valueBytes + (before !== undefined && "valueBytes" in before ? -before.valueBytes : key.length);
       if (byteCount <= addedBytes) continue;
-      // A read of a group announces no growth, and its pending entries pass a quota (writes/group-reads.ts).
-      if (addedBytes === 0 && isPatch(cause) && !decodePatch(rangeOf(value)).events.includes(NEW_CONSUMER)) continue;
+      // A moved member passes a quota, and so do the pending entries of a group's read (writes/group-reads.ts).
+      const mayPass = addedBytes === 0 && !isUnannouncedKey && isPatch(cause);
+      if (mayPass && !decodePatch(rangeOf(value)).events.includes(NEW_CONSUMER)) continue;
       outgrows = true;
       const ofBucket = growths.get(ref.name) ?? new Map<string, number>();
       growths.set(ref.name, ofBucket.set(byteString(key), Math.ceil(byteCount * GROWTH_MARGIN) + GROWTH_MARGIN_BYTES));

@@ -9,6 +9,7 @@
  * leader, and it keeps the written keys of a commit's members distinct. Only transactions on the same buckets are
  * merged. If a merged commit is refused, each member runs again alone and so gets its own answer. Main thread only.
  */
+import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { NO_NODE } from "../../core/ids.ts";
@@ -234,7 +235,7 @@ export class MergeQueue {
  * fail, or use up a quota without writing.
  */
 function judgesEachCommit({ id, settings, indexes }: BucketRef): boolean {
-  if (id === 0 || settings.quotaBytes > 0 || settings.quotaKeys > 0 || isLedger(settings)) return true;
+  if (id === 0 || hasSizeQuota(settings) || isLedger(settings)) return true;
   return indexes.some(({ isUnique }) => isUnique);
 }
 

@@ -2,14 +2,16 @@
  * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread
  * only.
  */
+import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
-import { encodedKeys, transactionKeys } from "../../keys/command-keys.ts";
+import { encodedKeys, plainCommands, transactionKeys } from "../../keys/command-keys.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { BucketPlace, TokenTable } from "../../core/token-table.ts";
 import type { BucketRef } from "../api/request.ts";
+import { movesMember } from "../writes/collection-growth.ts";
 import { hasUnknownGrowth } from "../writes/write-growth.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
 import type { Write } from "../api/write.ts";
@@ -43,17 +45,25 @@ export function isEncodable(bucket: string, { conditions, operations, ranges = [
 }
 
 /**
- * Whether a schema (writes/schema-gate.ts) or a byte quota has to judge a value that exists only once the command has
+ * Whether a schema (writes/schema-gate.ts) or a quota has to judge a value that exists only once the command has
  * run. Such a command runs as a two-phase commit.
  */
 export function isCheckedLate({ schema, settings }: BucketRef, type: number, value: ByteRange): boolean {
   if (settings.quotaBytes > 0 && hasUnknownGrowth(type, value)) return true;
+  if (hasSizeQuota(settings) && movesMember(type, value)) return true;
   return schema !== null && schema.text !== null && valueOrigin(type) === "computed";
 }
 
 export function hasLateChecks(bucket: BucketRef, { operations }: Transaction): boolean {
-  if (bucket.schema === null && bucket.settings.quotaBytes === 0) return false;
-  return operations.some((one) => one.kind === "write" && isCheckedLate(bucket, one.type, rangeOf(one.value)));
+  if (bucket.schema === null && !hasSizeQuota(bucket.settings)) return false;
+  return operations.some((one) => {
+    if (one.kind !== "write") return false;
+    if (isCheckedLate(bucket, one.type, rangeOf(one.value))) return true;
+    if (one.type !== CommandType.transaction) return false;
+    // In MULTI, a command with several keys is a transaction of its own.
+    const nested = { ...one, bucket: bucket.id, key: rangeOf(one.key), value: rangeOf(one.value) };
+    return [...plainCommands(nested)].some(({ type, value }) => isCheckedLate(bucket, type, value));
+  });
 }
 
 /** Tells the admission what it would otherwise have to decode the transaction for. */

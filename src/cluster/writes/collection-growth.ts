@@ -19,6 +19,7 @@ export function collectionGrowth({ type, modifiers, value }: Command): number {
   const byteCount = value.end - value.start;
   const row = rowOf(type, value);
   if (row === undefined) return (modifiers & MODIFIER_XX) === 0 ? byteCount : -1;
+  if (row.growth === "moves") return -1;
   if (!row.flags.includes("denyoom") && row.growth === undefined && !hasUnknownSize(type, value)) return -1;
   const scoreBytes = row.growth === "scored" ? BYTES_PER_SCORED_ARGUMENT * (decodeCall(value)?.args.length ?? 0) : 0;
   return EXTRA_BYTES + BYTES_PER_ARGUMENT_BYTE * byteCount + scoreBytes;
@@ -29,6 +30,11 @@ export function hasUnknownSize(type: number, value: ByteRange): boolean {
   const row = rowOf(type, value);
   if (row?.growth === "unknown" || (type === CommandType.combineCollections && row?.target !== undefined)) return true;
   return (consumerIn(type, value)?.length ?? 0) > FREE_NAMES_BYTES_MAX;
+}
+
+/** Whether a call announces no growth, although it may create a key. */
+export function movesMember(type: number, value: ByteRange): boolean {
+  return type === CommandType.combineCollections && rowOfCall(value)?.growth === "moves";
 }
 
 /** The names of the group and the consumer to which a call delivers entries; null for other commands. */

@@ -41,9 +41,10 @@ export interface CollectionCommand {
    *
    *   arguments   about as much as it carries
    *   scored      that, and a score for each member
+   *   moves       nothing, unless it creates its destination, which shows only when it has run
    *   unknown     it shows only when the command has run
    */
-  readonly growth?: "arguments" | "scored" | "unknown";
+  readonly growth?: "arguments" | "scored" | "moves" | "unknown";
   /** The names of the group and the consumer, for a command that delivers the entries of a stream. */
   readonly consumer?: (args: Args) => Args;
   /** Whether the reply shows contents of the key, for a write whose `keySpecs` do not say `access`. */

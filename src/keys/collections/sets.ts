@@ -29,7 +29,7 @@ export const SET_COMMANDS: readonly CollectionCommand[] = [
     run: (keys, args) => remove(keys, args[1]!, args.slice(2)) },
   { number: 52, syntax: "smove <source> <destination> <member>", arity: 4,
     summary: "Moves a member from one set to another", flags: "write fast @set", docs: "set 1.0.0 O(1)",
-    keys: [1, 2, 1], keySpecs: "RW access delete; RW insert", growth: "arguments", run: move },
+    keys: [1, 2, 1], keySpecs: "RW access delete; RW insert", growth: "moves", run: move },
   { number: 53, syntax: "spop <key> [<count>]", arity: -2, summary: "Removes and returns random members",
     flags: "write fast @set", docs: "set 1.0.0", keySpecs: "RW access delete", tips: RANDOM, run: pop },
   { number: 54, syntax: "sinterstore <destination> <key> [<key> ...]", summary: "Stores the intersection of sets",
