@@ -8,6 +8,7 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { invalidArgument } from "../../core/errors.ts";
+import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 
 const NAME_BYTES_MAX = 255;
 export const INVALID_BUCKET = invalidArgument("invalid bucket name");
@@ -29,6 +30,11 @@ export function isBucketName(name: string): boolean {
 /** The name of the bucket that SELECT of this number chooses, as far as this node knows. */
 export function selectedName({ buckets }: Pick<Coordinator, "buckets">, number: string): string {
   return buckets.ref(number).selects ?? number;
+}
+
+/** The number by which SELECT chooses the bucket, if it has one. */
+export function numberOfBucket(coordinator: Pick<Coordinator, "buckets">, name: string): string | undefined {
+  return /^\d+$/.test(name) ? name : NUMBERED_BUCKETS.find((number) => selectedName(coordinator, number) === name);
 }
 
 export function numberedBucket(coordinator: Coordinator, number: string): BucketRef {

@@ -81,7 +81,7 @@ export interface CommandFacts {
   readonly takesList?: boolean;
   /** How the metrics count a command on data whose keys have no fixed place. */
   readonly timedAs?: "read" | "write";
-  /** The slow log may show the arguments. Commands on data need not say so. */
+  /** MONITOR and the slow log may show the arguments. Commands on data need not say so. */
   readonly hasNoSecrets?: boolean;
   /** HELP does not list the command. */
   readonly hidden?: boolean;

@@ -10,6 +10,7 @@
  * Main thread only.
  */
 import { discountWork } from "../../core/bytes/allocation.ts";
+import { numberOfBucket } from "../access/bucket-name.ts";
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import { run } from "../../core/waiting.ts";
@@ -342,7 +343,8 @@ export class CommandIntake {
     const { id: clientId, remoteAddress: address, bucketName: bucket, coordinator, port } = this.#client;
     const form = request.count > 1 ? chosenSubcommand(entry.subcommands, request) : null;
     const shownCount = hasOnlyData(form ?? entry) ? request.count : form === null ? 1 : 2;
-    port.monitors.show({ clientId, address, bucket, wallMs: coordinator.wallMs(), request, shownCount });
+    const label = numberOfBucket(coordinator, bucket) ?? bucket;
+    port.monitors.show({ clientId, address, bucket, label, wallMs: coordinator.wallMs(), request, shownCount });
   }
 
   #handleTracked(tracker: Tracker, entry: CommandEntry, request: RequestArguments): void {

@@ -49,6 +49,20 @@ test("MONITOR shows commands in their order, without secrets and with bounded li
   expect(await peer.ask("INFO clients")).toContain("monitoring_clients:0");
 });
 
+test("MONITOR shows the number of a bucket that has one, and the arguments of ECHO and PING", async () => {
+  await using own = await started();
+  using client = new RespPeer(own.port);
+  using monitor = new RespPeer(own.port);
+  await client.ask("BUCKET CREATE shop", "BUCKET CREATE plain", "BUCKET NUMBER shop 3", "SELECT 3");
+  await monitor.ask("MONITOR");
+  await client.ask("ECHO mark", "USE plain", "PING mark");
+  expect((await monitor.take(3)).map((line) => line.replace(/^\S+ (\S+) \S+\]/, "$1]"))).toEqual([
+    '[3] "ECHO" "mark"',
+    '[3] "USE" "plain"',
+    '[plain] "PING" "mark"',
+  ]);
+});
+
 test("a monitor needs the right cluster, and sees only buckets that it may read", async () => {
   await using own = await started();
   using admin = new RespPeer(own.port);

@@ -2,11 +2,10 @@
  * Connections as CLIENT LIST shows them: one line each, `field=value`. Libraries fail on a missing field, so all of
  * Redis's are present, in its order. Fields without a meaning here have the values of an idle Redis.
  */
-import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { CommandPort, ConnectedClient, ListedClient } from "../../command/command-client.ts";
 import { echo, SYNTAX } from "../../command/texts.ts";
-import { selectedName } from "../../access/bucket-name.ts";
+import { numberOfBucket } from "../../access/bucket-name.ts";
 import { ANYBODY } from "../../access/principal.ts";
 
 /** A connection is "normal" or "pubsub". The other types are valid filters that match nothing. */
@@ -38,8 +37,6 @@ export function describe(port: CommandPort, about: ListedClient): string {
   const now = port.clock.monotonicMs();
   const topics = about.subscriptions?.topics;
   const { name, bucket, lastCommand, library, protocol, inputBytes, queuedCount, queuedBytes } = about.shown;
-  const isSelectedBy = (one: string): boolean => selectedName(port.coordinator, one) === bucket;
-  const number = /^\d+$/.test(bucket) ? bucket : NUMBERED_BUCKETS.find(isSelectedBy);
   return [
     `id=${about.id}`,
     `addr=${about.remoteAddress}`,
@@ -49,7 +46,7 @@ export function describe(port: CommandPort, about: ListedClient): string {
     `age=${seconds(now - about.openedMs)}`,
     `idle=${seconds(now - about.lastInputMs)}`,
     `flags=${flagsOf(about)}`,
-    `db=${number ?? -1}`,
+    `db=${numberOfBucket(port.coordinator, bucket) ?? -1}`,
     `sub=${topics?.channel.size ?? 0} psub=${topics?.pattern.size ?? 0} ssub=${topics?.sharded.size ?? 0}`,
     `multi=${queuedCount ?? -1}`,
     `qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${queuedBytes}`,
